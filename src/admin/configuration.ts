@@ -6,7 +6,7 @@ import type {
   ReportedError,
 } from '../base/configuration-change.ts'
 import { codeOf } from '../base/errors.ts'
-import type { Json, JsonObject, Row } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Entity as StoredEntity } from '../entities/define.ts'
@@ -248,7 +248,9 @@ export class GatewayConfiguration {
 function isStorableValue(value: Json): boolean {
   if (typeof value === 'string') return isStorable(value)
   if (typeof value !== 'object' || value === null) return true
-  return Object.entries(value).every(([name, inner]) => isStorable(name) && isStorableValue(inner))
+  if (!isObject(value)) return (value as readonly Json[]).every(isStorableValue)
+  for (const name in value) if (!isStorable(name) || !isStorableValue(value[name] as Json)) return false
+  return true
 }
 
 export function refusal(errors: readonly ReportedError[]): ConfigurationReport {

@@ -14,3 +14,25 @@ export type Row = JsonObject
 export function isObject(value: unknown): value is { [key: string]: Json } {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
+
+/**
+ * Returns an object with the results of `change`; members for which it returns undefined are left out. Large files call it
+ * for each entity, so it makes no lists of entries.
+ */
+export function mapObject(
+  object: JsonObject,
+  change: (value: Json, name: string) => Json | undefined,
+): JsonObject {
+  const mapped: Record<string, Json> = {}
+  for (const name in object) {
+    const value = change(object[name] as Json, name)
+    if (value !== undefined) setMember(mapped, name, value)
+  }
+  return mapped
+}
+
+/** Like an assignment, but `__proto__` becomes a member, too. */
+export function setMember(object: Record<string, Json>, name: string, value: Json): void {
+  if (name !== '__proto__') object[name] = value
+  else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true })
+}

@@ -2,7 +2,7 @@
 import type { ReportedChange } from '../base/configuration-change.ts'
 import { isObject, type Json, type Row } from '../base/json.ts'
 import type { Entity, Field } from '../gateway/schema.ts'
-import { canonicalText, fieldsOf, withoutDefaults } from './comparison.ts'
+import { fieldsOf, isSameValue, withoutDefaults } from './comparison.ts'
 import type { Change, Plan } from './plan.ts'
 
 type Difference = readonly [path: string, old: Json, next: Json]
@@ -48,7 +48,7 @@ function differencesOf(
 }
 
 function* differences(field: Field | undefined, path: string, old: Json, next: Json): Iterable<Difference> {
-  if (canonicalText(field, old) === canonicalText(field, next)) return
+  if (isSameValue(field, old, next)) return
   if (field?.encrypted) yield [path, old && mask, next && mask]
   else if (isObject(next) && (isObject(old) || old === null)) {
     for (const name of new Set([...Object.keys(old ?? {}), ...Object.keys(next)]))

@@ -1,5 +1,5 @@
 // Compares values by their fields: the order of a set means nothing, and an unset field is null.
-import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, mapObject, type Row } from '../base/json.ts'
 import { Fault } from '../gateway/fault.ts'
 import { fillRow } from '../gateway/row.ts'
 import type { Entity, Field, Fields } from '../gateway/schema.ts'
@@ -7,12 +7,25 @@ import type { Entity, Field, Fields } from '../gateway/schema.ts'
 /** The columns in which two stored rows differ, besides the time of the last change. */
 export function differingFields(entity: Entity, before: Row, after: Row): readonly string[] {
   const fields = fieldsOf(entity, after)
-  const isSame = (name: string) =>
-    before[name] === after[name] ||
-    // Most values are, and this takes a tenth of the time.
-    JSON.stringify(before[name]) === JSON.stringify(after[name]) ||
-    canonicalText(fields[name], before[name]) === canonicalText(fields[name], after[name])
-  return Object.keys(after).filter((name) => name !== 'updated_at' && !isSame(name))
+  return Object.keys(after).filter(
+    (name) => name !== 'updated_at' && !isSameValue(fields[name], before[name], after[name]),
+  )
+}
+
+export function isSameValue(field: Field | undefined, one: Json = null, other: Json = null): boolean {
+  if (one === other) return true
+  if (isObject(one) && isObject(other)) {
+    const inner = (name: string) => field?.values ?? field?.fields?.[name]
+    const names = [...Object.keys(one), ...Object.keys(other).filter((name) => !Object.hasOwn(one, name))]
+    return names.every((name) => isSameValue(inner(name), ownValue(one, name), ownValue(other, name)))
+  }
+  if (!Array.isArray(one) || !Array.isArray(other) || one.length !== other.length) return false
+  if (one.every((element, at) => isSameValue(field?.elements, element, other[at]))) return true
+  return field?.type === 'set' && canonicalText(field, one) === canonicalText(field, other)
+}
+
+function ownValue(object: JsonObject, name: string): Json | undefined {
+  return Object.hasOwn(object, name) ? object[name] : null
 }
 
 /** The fields of the entity, those of its variant included. */
@@ -38,24 +51,20 @@ export function canonicalText(field: Field | undefined, value: Json | undefined)
   return `{${members.join()}}`
 }
 
-const usualTexts = new WeakMap<Field, string>()
+const usualValues = new WeakMap<Field, Json>()
 
-/** Of the value that an absent field gets. Imports ask for the same fields many thousand times. */
-function usualText(field: Field): string {
-  const known = usualTexts.get(field)
-  if (known !== undefined) return known
-  const text = canonicalText(field, fillRow({ field }, {}, () => null).field)
-  usualTexts.set(field, text)
-  return text
+/** Returns the value that an absent field gets. Imports ask for the same fields many thousand times. */
+function usualValue(field: Field): Json | undefined {
+  if (!usualValues.has(field)) usualValues.set(field, fillRow({ field }, {}, () => null).field ?? null)
+  return usualValues.get(field)
 }
 
 /** Leaves out the fields that are added when they are absent. */
 export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
-  const entries = Object.entries(row).flatMap(([name, value]) => {
+  return mapObject(row, (value, name) => {
     const field = fields[name]
-    if (canonicalText(field, value) === (field ? usualText(field) : 'null')) return []
+    if (isSameValue(field, value, field && usualValue(field))) return undefined
     const isRecord = field?.type === 'record' && field.fields && isObject(value)
-    return [[name, isRecord ? withoutDefaults(field.fields, value) : value] as const]
+    return isRecord ? withoutDefaults(field.fields, value) : value
   })
-  return Object.fromEntries(entries)
 }

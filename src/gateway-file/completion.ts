@@ -1,5 +1,5 @@
 // Brings entries into the form of rows: present names, defaults, types, references. The rules are those of src/gateway.
-import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, mapObject } from '../base/json.ts'
 import { nearest } from '../base/text.ts'
 import { checkRecord } from '../gateway/check.ts'
 import { isUuid } from '../gateway/constraints.ts'
@@ -8,7 +8,7 @@ import { integer } from '../gateway/fields.ts'
 import { normalizePath } from '../gateway/formats.ts'
 import { chooseShape, type GatewayModel } from '../gateway/gateway.ts'
 import type { Entity, Field, Fields } from '../gateway/schema.ts'
-import { describeOutside, type Entry, labelOf, type Outside } from './entry.ts'
+import { describeOutside, type Entry, foreignFields, labelOf, type Outside } from './entry.ts'
 import { NotInFile } from './errors.ts'
 import type { Header } from './header.ts'
 import { kinds } from './matching.ts'
@@ -74,8 +74,7 @@ export class Completion {
   #resolve(entry: Entry): JsonObject {
     const { entity, fields, references, source } = entry
     const resolved: Record<string, Json> = { ...fields }
-    for (const [name, { reference: kind }] of Object.entries(entity.fields)) {
-      if (kind === undefined) continue
+    for (const [name, kind] of foreignFields(entity)) {
       const member = membersOf(source.value).get(name)
       const found = references.get(name) ?? (member && this.#find(kind, member))
       if (!found) continue
@@ -152,14 +151,12 @@ function checkHash({ isHashed }: Header, { hashed }: Entity, row: JsonObject): R
 
 /** Leaves out references, and what the gateway has made because it was not given. */
 function withoutGenerated(fields: Fields, row: JsonObject, given: JsonObject): JsonObject {
-  const entries = Object.entries(row).flatMap(([name, value]) => {
+  return mapObject(row, (value, name) => {
     const { auto, reference, fields: inner } = fields[name] as Field
     const own = given[name] ?? null
-    if (reference !== undefined || (auto && own === null)) return []
-    const isRecord = inner && isObject(value)
-    return [[name, isRecord ? withoutGenerated(inner, value, isObject(own) ? own : {}) : value] as const]
+    if (reference !== undefined || (auto && own === null)) return undefined
+    return inner && isObject(value) ? withoutGenerated(inner, value, isObject(own) ? own : {}) : value
   })
-  return Object.fromEntries(entries)
 }
 
 /** What files may say in another way than the Admin API. */

@@ -2,17 +2,22 @@
 // every gateway (RFC 9562, version 5).
 import { hash } from 'node:crypto'
 
-const root = 'fd02801f-0957-4a15-a55a-c8d9606f30b5'
+const root = Buffer.from('fd02801f09574a15a55ac8d9606f30b5', 'hex')
+
+/** By entity. */
+const namespaces = new Map<string, Buffer>()
 
 /** @param key  unique within the entity, e.g. the name of a service */
 export function deriveId(entity: string, key: string): string {
-  return uuid5(uuid5(root, entity), key)
+  const namespace = namespaces.get(entity) ?? uuid5(root, entity)
+  namespaces.set(entity, namespace)
+  const hex = uuid5(namespace, key).toString('hex')
+  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
 }
 
-function uuid5(namespace: string, name: string): string {
-  const input = Buffer.concat([Buffer.from(namespace.replaceAll('-', ''), 'hex'), Buffer.from(name)])
-  const id = hash('sha1', input, 'buffer').subarray(0, 16)
+function uuid5(namespace: Buffer, name: string): Buffer {
+  const id = hash('sha1', Buffer.concat([namespace, Buffer.from(name)]), 'buffer').subarray(0, 16)
   id[6] = ((id[6] as number) & 0x0f) | 0x50
   id[8] = ((id[8] as number) & 0x3f) | 0x80
-  return id.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
+  return id
 }

@@ -48,3 +48,18 @@ export function labelOf({ entity, fields, references }: Labelled): string {
 export function describeOutside({ kind, value }: Outside): string {
   return `${kind.replace(/s$/, '')} ${value}`
 }
+
+type ForeignFields = readonly (readonly [field: string, kind: string])[]
+
+const knownForeignFields = new WeakMap<Entity, ForeignFields>()
+
+/** Returns the fields that refer to one row of another entity. Cached, since each entry of a file needs them. */
+export function foreignFields(entity: Entity): ForeignFields {
+  const found =
+    knownForeignFields.get(entity) ??
+    Object.entries(entity.fields).flatMap(([name, { reference }]) =>
+      reference === undefined ? [] : [[name, reference] as const],
+    )
+  knownForeignFields.set(entity, found)
+  return found
+}

@@ -73,6 +73,10 @@ export class Matching {
     return this.#matches.get(entry) as Match
   }
 
+  get hasMovedIds(): boolean {
+    return this.#movedIds.size > 0
+  }
+
   /** The id that a stored row will have. */
   finalId(kind: string, storedId: string): string {
     return this.#movedIds.get(`${kind} ${storedId}`) ?? storedId
@@ -92,13 +96,14 @@ export class Matching {
     }
     for (const entry of entries) take(entry, free.get(entry.fields.id as string))
     for (const fields of uniqueKeys(this.#entity(kind))) {
+      if (free.size === 0) break
       const rows = new Map(free.values().map((row) => [keyOf(fields.map((field) => row[field])), row]))
       for (const entry of entries) {
         const key = keyOf(fields.map((field) => this.#valueOf(entry, field)))
         if (key !== undefined) take(entry, rows.get(key))
       }
     }
-    const derived = this.#deriveIds(entries)
+    const derived = this.#deriveIds(entries, found)
     if (kind === 'certificates') this.#matchCertificates(entries, snis, derived, free, take)
     this.#chooseIds(kind, entries, derived, free, found)
   }
@@ -135,13 +140,14 @@ export class Matching {
     for (const [entry, row] of named) take(entry, row)
   }
 
-  /** For entries without an id in the file. Another one may have the derived id. */
-  #deriveIds(entries: readonly Entry[]): ReadonlyMap<Entry, string> {
+  /** For entries without an id in the file or a stored row. Another one may have the derived id. */
+  #deriveIds(entries: readonly Entry[], found: ReadonlyMap<Entry, Row>): ReadonlyMap<Entry, string> {
     const counts = new Map<string, number>()
     const derived = entries.flatMap((entry) => {
       if (entry.fields.id) return []
       const name = this.#nameOf(entry)
-      if (name !== undefined) return [[entry, deriveId(entry.entity.name, name)] as const]
+      if (name !== undefined)
+        return found.has(entry) ? [] : [[entry, deriveId(entry.entity.name, name)] as const]
       const text = this.#describe(entry)
       const count = counts.get(text) ?? 0
       counts.set(text, count + 1)

@@ -1,6 +1,6 @@
 // Remembers where the members of maps and lists were written, so that the syntax tree can go.
 import type { LineCounter } from 'yaml'
-import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, setMember } from '../base/json.ts'
 
 export interface TextFile {
   readonly name: string
@@ -30,7 +30,8 @@ const membersByContainer = new WeakMap<object, Members>()
 
 /** Makes a map of `members`, whose names are texts. */
 export function mapOf(members: Members): JsonObject {
-  const map = Object.fromEntries([...members].map(([name, { value }]) => [name, value]))
+  const map: Record<string, Json> = {}
+  for (const [name, { value }] of members) setMember(map, String(name), value)
   membersByContainer.set(map, members)
   return map
 }

@@ -4,7 +4,7 @@ import { isObject, type Json, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import { RecordFaults } from '../gateway/fault.ts'
 import { chooseShape } from '../gateway/gateway.ts'
-import type { Entity, Fields } from '../gateway/schema.ts'
+import type { Entity, Field, Fields } from '../gateway/schema.ts'
 import { gatewayTables } from '../gateway/stored.ts'
 import { differingFields } from './comparison.ts'
 import { describeOutside, type Entry, labelOf } from './entry.ts'
@@ -224,6 +224,7 @@ class Planner {
 
   /** A row that stays, referring to the new ids of others. Returns `row` itself if none has one. */
   #follow(kind: string, row: Row): Row {
+    if (!this.#matching.hasMovedIds) return row
     const moved = referencesOf(this.#entity(kind)).flatMap(([name, other]) => {
       const ids = idsIn(row[name])
       const final = ids.map((id) => this.#matching.finalId(other, id))
@@ -333,10 +334,13 @@ function hasAll({ tags }: Row, wanted: readonly string[]): boolean {
 function withGenerated(fields: Fields, record: Json, stored: Json, generate: () => string): Json {
   if (!isObject(record)) return record
   const before = isObject(stored) ? stored : {}
-  const added = Object.entries(fields).flatMap(([name, { auto, fields: inner }]) => {
+  const completed: Record<string, Json> = { ...record }
+  for (const name in fields) {
+    const { auto, fields: inner } = fields[name] as Field
     const value = record[name]
-    if (value === undefined) return auto ? [[name, before[name] ?? generate()] as const] : []
-    return inner ? [[name, withGenerated(inner, value, before[name] ?? null, generate)] as const] : []
-  })
-  return added.length === 0 ? record : { ...record, ...Object.fromEntries(added) }
+    if (value === undefined && auto) completed[name] = before[name] ?? generate()
+    else if (value !== undefined && inner)
+      completed[name] = withGenerated(inner, value, before[name] ?? null, generate)
+  }
+  return completed
 }

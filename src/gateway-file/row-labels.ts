@@ -1,7 +1,7 @@
 // What people call a stored row, as `labelOf` does for an entry.
 import type { Json, Row } from '../base/json.ts'
 import type { Entity } from '../gateway/schema.ts'
-import { type Labelled, labelOf } from './entry.ts'
+import { foreignFields, type Labelled, labelOf } from './entry.ts'
 
 export class RowLabels {
   readonly #entities: ReadonlyMap<string, Entity>
@@ -25,8 +25,8 @@ export class RowLabels {
 
   #entry(kind: string, row: Row): Labelled {
     const entity = this.#entities.get(kind) as Entity
-    const references = Object.entries(entity.fields).flatMap(([field, { reference }]) => {
-      const other = reference && row[field] && this.#index(reference).get(row[field])
+    const references = foreignFields(entity).flatMap(([field, reference]) => {
+      const other = row[field] && this.#index(reference).get(row[field])
       return other ? [[field, this.#entry(reference, other)] as const] : []
     })
     return { entity, fields: row, references: new Map(references) }

@@ -1,5 +1,5 @@
 // What a text without quotes stands for. In fields that hold texts it stays as it was written: `username: 0123`, `tags: [1.10, on]`.
-import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, mapObject } from '../base/json.ts'
 import type { Field, Fields } from '../gateway/schema.ts'
 import { type Member, membersOf } from './places.ts'
 
@@ -14,8 +14,7 @@ function keepMembers(
   fieldOf: (name: string) => Field | undefined,
 ): JsonObject {
   const members = membersOf(source)
-  const kept = ([name, value]: [string, Json]) => [name, keepText(fieldOf(name), value, members.get(name))]
-  return Object.fromEntries(Object.entries(given).map(kept))
+  return mapObject(given, (value, name) => keepText(fieldOf(name), value, members.get(name)))
 }
 
 function keepText(field: Field | undefined, value: Json, member: Member | undefined): Json {

@@ -52,9 +52,11 @@ function changeRecords(
   change: (field: Field, record: JsonObject) => JsonObject,
 ): JsonObject {
   let changed = object
-  for (const [name, value] of Object.entries(object)) {
-    const field = Object.hasOwn(fields, name) ? fields[name] : undefined
-    if (field?.type === 'record' && isObject(value)) changed = { ...changed, [name]: change(field, value) }
+  for (const name in object) {
+    const value = object[name]
+    if (!isObject(value) || !Object.hasOwn(fields, name)) continue
+    const field = fields[name] as Field
+    if (field.type === 'record') changed = { ...changed, [name]: change(field, value) }
   }
   return changed
 }

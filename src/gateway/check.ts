@@ -12,10 +12,10 @@ import type { Field, FieldType, Shape } from './schema.ts'
  */
 export function checkRecord(shape: Shape, row: Row, options: CheckOptions): RecordFaults | undefined {
   const faults = new RecordFaults()
-  for (const [name, value] of Object.entries(row)) {
+  for (const name in row) {
     // `constructor` is not a field.
     const field = Object.hasOwn(shape.fields, name) ? shape.fields[name] : undefined
-    const fault = field ? checkValue(field, value, options) : new Fault('unknown-field')
+    const fault = field ? checkValue(field, row[name] as Json, options) : new Fault('unknown-field')
     if (fault) faults.fields.set(name, fault)
   }
   for (const check of shape.entity_checks ?? []) checkEntity(check, row, faults, options)

@@ -85,8 +85,9 @@ function checkChoice(
 }
 
 /** Null fulfils no condition. */
-function matches({ elements, ...limits }: Constraints, value: Json): boolean {
+function matches(limits: Constraints, value: Json): boolean {
   if (value === null || checkConstraints(limits, value) !== undefined) return false
+  const { elements } = limits
   return !elements || (Array.isArray(value) && value.every((element) => matches(elements, element)))
 }
 

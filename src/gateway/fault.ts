@@ -122,6 +122,7 @@ export class RecordFaults {
 
   /** @param path  of a field, dots between records: `config.redis.host` */
   at(path: string): Faults | undefined {
+    if (this.fields.size === 0) return undefined
     const [name, rest] = splitPath(path)
     const found = this.fields.get(name)
     if (rest === undefined) return found

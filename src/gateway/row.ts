@@ -1,5 +1,5 @@
 // What makes a whole row of an input: form text converted, defaults filled in, or the old row changed.
-import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, mapObject, type Row, setMember } from '../base/json.ts'
 import type { Field, Fields } from './schema.ts'
 
 /** Converts the texts of a form; what cannot be converted stays a text, which the checks refuse. */
@@ -61,8 +61,8 @@ export function fillRow(fields: Fields, input: JsonObject, generate: Generate): 
     const given = Object.hasOwn(input, name) ? input[name] : undefined
     row[name] = fillValue(field, given ?? usualValue(field, given, generate), generate)
   }
-  const unknown = Object.entries(input).filter(([name]) => !Object.hasOwn(fields, name))
-  return unknown.length === 0 ? row : { ...row, ...Object.fromEntries(unknown) }
+  for (const name in input) if (!Object.hasOwn(fields, name)) setMember(row, name, input[name] as Json)
+  return row
 }
 
 /** Null is a value, which defaults leave alone. Only ids and times are never null. */
@@ -73,6 +73,7 @@ function usualValue(field: Field, given: null | undefined, generate: Generate): 
 }
 
 function fillValue(field: Field, value: Json, generate: Generate): Json {
+  if (typeof value !== 'object' || value === null) return value
   const fill = (inner: Field | undefined) => (element: Json) =>
     inner ? fillValue(inner, element, generate) : element
   switch (field.type) {
@@ -98,9 +99,4 @@ function fillValue(field: Field, value: Json, generate: Generate): Json {
 
 function isEmptyList(value: Json): boolean {
   return Array.isArray(value) && value.length === 0
-}
-
-/** Not by assignment, which `__proto__` would escape. */
-function mapObject(object: JsonObject, change: (value: Json, name: string) => Json): JsonObject {
-  return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(value, name)]))
 }
