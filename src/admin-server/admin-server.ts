@@ -18,13 +18,15 @@ export interface AdminServerOptions extends GuardOptions {
 
 /**
  * Returns an app that has authorised a request before the middleware that its caller adds.
+ * @param open  runs before the guard
  * @throws {AdminExposed} if other machines can reach the listener and no token is set
  */
-export function createAdminServer(options: AdminServerOptions): Koa {
+export function createAdminServer(options: AdminServerOptions, open?: Middleware): Koa {
   const app = new Koa()
   app.use(setServerHeader(options.version))
   app.use(setRequestId(options.random))
   app.use(handleErrors(options))
+  if (open) app.use(open)
   app.use(createGuard(options))
   // Koa reports errors here that follow the start of a response, e.g. when the client disconnects.
   app.on('error', (error) => options.logger.debug('admin response aborted', { error }))

@@ -11,6 +11,8 @@ export interface EventQuery {
   /** Events per page. With 0, the response has only the first and last position of the log. */
   readonly size: number
   readonly filter: EventFilter
+  /** A stream also reports changes of the members' status. */
+  readonly members: boolean
 }
 
 export const sizeDefault = 100
@@ -25,7 +27,7 @@ export const operations = ['create', 'update', 'delete', 'reset', 'genesis']
  * @throws {ValidationError} for an unknown parameter or a wrong value
  */
 export function parseEventQuery(parameters: JsonObject, entities: readonly string[]): EventQuery {
-  const { since, size, entity, operation, ...others } = parameters
+  const { since, size, entity, operation, members, ...others } = parameters
   for (const name of Object.keys(others)) throw new ValidationError({ [name]: 'unknown field' })
   return {
     since: since === undefined ? undefined : parsePosition('since', since),
@@ -34,6 +36,7 @@ export function parseEventQuery(parameters: JsonObject, entities: readonly strin
       entity: parseEnum('entity', entity, entities),
       operation: parseEnum('operation', operation, operations),
     },
+    members: parseEnum('members', members, ['true', 'false']) === 'true',
   }
 }
 
@@ -42,7 +45,8 @@ export function parsePosition(name: string, value: Json): Position {
   return parseInteger(name, value, Number.MAX_SAFE_INTEGER)
 }
 
-function parseInteger(name: string, value: Json, max: number): number {
+/** @throws {ValidationError} if `value` is not a whole number from 0 to `max` */
+export function parseInteger(name: string, value: Json, max: number): number {
   const number = coerce('number', value)
   if (Number.isSafeInteger(number) && (number as number) >= 0 && (number as number) <= max) {
     return number as number

@@ -23,6 +23,8 @@ export interface StreamOptions {
   /** Redacts secrets. */
   readonly show: (event: LoggedChange) => JsonObject
   readonly log: LogView
+  /** Undefined if the client wants changes alone. */
+  readonly watchMembers?: ((onChange: (member: JsonObject) => void) => { end(): void }) | undefined
 }
 
 export interface StreamTimes {
@@ -65,7 +67,7 @@ export class EventStream implements LogWatcher {
   /** True if events were applied, but not forwarded, since the last read began. */
   #hasGap = false
   #heartbeat: Timer | undefined
-  #subscription: { end(): void } | undefined
+  readonly #subscriptions: { end(): void }[] = []
 
   constructor(options: StreamOptions, deps: StreamDeps) {
     const { log, since } = options
@@ -104,7 +106,7 @@ export class EventStream implements LogWatcher {
   }
 
   #begin(): void {
-    const { response, log, since } = this.#options
+    const { response, log, since, watchMembers } = this.#options
     response.once('close', () => this.#finish())
     response.on('error', (error) => this.#deps.logger.debug('event stream aborted', { error }))
     response.writeHead(200, {
@@ -118,7 +120,8 @@ export class EventStream implements LogWatcher {
     // An id alone is no event, but a client that is disconnected before the first event resumes from it.
     this.#write([['id', this.#cursor.position]])
     this.#scheduleHeartbeat()
-    this.#subscription = log.watch(this)
+    this.#subscriptions.push(log.watch(this))
+    if (watchMembers) this.#subscriptions.push(watchMembers((member) => this.#writeEvent('member', member)))
     if (since === undefined) this.#isLive = true
     else void this.#catchUp()
   }
@@ -255,7 +258,7 @@ export class EventStream implements LogWatcher {
     this.#ending.abort()
     this.#isLive = false
     this.#heartbeat?.cancel()
-    this.#subscription?.end()
+    for (const subscription of this.#subscriptions) subscription.end()
     this.#deps.onEnd()
   }
 }

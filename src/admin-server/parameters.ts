@@ -92,3 +92,14 @@ function checkText(path: string, name: string, text = name): void {
 export function isStorable(text: string): boolean {
   return !text.includes('\0') && text.isWellFormed()
 }
+
+/** Each word adds a condition to a query. */
+const wordsMax = 10
+
+/** Splits the text of a search. @throws {AdminError} 400 for too many words */
+export function parseWords(text: string): readonly string[] {
+  const words = text.split(/\s+/).filter((word) => word !== '')
+  if (words.length > wordsMax)
+    throw badRequest(`search: expected at most ${wordsMax} words, got ${words.length}`)
+  return words
+}

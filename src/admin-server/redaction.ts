@@ -27,10 +27,12 @@ const nodeFields: Fields = {
 const unknownFields: Fields = { id: commonFields.id }
 
 export class Redaction {
+  readonly entities: readonly Entity[]
   readonly #entities: ReadonlyMap<string, Entity>
-  readonly #configurations: ConfigurationFields
+  readonly #configurations: readonly ConfigurationFields[]
 
-  constructor(entities: readonly Entity[], configurations: ConfigurationFields) {
+  constructor(entities: readonly Entity[], ...configurations: readonly ConfigurationFields[]) {
+    this.entities = entities
     this.#entities = new Map(entities.map((entity) => [entity.name, entity]))
     this.#configurations = configurations
     Object.freeze(this)
@@ -59,7 +61,7 @@ export class Redaction {
     if (name === nodesTable) return schema > 1 ? undefined : nodeFields
     const entity = this.#entities.get(name)
     if (!entity || schema > (entity.version ?? 1)) return undefined
-    return name === this.#configurations.table ? this.#configurations.fieldsOf(row) : entity.fields
+    return this.#configurations.find(({ table }) => table === name)?.fieldsOf(row) ?? entity.fields
   }
 }
 

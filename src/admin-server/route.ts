@@ -82,6 +82,10 @@ export function objectOf(
   return { type: 'object', required: Object.keys(required), properties: { ...required, ...optional } }
 }
 
+export function nullable(type: string): Schema {
+  return { type: [type, 'null'] }
+}
+
 export const text: Schema = { type: 'string' }
 export const count: Schema = { type: 'integer', minimum: 0 }
 export const booleanSchema: Schema = { type: 'boolean' }

@@ -12,14 +12,16 @@ import {
 } from '../admin-server/admin-server.ts'
 import { badRequest } from '../admin-server/errors.ts'
 import { withSpecification } from '../admin-server/openapi.ts'
-import type { ConfigurationFields } from '../admin-server/redaction.ts'
+import { servePage } from '../admin-server/page.ts'
+import type { Redaction } from '../admin-server/redaction.ts'
 import type { Route } from '../admin-server/route.ts'
+import { activityRoutes } from '../admin-server/routes/activity.ts'
 import { cacheRoutes, type NodeCache } from '../admin-server/routes/cache.ts'
 import { type ClusterView, clusterRoutes } from '../admin-server/routes/cluster.ts'
 import { type EventSources, eventRoutes } from '../admin-server/routes/events.ts'
 import { probeRoutes } from '../admin-server/routes/information.ts'
 import { metricsRoute } from '../admin-server/routes/metrics.ts'
-import type { Entity as StoredEntity } from '../entities/define.ts'
+import { packageFile } from '../base/version.ts'
 import { GatewayModel, type ModelOptions } from '../gateway/gateway.ts'
 import type { ServiceOptions } from './configuration-service.ts'
 import { EntityApi, type EntityApiOptions } from './entity-api.ts'
@@ -36,14 +38,13 @@ import { type TargetHealthSource, upstreamHealthRoutes } from './routes/upstream
 
 export interface GatewayAdminOptions
   extends AdminServerOptions,
-    Omit<EntityApiOptions, 'model'>,
+    Omit<EntityApiOptions, 'model' | 'activity'>,
     Omit<NodeInformation, 'plugins'>,
     EventSources,
     Pick<ServiceOptions, 'runApart'>,
     Pick<ModelOptions, 'plugins'> {
-  /** Of both models and of plugins: events are about all of them. */
-  readonly entities: readonly StoredEntity[]
-  readonly configurations: ConfigurationFields
+  /** Knows the entities of both models and of plugins: events are about all of them. */
+  readonly redaction: Redaction
   readonly cache: NodeCache
   readonly cluster: ClusterView
   readonly explain: Explain
@@ -55,7 +56,7 @@ export interface GatewayAdminOptions
 
 /** @throws {AdminExposed} if other machines can reach the listener and no token is set */
 export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
-  const app = createAdminServer(options)
+  const app = createAdminServer(options, servePage(packageFile('dist/page/')))
   app.use(serveRobots)
   app.use(checkPath)
   app.use(parseWait)
@@ -72,14 +73,15 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     ...schemaRoutes(model),
     ...entityRoutes(new EntityApi({ ...options, model }), entities),
     ...upstreamHealthRoutes({ ...options, model }),
-    ...tagRoutes(store, entities.values()),
+    ...tagRoutes(store, options.rowSearch, entities.values()),
     ...configurationRoutes({ ...options, model }),
     explainRoute(options.explain),
     ...responseCacheRoutes(options.responseCache),
     ...probeRoutes(options),
     ...cacheRoutes(options.cache),
-    ...clusterRoutes(options.cluster),
-    ...eventRoutes(options, options.entities, options.configurations),
+    ...clusterRoutes(options.cluster, options.activity),
+    ...eventRoutes(options, options.redaction),
+    ...activityRoutes(options.activity, options.redaction),
     metricsRoute(options.metrics),
   ]
   const schemas = () => entitySchemas(entities.values())

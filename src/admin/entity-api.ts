@@ -5,20 +5,24 @@ import { checkIfMatch, entityTag, sendTagged } from '../admin-server/entity-tag.
 import { AdminError } from '../admin-server/errors.ts'
 import { send } from '../admin-server/reply.ts'
 import { actorOf } from '../admin-server/request.ts'
+import type { ActivityView } from '../admin-server/routes/activity.ts'
 import type { Row } from '../base/json.ts'
 import { isUuid } from '../entities/uuid.ts'
 import { type ErrorResponse, invalidOption } from '../gateway/errors.ts'
 import type { Entity } from '../gateway/schema.ts'
 import { gatewayTables } from '../gateway/stored.ts'
-import type { Filter, Store } from '../store/store.ts'
+import type { Filter, RowSearch, Store } from '../store/store.ts'
 import { EntityReader, keyField, type ModelContext, type Place, tableOf } from './entity-reader.ts'
 import { EntityWriter, type Input } from './entity-writer.ts'
 import { readInput } from './input.ts'
 import { pageBody, parseOffset, parseSize, parseTags, queryOf } from './listing.ts'
 import { missing, nothingFound, refuse } from './refusal.ts'
+import { isSearch, parseSearch, searchBody } from './search.ts'
 
 export interface EntityApiOptions extends DeliveryOptions, ModelContext {
   readonly store: Store
+  readonly rowSearch: RowSearch
+  readonly activity: Pick<ActivityView, 'routeTraffic'>
 }
 
 /** Each key adds a condition to a query. */
@@ -52,18 +56,36 @@ export class EntityApi {
 
   async list(ctx: RouterContext, locate: Locate): Promise<void> {
     const { entity, parent } = await locate(this.#reader, ctx.params)
+    const { store, rowSearch, activity } = this.#options
     const size = parseSize(ctx)
-    const [after = null] = (parseOffset(ctx, ([id]) => isUuid(id)) ?? []) as readonly string[]
-    const tags = parent ? undefined : parseTags(ctx)
+    const offset = isSearch(ctx) ? null : parseOffset(ctx, ([id]) => isUuid(id))
+    const tags = parent && !isSearch(ctx) ? undefined : parseTags(ctx)
     if (tags && !entity.fields.tags) refuse(invalidOption('tags', `${entity.name} have none`))
     const table = tableOf(entity.name)
     const where = parent ? { [parent.field]: parent.id } : filterOf(ctx, entity.name)
-    const found = await this.#options.store.listById(table, { size: size + 1, after, where, tags })
+    if (isSearch(ctx)) {
+      const search = await parseSearch(ctx, entity, activity)
+      const { rows, total } = await rowSearch.search(table, { ...search, where, tags, size })
+      send(ctx, 200, searchBody(ctx, await this.#showAll(entity, rows), total, search.skipped + size))
+      return
+    }
+    const found = await store.listById(table, {
+      size: size + 1,
+      after: (offset?.[0] ?? null) as string | null,
+      where,
+      tags,
+    })
     const rows = found.slice(0, size)
     const last = found.length > size ? [rows.at(-1)?.id as string] : null
-    const snis = entity.name === 'certificates' ? await this.#serverNames(rows) : []
-    const data = this.#reader.showAll(entity, rows, snis)
-    send(ctx, 200, pageBody(ctx, data, last, parent ? [] : ['tags', 'size']))
+    send(ctx, 200, pageBody(ctx, await this.#showAll(entity, rows), last, parent ? [] : ['tags', 'size']))
+  }
+
+  async #showAll(entity: Entity, rows: readonly Row[]): Promise<readonly Row[]> {
+    return this.#reader.showAll(
+      entity,
+      rows,
+      entity.name === 'certificates' ? await this.#serverNames(rows) : [],
+    )
   }
 
   async #serverNames(certificates: readonly Row[]): Promise<readonly Row[]> {

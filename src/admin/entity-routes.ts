@@ -18,6 +18,7 @@ import type { Entity } from '../gateway/schema.ts'
 import type { EntityApi, Item, Locate } from './entity-api.ts'
 import { idOf, type Place } from './entity-reader.ts'
 import { nothingFound, otherMethod, refuse } from './refusal.ts'
+import { searchParameters } from './search.ts'
 
 /** Kong does not have it. */
 const missingPath = 'snis.certificate'
@@ -124,7 +125,7 @@ function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate
       method: 'get',
       path,
       summary: `Lists ${name}`,
-      parameters: [...parameters, ...pageParameters],
+      parameters: [...parameters, ...pageParameters, ...searchParameters],
       responses: { 200: jsonResponse('A page', schemaRef(`${name}-list`)), ...refusals },
       handle: (ctx) => api.list(ctx, locate),
     },

@@ -19,7 +19,7 @@ export interface BalancerOptions {
   readonly worker: number
   readonly random: Pick<Random, 'fraction'>
   /** Called when a request has changed the verdict of an address. */
-  readonly onVerdict: (address: TargetAddress) => void
+  readonly onVerdict: (address: TargetAddress, report: Report) => void
 }
 
 export class Balancer {
@@ -114,7 +114,7 @@ export class Balancer {
   report(address: TargetAddress, report: Report): void {
     if (!address.memory.report(report, this.#state.settings.passive.limits[report])) return
     Atomics.add(this.#epoch, 0, 1)
-    this.#options.onVerdict(address)
+    this.#options.onVerdict(address, report)
   }
 
   #findAvailable(epoch: number): void {

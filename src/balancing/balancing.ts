@@ -75,8 +75,8 @@ export class Balancing {
     return new Balancer(upstream, {
       worker,
       random,
-      onVerdict: ({ id }) =>
-        end.port.postMessage({ upstream: upstream.id, address: id } satisfies VerdictChange),
+      onVerdict: ({ id }, report) =>
+        end.port.postMessage({ upstream: upstream.id, address: id, report } satisfies VerdictChange),
     })
   }
 }

@@ -121,10 +121,10 @@ export class HealthMonitor {
     for (const worker of this.#workers.values()) post(worker, message)
   }
 
-  #onVerdict({ upstream: id, address: addressId }: VerdictChange): void {
+  #onVerdict({ upstream: id, address: addressId, report }: VerdictChange): void {
     const upstream = this.#upstreams.get(id)
     const address = upstream?.findAddress(addressId)
-    if (address) upstream?.onVerdict(address, 'request')
+    if (address) upstream?.onVerdict(address, 'request', report)
   }
 
   #isSettled(): boolean {

@@ -1,8 +1,10 @@
 // An address of an upstream as the main thread sees it: with its probes.
 import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../base/clock.ts'
+import type { Outage } from '../base/cluster-activity.ts'
 import type { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import { AddressMemory } from './address-memory.ts'
+import type { Report } from './health.ts'
 import { probe } from './probe.ts'
 import type { ProbeSettings } from './upstream-settings.ts'
 import type { AddressState } from './upstream-state.ts'
@@ -14,11 +16,17 @@ export interface ProbeContext {
   readonly limiter: ConcurrencyLimiter
   readonly clock: Clock
   /** A probe has changed the verdict. */
-  onVerdict(address: MonitoredAddress): void
+  onVerdict(address: MonitoredAddress, report: Report): void
 }
+
+/** Bounds the memory of an address that flaps. */
+const outagesMax = 20
+const hourMs = 3_600_000
 
 export class MonitoredAddress {
   readonly memory: AddressMemory
+  /** Milliseconds since 1970. */
+  readonly createdAt: number
   /** Weight 0 keeps the address and its health, without requests. */
   state: AddressState
   /** True while a verdict by hand keeps the address out. */
@@ -26,6 +34,7 @@ export class MonitoredAddress {
   readonly #context: () => ProbeContext
   /** Of the memory, after the last probe that failed. */
   #countsOfProbes = 0
+  #outages: readonly Outage[] | undefined
   #timer: Timer | undefined
   #isStopped = false
 
@@ -34,6 +43,7 @@ export class MonitoredAddress {
     this.memory = new AddressMemory(memory)
     this.state = { ...state, memory }
     this.#context = context
+    this.createdAt = context().clock.now()
   }
 
   /** Probes after the interval that belongs to the verdict. Called again when that changes, or the settings do. */
@@ -44,6 +54,21 @@ export class MonitoredAddress {
     if (intervalMs === 0 || this.#isStopped) return
     const delayMs = Math.max(0, sinceMs + intervalMs - clock.monotonic())
     this.#timer = clock.after(delayMs, () => void this.#probe())
+  }
+
+  /** Those of the last hour, oldest first. */
+  get outages(): readonly Outage[] {
+    const sinceMs = this.#context().clock.now() - hourMs
+    return this.#outages?.filter(({ to }) => to === null || to > sinceMs) ?? []
+  }
+
+  /** Begins or ends an outage, as the verdict says. */
+  recordVerdict(by: string, report: Report | undefined): void {
+    const { outages } = this
+    const now = this.#context().clock.now()
+    if (!this.memory.isDown) this.#outages = outages.map((outage) => ({ ...outage, to: outage.to ?? now }))
+    else if (outages.at(-1)?.to !== null)
+      this.#outages = [...outages, { from: now, to: null, by, failure: report ?? null }].slice(-outagesMax)
   }
 
   stop(): void {
@@ -60,7 +85,8 @@ export class MonitoredAddress {
     if (this.#isStopped || this.#timer !== timer) return
     const context = this.#context()
     const counts = report && (report !== 'success' || this.#endsFailures)
-    if (counts && this.memory.report(report, context.settings.checks.limits[report])) context.onVerdict(this)
+    if (counts && this.memory.report(report, context.settings.checks.limits[report]))
+      context.onVerdict(this, report)
     else this.scheduleProbe(startedAt)
     if (report !== 'success') this.#countsOfProbes = this.memory.counts
   }

@@ -3,9 +3,11 @@ import type { ConnectionOptions } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
 import { formatAddress, parseAddress } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
+import type { Outage } from '../base/cluster-activity.ts'
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logger.ts'
+import type { Report } from './health.ts'
 import { MonitoredAddress, type ProbeContext } from './monitored-address.ts'
 import type { ResolvedAddress, TargetResolver } from './target-resolver.ts'
 import { type UpstreamSettings, upstreamSettings } from './upstream-settings.ts'
@@ -61,6 +63,20 @@ export interface TargetHealth {
   readonly addresses: readonly AddressHealth[]
 }
 
+export interface AddressReport {
+  /** Id and text of its target. */
+  readonly id: string
+  readonly target: string
+  /** `ip:port`; null for a target whose name has no address. */
+  readonly address: string | null
+  readonly weight: number
+  readonly open: number
+  /** Milliseconds since 1970. */
+  readonly since: number
+  readonly isHealthy: boolean
+  readonly outages: readonly Outage[]
+}
+
 export class MonitoredUpstream {
   readonly id: string
   readonly #deps: MonitoredUpstreamDeps
@@ -99,7 +115,7 @@ export class MonitoredUpstream {
     this.#probes = {
       ...{ settings: probe, clock, limiter: new ConcurrencyLimiter(probe.concurrency) },
       tls: () => tlsFor(balancer.clientCertificate),
-      onVerdict: (address) => this.onVerdict(address, 'probe'),
+      onVerdict: (address, report) => this.onVerdict(address, 'probe', report),
     }
     const texts = new Set(targets.map(({ target }) => String(target)))
     for (const [text, target] of this.#targets) if (!texts.has(text)) this.#removeTarget(text, target)
@@ -113,8 +129,9 @@ export class MonitoredUpstream {
   }
 
   /** Logs a new verdict, and lets the workers see it. */
-  onVerdict(address: MonitoredAddress, by: 'probe' | 'request' | 'admin'): void {
+  onVerdict(address: MonitoredAddress, by: 'probe' | 'request' | 'admin', report?: Report): void {
     this.raiseEpoch()
+    address.recordVerdict(by, report)
     address.scheduleProbe()
     address.isMarked &&= by === 'admin'
     const { host, port, address: ip } = address.state
@@ -181,6 +198,29 @@ export class MonitoredUpstream {
       const health = healths.find((one) => one !== 'UNHEALTHY') ?? healths[0] ?? 'DNS_ERROR'
       const dns = resolved?.[0] && (resolved[0].service ? 'SRV' : 'A')
       return { target: row, health, host, port, dns, addresses: all }
+    })
+  }
+
+  get addressReports(): AddressReport[] {
+    return [...this.#targets].flatMap(([target, { row, resolved, addresses }]): AddressReport[] => {
+      const common = { id: String(row.id), target }
+      const weight = Number(row.weight)
+      if (addresses.size === 0)
+        return [
+          {
+            ...common,
+            address: null,
+            weight,
+            open: 0,
+            since: 0,
+            isHealthy: weight === 0 || !resolved,
+            outages: [],
+          },
+        ]
+      return [...addresses].map(([address, { state, memory, outages, createdAt: since }]) => ({
+        ...{ ...common, address, weight: state.weight, open: memory.open, since, outages },
+        isHealthy: state.weight === 0 || !memory.isDown,
+      }))
     })
   }
 

@@ -1,5 +1,5 @@
 // An upstream as the main thread describes it to the workers.
-import type { Checks } from './health.ts'
+import type { Checks, Report } from './health.ts'
 
 export type Algorithm = 'round-robin' | 'least-connections' | 'latency' | 'consistent-hashing'
 
@@ -77,4 +77,5 @@ export interface ToWorker {
 export interface VerdictChange {
   readonly upstream: string
   readonly address: number
+  readonly report: Report
 }

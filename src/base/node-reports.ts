@@ -1,6 +1,17 @@
 // Reports of nodes to each other and to the command line. Wire format: members are only ever added.
 import { z } from 'zod'
 
+export const nodeLoad = z.object({
+  /** Null without an Admin API that other machines can reach. */
+  adminUrl: z.string().nullable(),
+  proxyPort: z.int(),
+  openRequests: z.int(),
+  /** Counts of the last 5 minutes. */
+  requests: z.int(),
+  errors: z.int(),
+})
+export type NodeLoad = z.infer<typeof nodeLoad>
+
 /** How far one member has applied the log. */
 const memberPosition = z.object({
   name: z.string(),
@@ -19,6 +30,8 @@ const memberPosition = z.object({
   /** Troop's; null if the member did not report. */
   version: z.string().nullable().exactOptional(),
   uptimeMs: z.number().nullable().exactOptional(),
+  /** Missing if the member did not report it. */
+  load: nodeLoad.exactOptional(),
 })
 export type MemberPosition = z.infer<typeof memberPosition>
 

@@ -7,10 +7,11 @@ import {
   type MemberPosition,
   type NodeReachability,
   type NodeReply,
+  nodeLoad,
   type PeerRoundTrip,
   peerRoundTrip,
 } from '../base/node-reports.ts'
-import type { Stamp } from '../base/stamp.ts'
+import type { Position, Stamp } from '../base/stamp.ts'
 import type { Member } from './membership/member.ts'
 import type { RegisteredNode } from './membership/registry.ts'
 import type { Peer } from './transport/transport.ts'
@@ -25,6 +26,7 @@ const nodeReport = z.object({
   propagationMs: z.record(z.string(), z.number()),
   version: z.string().exactOptional(),
   uptimeMs: z.number().exactOptional(),
+  load: nodeLoad.exactOptional(),
 })
 export type NodeReport = z.infer<typeof nodeReport>
 
@@ -38,6 +40,9 @@ export interface ClusterQueryDeps {
   /** @throws {DatastoreAway} */
   readonly rows: () => Promise<readonly RegisteredNode[]>
   readonly head: () => Promise<Stamp>
+  readonly isAway: () => boolean
+  /** Returns the position in the last ack of a member. */
+  readonly lastPosition: (name: string) => Position | undefined
   readonly report: () => NodeReport
   /** Compares this node's cache with the datastore. The result is forwarded as it is. */
   readonly verify: (limitMs: number) => Promise<unknown>
@@ -47,6 +52,11 @@ export interface ClusterQueryDeps {
 }
 
 export type Answers = Readonly<Record<string, (params: unknown) => unknown>>
+
+export interface AskOptions {
+  /** Waits neither for failed members nor for a datastore that counts as unreachable. */
+  readonly skipsFailed?: boolean
+}
 
 /** Answers take milliseconds within a site. */
 const answerTimeoutMs = 1000
@@ -69,11 +79,13 @@ export class ClusterQuery {
     ])
   }
 
-  async positions(): Promise<ClusterPositions> {
+  async positions(options: AskOptions = {}): Promise<ClusterPositions> {
+    const noHead = { position: 0, digest: '' }
+    const skipsDatastore = options.skipsFailed && this.#deps.isAway()
     const [head, rows, reports] = await Promise.all([
-      this.#deps.head().catch(() => ({ position: 0, digest: '' })),
-      this.#deps.rows().catch(() => []),
-      this.#ask('report', undefined, answerTimeoutMs),
+      skipsDatastore ? noHead : this.#deps.head().catch(() => noHead),
+      skipsDatastore ? [] : this.#deps.rows().catch(() => []),
+      this.#ask('report', undefined, answerTimeoutMs, options),
     ])
     const reportByName = new Map(
       [...reports].flatMap(([name, answer]) =>
@@ -87,7 +99,8 @@ export class ClusterQuery {
     const members = this.#deps.members().map(({ name, address, status }): MemberPosition => {
       const report = reportByName.get(name)
       const row = rows.find((one) => one.name === name)
-      const applied = report?.position ?? row?.applied ?? null
+      const known = [row?.applied, this.#deps.lastPosition(name)].filter((position) => position != null)
+      const applied = report?.position ?? (known.length > 0 ? Math.max(...known) : null)
       return {
         name,
         address,
@@ -99,6 +112,7 @@ export class ClusterQuery {
         propagationMs: report?.propagationMs ?? {},
         version: report?.version ?? null,
         uptimeMs: report?.uptimeMs ?? null,
+        ...(report?.load && { load: report.load }),
       }
     })
     return { head: newest.position, digest: newest.digest, members }
@@ -135,8 +149,8 @@ export class ClusterQuery {
   }
 
   /** Sends one of `answers` to all members that have not left, this node included. */
-  ask(method: string, params: unknown): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.#ask(method, params, answerTimeoutMs)
+  ask(method: string, params: unknown, options?: AskOptions): Promise<ReadonlyMap<string, NodeReply>> {
+    return this.#ask(method, params, answerTimeoutMs, options)
   }
 
   /** Returns the addresses of the nodes that should be running: registered or known, and not left or expired. */
@@ -151,9 +165,15 @@ export class ClusterQuery {
     return expected
   }
 
-  async #ask(method: string, params: unknown, limitMs: number): Promise<Map<string, NodeReply>> {
+  async #ask(
+    method: string,
+    params: unknown,
+    limitMs: number,
+    { skipsFailed }: AskOptions = {},
+  ): Promise<Map<string, NodeReply>> {
     const present = this.#deps.members().filter(({ status }) => status !== 'left')
-    const answers = present.map(async ({ name }): Promise<[string, NodeReply]> => {
+    const answers = present.map(async ({ name, status }): Promise<[string, NodeReply]> => {
+      if (skipsFailed && status === 'failed') return [name, { error: 'it has failed' }]
       try {
         return [name, { value: await this.#askOne(name, method, params, limitMs) }]
       } catch (error) {

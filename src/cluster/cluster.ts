@@ -7,14 +7,14 @@ import { addMs, type Clock, type ClockReading, readClocks } from '../base/clock.
 import { Deadline } from '../base/deadline.ts'
 import type { Histogram } from '../base/histogram.ts'
 import type { Logger } from '../base/logger.ts'
-import type { ClusterPositions, NodeReachability, NodeReply } from '../base/node-reports.ts'
+import type { ClusterPositions, NodeLoad, NodeReachability, NodeReply } from '../base/node-reports.ts'
 import type { Random } from '../base/random.ts'
 import { SharedCounters } from '../base/shared-counters.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { RegistrationRef } from '../database/database.ts'
 import type { LogEvent } from '../event-log/event.ts'
 import type { DeliveryPath, EventLog } from '../event-log/event-log.ts'
-import { type Answers, ClusterQuery, type NodeReport } from './cluster-query.ts'
+import { type Answers, type AskOptions, ClusterQuery, type NodeReport } from './cluster-query.ts'
 import type { DeliveryReport } from './delivery/acknowledgements.ts'
 import {
   type Applier,
@@ -27,6 +27,7 @@ import { Propagation } from './delivery/delivery-times.ts'
 import { Freshness } from './delivery/freshness.ts'
 import { Heartbeat } from './delivery/heartbeat.ts'
 import { fetchMethod, PeerLog } from './delivery/peer-log.ts'
+import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
 import { TransportStopped } from './errors.ts'
 import { separateCopy } from './membership/copied-datastore.ts'
@@ -86,6 +87,8 @@ export interface ClusterOptions {
   readonly verify: (limitMs: number) => Promise<unknown>
   /** See `ask`. */
   readonly answers?: Answers | undefined
+  /** Part of this node's report; returns undefined before it serves. */
+  readonly load?: (() => NodeLoad | undefined) | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -115,6 +118,7 @@ export class Cluster {
   /** Reads from other nodes while the datastore is unreachable. */
   readonly log: PeerLog
   readonly propagation: Propagation
+  readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
   readonly #options: ClusterOptions
   readonly #registry: Registry
   readonly #recent = new RecentTransactions()
@@ -123,6 +127,7 @@ export class Cluster {
   readonly #query: ClusterQuery
   /** From each member's last ack. */
   readonly #progress = new Map<string, Progress>()
+  readonly #memberWatchers = new Set<(member: Member) => void>()
   readonly #stopping = new AbortController()
   readonly #renewals = new SharedCounters(renewalReasons)
   readonly #transport: Transport
@@ -156,6 +161,7 @@ export class Cluster {
       connectedNames: () => this.#membership.connectedNames(),
       mayAcknowledge: (name) => this.#mayAcknowledge(name),
       self: () => ({ name: this.name, life: this.#heartbeat?.life ?? 0 }),
+      onAcknowledged: (name, position) => this.arrivals.onAcknowledged(position, name),
       clock,
       logger,
     })
@@ -177,6 +183,8 @@ export class Cluster {
       peer: (name) => this.#membership.peer(name),
       rows: () => this.#registry.rows(),
       head: () => log.head(),
+      isAway,
+      lastPosition: (name) => this.#progress.get(name)?.position,
       report: () => this.#report(),
       verify,
       answers: options.answers,
@@ -187,6 +195,11 @@ export class Cluster {
   /** Empty before the registration. */
   get name(): string {
     return this.#heartbeat?.registration.identity.name ?? ''
+  }
+
+  /** As advertised; empty before the registration. */
+  get address(): string {
+    return this.#heartbeat?.registration.identity.address ?? ''
   }
 
   /** Age of the last proof that no event is missing; undefined if there was none. */
@@ -261,6 +274,7 @@ export class Cluster {
     this.#recent.add(events)
     this.#freshness.applied(events.at(-1) as LogEvent)
     this.propagation.record(events, path)
+    this.arrivals.record((events.at(-1) as LogEvent).position)
     const changes = nodeChanges(events)
     const registration = this.#heartbeat?.registration
     if (registration && this.#tracker.record(changes, registration)) {
@@ -289,6 +303,8 @@ export class Cluster {
     this.#tracker.skippedTo(position)
     this.#heartbeat?.writeSoon()
     const mayBeOfAnother = reason === 'other-history' || reason === 'pruned'
+    if (mayBeOfAnother) this.arrivals.reset(position)
+    else this.arrivals.record(position)
     if (mayBeOfAnother || (this.#heartbeat?.registration.life ?? 0) > position)
       this.#heartbeat?.forceRenewal()
   }
@@ -296,6 +312,7 @@ export class Cluster {
   /** Pushes a committed change to the other nodes; see `ChangePusher.deliver`. Nodes that are gone are skipped. */
   deliver(stamp: Stamp, nodes: readonly RegistrationRef[], limitMs: number): Promise<DeliveryReport> {
     const recipients = nodes.filter((node) => !(node.expired && this.#registrySync.isGone(node)))
+    this.arrivals.onWritten(stamp.position)
     return this.#pusher.deliver(stamp, recipients, this.#recent.get(stamp.position), limitMs)
   }
 
@@ -304,8 +321,14 @@ export class Cluster {
     return this.#membership.list()
   }
 
-  positions(): Promise<ClusterPositions> {
-    return this.#query.positions()
+  /** Reports each new status of a member until `end` is called. */
+  watchMembers(onChange: (member: Member) => void): { end(): void } {
+    this.#memberWatchers.add(onChange)
+    return { end: () => this.#memberWatchers.delete(onChange) }
+  }
+
+  positions(options?: AskOptions): Promise<ClusterPositions> {
+    return this.#query.positions(options)
   }
 
   reachability(): Promise<readonly NodeReachability[]> {
@@ -318,8 +341,8 @@ export class Cluster {
   }
 
   /** Calls `ClusterOptions.answers[method]` on all nodes, this one included. Returns the replies by node name. */
-  ask(method: string, params: unknown): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.#query.ask(method, params)
+  ask(method: string, params: unknown, options?: AskOptions): Promise<ReadonlyMap<string, NodeReply>> {
+    return this.#query.ask(method, params, options)
   }
 
   /** Connects to the node at `address`, which then introduces the others. @throws the errors of `Transport.dial` */
@@ -360,6 +383,9 @@ export class Cluster {
       progress: () => this.#ownProgress(),
       onProgress: (member, progress, askedAt) => this.#onProgress(member, progress, askedAt),
       onFenced: (certain) => (certain ? this.#heartbeat?.forceRenewal() : this.#heartbeat?.writeSoon()),
+      onStatus: (member) => {
+        for (const watcher of this.#memberWatchers) watcher(member)
+      },
       onReturned: ({ name, life }) => void this.#rejoin(name, life),
     })
   }
@@ -486,12 +512,14 @@ export class Cluster {
     const { applier, clock } = this.#options
     const { position, digest } = applier.applied()
     const version = this.#heartbeat?.registration.identity.version
+    const load = this.#options.load?.()
     return {
       position,
       digest,
       freshnessMs: this.#freshness.ageMs ?? null,
       propagationMs: this.propagation.lastMs,
       ...(version !== undefined && { version }),
+      ...(load && { load }),
       uptimeMs: Math.round(clock.monotonic() - this.#startedAtMs),
     }
   }

@@ -59,6 +59,8 @@ export type Format = (value: string) => Fault | undefined
 
 export interface Field extends Constraints {
   readonly type: FieldType
+  /** Only custom plugins have it here; see admin/help. */
+  readonly description?: string
   /** Of a field that is absent when a row is made; null is kept. */
   readonly default?: Json
   /** Told of null, which the document allows. */

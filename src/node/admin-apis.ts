@@ -1,20 +1,25 @@
 // The Admin APIs of a node: Kong 3.9's for services and routes, and Kong 0.8's for APIs.
 import { createHash } from 'node:crypto'
 import { createGatewayAdmin, type GatewayAdminOptions } from '../admin/admin.ts'
-import { type Address, formatAddress } from '../base/address.ts'
+import { type ConfigurationFields, Redaction } from '../admin-server/redaction.ts'
+import { type Address, formatAddress, isLoopback, parseAddress } from '../base/address.ts'
 import type { CleanupStack } from '../base/cleanup-stack.ts'
 import { codeOf } from '../base/errors.ts'
+import { isObject, type Json } from '../base/json.ts'
 import type { Config } from '../config/config.ts'
+import { mask } from '../entities/masks.ts'
+import { gatewayTables } from '../gateway/stored.ts'
 import { type AdminOptions, createAdmin } from '../kong08/admin/admin.ts'
 import { PluginShapes } from '../kong08/admin/plugin-shapes.ts'
-import type { KeyPair } from '../plugins/plugin.ts'
+import type { KeyPair, Plugin } from '../plugins/plugin.ts'
+import { maskedConfig } from '../proxy/masked-config.ts'
 import { AdminServer, type AdminSetup } from './admin-server.ts'
-import { entitiesOf, pluginTypes } from './plugins.ts'
+import { entitiesOf, pluginTypes, routePlugins } from './plugins.ts'
 
 /** Options of both Admin APIs. */
 export interface AdminApisOptions
   extends Omit<AdminOptions, 'streams' | 'listens'>,
-    Omit<GatewayAdminOptions, keyof AdminOptions | 'nodeId' | 'entities' | 'configurations'> {
+    Omit<GatewayAdminOptions, keyof AdminOptions | 'nodeId' | 'redaction'> {
   readonly config: Config
   /** Of this node in the cluster. */
   readonly name: string
@@ -82,16 +87,49 @@ export class AdminApis {
 function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
   const { config, plugins, name } = all
   const listens = api.flatMap((setting) => config[setting] ?? [])
+  const routeConfigurations = configurationFields(routePlugins(plugins))
   const createApp: AdminSetup['createApp'] = (streams) =>
     api[0] === 'admin_api_listen'
-      ? createAdmin({ ...all, listens, streams })
+      ? createAdmin({ ...all, listens, streams, otherConfigurations: [routeConfigurations] })
       : createGatewayAdmin({
           ...all,
           ...{ listens, streams, nodeId: uuidOf(name), plugins: pluginTypes(plugins) },
-          entities: entitiesOf(plugins),
-          configurations: new PluginShapes(plugins),
+          redaction: new Redaction(entitiesOf(plugins), new PluginShapes(plugins), routeConfigurations),
         })
   return { ...all, createApp }
+}
+
+/** Events show the configurations of routes' plugins as `explain` does; of an unknown plugin, only the names. */
+function configurationFields(plugins: readonly Plugin[]): ConfigurationFields {
+  const { name: table, fields } = gatewayTables.plugins
+  return {
+    table,
+    fieldsOf({ name }) {
+      const plugin = plugins.find((one) => one.name === name)
+      if (!plugin) return fields
+      const redact = (config: Json) => (isObject(config) ? maskedConfig(plugin, config) : mask)
+      return { ...fields, config: { type: 'table', redact } }
+    },
+  }
+}
+
+/**
+ * Returns the URL at which people on other machines reach the page, HTTPS if possible. A loopback address counts only if the
+ * whole cluster is on one machine.
+ * @param listeners   bound addresses by setting
+ * @param advertised  this node's address in the cluster
+ */
+export function pageUrl(listeners: Readonly<Record<string, string>>, advertised: string): string | null {
+  const own = parseAddress(advertised)?.host ?? ''
+  for (const [scheme, setting] of [
+    ['https', 'admin_ssl_listen'],
+    ['http', 'admin_listen'],
+  ] as const) {
+    const { host, port } = parseAddress(listeners[setting] ?? '') ?? {}
+    if (host === undefined || port === undefined || (isLoopback(host) && !isLoopback(own))) continue
+    return `${scheme}://${formatAddress({ host: ['0.0.0.0', '::'].includes(host) ? own : host, port })}`
+  }
+  return null
 }
 
 /** Tools expect the id of a node to be a UUID. */

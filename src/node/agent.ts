@@ -33,6 +33,7 @@ export interface AgentOptions {
     | 'purgeOnJoin'
     | 'staleness'
     | 'answers'
+    | 'load'
   >
   /** Limit of the node's own cache (L2), in estimated bytes. */
   readonly cacheBytes: number

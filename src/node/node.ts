@@ -39,9 +39,13 @@ import { createControlServer } from '../control/server.ts'
 import { makeToken, writeControlAccess } from '../control/token.ts'
 import { Database } from '../database/database.ts'
 import type { Retention } from '../event-log/log-pruner.ts'
+import { readTransactions } from '../event-log/transactions.ts'
 import type { KeyPair, Plugin } from '../plugins/plugin.ts'
 import { HostResolver } from '../proxy/outbound/host-resolver.ts'
-import { AdminApis, type AdminApisOptions, adminAddresses } from './admin-apis.ts'
+import { PostgresRowSearch } from '../store/row-search.ts'
+import { ClusterActivity } from './activity/cluster-activity.ts'
+import { activityAnswers, NodeActivity } from './activity/node-activity.ts'
+import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin-apis.ts'
 import { Agent } from './agent.ts'
 import { postgresDatastore } from './agent-datastore.ts'
 import { CacheView } from './cache-view.ts'
@@ -177,6 +181,7 @@ class Node implements RunningNode {
   /** Undefined without files to apply. */
   #files: FileApplier | undefined
   #workers!: WorkerPool
+  #activity: NodeActivity | undefined
   #cacheView!: CacheView
   #metrics!: Metrics
 
@@ -343,7 +348,12 @@ class Node implements RunningNode {
         autoJoin: config['cluster.auto-join'],
         purgeOnJoin: config['cluster.purge_on_join'],
         staleness: this.#staleness,
-        answers: { ...this.#targetMarks.answers, ...this.#storedResponses.answers },
+        answers: {
+          ...this.#targetMarks.answers,
+          ...this.#storedResponses.answers,
+          ...activityAnswers(() => this.#activity),
+        },
+        load: () => this.#activity?.load(),
       },
       cacheBytes: cacheBytesOf(config) * agentCacheShare,
       filterKeysMax: config.filter_keys_max,
@@ -427,10 +437,24 @@ class Node implements RunningNode {
 
   async #openWorkers(): Promise<void> {
     await this.#targetMarks.adopt(this.#agent.cluster, this.#services.clock)
+    this.#startActivity()
     await this.#workers.open()
     const { plain, tls } = this.#workers.addresses
     this.#addListener('proxy_listen', plain)
     this.#addListener('proxy_listen_ssl', tls)
+  }
+
+  #startActivity(): void {
+    const { cluster } = this.#agent
+    this.#activity = new NodeActivity({
+      ...{ workers: this.#workers, upstreams: this.#upstreams, clock: systemClock },
+      arrivals: () => cluster.arrivals.all,
+      addresses: () => ({
+        adminUrl: pageUrl(this.#listeners, cluster.address),
+        proxyPort: this.#workers.addresses.plain.port,
+      }),
+    })
+    this.#resources.use('activity', this.#activity).start()
   }
 
   async #openAdmin(): Promise<void> {
@@ -588,6 +612,12 @@ class Node implements RunningNode {
       ackTimeoutMs: config['cluster.ack_timeout'],
       runApart: this.#configurationThreads.run,
       cluster: this.#agent.cluster,
+      activity: new ClusterActivity({
+        cluster: this.#agent.cluster,
+        transactions: (request) => readTransactions(this.#database, request),
+        clock,
+      }),
+      rowSearch: new PostgresRowSearch(this.#database),
       log: this.#agent.events,
       cache: this.#cacheView,
       metrics: () => this.#metrics.text(),

@@ -30,7 +30,13 @@ import type { MetricsSnapshot } from './metrics-snapshot.ts'
 import type { RowWriter } from './row-writer.ts'
 import { SubjectSeries } from './subject-series.ts'
 import { type Stall, Watchdog } from './watchdog.ts'
-import type { ProxyAddresses, ProxySetup, WorkerSetup, WorkerStats } from './worker-protocol.ts'
+import type {
+  ProxyAddresses,
+  ProxySetup,
+  WorkerActivity,
+  WorkerSetup,
+  WorkerStats,
+} from './worker-protocol.ts'
 import { WorkerThread } from './worker-thread.ts'
 
 export interface WorkerPoolOptions {
@@ -198,6 +204,11 @@ export class WorkerPool {
   /** Adds what plugins have counted to `series`; without what a worker has that does not respond. */
   async collectSeries(series: SeriesTable): Promise<void> {
     await Promise.allSettled(this.#threads().map((thread) => thread.collectSeries(series)))
+  }
+
+  /** Calls `add` for each worker, and does not wait long for one that does not respond. */
+  async collectActivity(add: (activity: WorkerActivity) => void): Promise<void> {
+    await Promise.allSettled(this.#threads().map((thread) => thread.collectActivity(add)))
   }
 
   /** @throws {WorkerFailed} if a worker does not respond */

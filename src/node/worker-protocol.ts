@@ -1,8 +1,10 @@
 // Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
 import type { BalancingEnd } from '../balancing/balancing.ts'
 import type { Address } from '../base/address.ts'
+import type { RefusedRequest } from '../base/cluster-activity.ts'
 import type { LogFields, LogLevel } from '../base/logger.ts'
 import type { RequestExplanation } from '../base/request-explanation.ts'
+import type { RouteEntry } from '../base/traffic-counts.ts'
 import type { LinkEnd } from '../catalog/worker-link.ts'
 import type { PublicConfig } from '../config/config.ts'
 import type { KeyPair } from '../plugins/plugin.ts'
@@ -67,6 +69,12 @@ export interface WorkerSetup {
   readonly version: string
 }
 
+/** The requests of a worker since it was last asked. */
+export interface WorkerActivity {
+  readonly routes: readonly RouteEntry[]
+  readonly refusals: readonly RefusedRequest[]
+}
+
 /** Methods of a worker that the agent calls, one after the other except for `close`. */
 export interface WorkerMethods {
   /** Resolves once it can serve requests, with the thread's name (base/process.ts). */
@@ -77,6 +85,7 @@ export interface WorkerMethods {
   explain(request: ExplainedRequest): Promise<RequestExplanation>
   /** Returns the series that plugins have counted since the last call. */
   takeSeries(): readonly SeriesGrowth[]
+  takeActivity(): WorkerActivity
   /** Accepts no more requests and resolves once the open ones have finished; `cut` limits their time. */
   close(cut: boolean): Promise<void>
 }

@@ -23,7 +23,13 @@ import type { RowWriter } from './row-writer.ts'
 import { stackOf } from './stack.ts'
 import { ThreadRpc } from './thread-rpc.ts'
 import type { ThreadSample, WatchedThread } from './watchdog.ts'
-import type { ProxyAddresses, ProxySetup, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
+import type {
+  ProxyAddresses,
+  ProxySetup,
+  WorkerActivity,
+  WorkerMethods,
+  WorkerSetup,
+} from './worker-protocol.ts'
 
 export interface WorkerThreadOptions {
   readonly catalog: AgentCatalog
@@ -41,6 +47,8 @@ const openLimitMs = 10_000
 const explainLimitMs = 10_000
 /** Prometheus gives up after 10 s. */
 const collectLimitMs = 1000
+/** Other nodes wait a second for this node's answer. */
+const activityLimitMs = 500
 /** Interrupts wait for JavaScript: a thread that takes longer blocks outside of it. */
 const interruptLimitMs = 1000
 /** Enough for tens of samples. */
@@ -131,6 +139,11 @@ export class WorkerThread implements WatchedThread {
   async collectSeries(series: SeriesTable): Promise<void> {
     const collected = this.#worker.call('takeSeries').then((growths) => series.merge(growths))
     await this.#limit(collected, collectLimitMs, 'return its metrics')
+  }
+
+  /** Like `collectSeries`. */
+  async collectActivity(add: (activity: WorkerActivity) => void): Promise<void> {
+    await this.#limit(this.#worker.call('takeActivity').then(add), activityLimitMs, 'return its traffic')
   }
 
   /** False while it loads, which may block it for long. */

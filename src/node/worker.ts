@@ -10,6 +10,7 @@ import { currentThread } from '../base/process.ts'
 import { systemRandom } from '../base/random.ts'
 import type { RequestExplanation } from '../base/request-explanation.ts'
 import { SharedCache } from '../base/shared-cache.ts'
+import { RouteCounts } from '../base/traffic-counts.ts'
 import { WorkerCatalog } from '../catalog/worker-catalog.ts'
 import type { PublicConfig } from '../config/config.ts'
 import { api } from '../kong08/entities/api.ts'
@@ -29,6 +30,7 @@ import { HttpOutbound } from '../proxy/outbound/http-outbound.ts'
 import { UpstreamTlsContext } from '../proxy/outbound/upstream-tls-context.ts'
 import { PluginActivityTracker } from '../proxy/plugin-activity-tracker.ts'
 import { createProxy, type Gateway } from '../proxy/proxy.ts'
+import { RecentRefusals } from '../proxy/recent-refusals.ts'
 import type { ExplainedRequest } from '../proxy/request-explainer.ts'
 import { RouteTables } from '../proxy/routing/route-tables.ts'
 import { forEachKind, SubjectCounters, type SubjectKind, SubjectSlots } from '../proxy/subject-counters.ts'
@@ -36,7 +38,13 @@ import { createAgentClient } from './agent-client.ts'
 import { LocalCounters } from './counters/local-counters.ts'
 import { routePlugins } from './plugins.ts'
 import { workerLogger } from './worker-logger.ts'
-import type { ProxyAddresses, ProxySetup, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
+import type {
+  ProxyAddresses,
+  ProxySetup,
+  WorkerActivity,
+  WorkerMethods,
+  WorkerSetup,
+} from './worker-protocol.ts'
 
 class ProxyWorker implements WorkerMethods {
   readonly #setup: WorkerSetup
@@ -46,6 +54,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #counting: Counters & { readonly cluster: ClusterCounters }
   readonly #writer: Writer
   readonly #series = new SeriesTable(systemClock)
+  readonly #routeCounts = new RouteCounts()
+  readonly #refusals = new RecentRefusals()
   readonly #router = new Router()
   readonly #routes: RouteTables
   readonly #catalog: WorkerCatalog
@@ -142,6 +152,10 @@ class ProxyWorker implements WorkerMethods {
     return this.#series.take()
   }
 
+  takeActivity(): WorkerActivity {
+    return { routes: this.#routeCounts.take(), refusals: this.#refusals.take() }
+  }
+
   async close(cut: boolean): Promise<void> {
     const inbounds = [this.#inbound, this.#tlsInbound]
     await Promise.all(inbounds.map((inbound) => (cut ? inbound.stop() : inbound.drain())))
@@ -190,6 +204,8 @@ class ProxyWorker implements WorkerMethods {
       version: this.#setup.version,
       counters: this.#counters,
       subjects: this.#subjects,
+      routeCounts: this.#routeCounts,
+      refusals: this.#refusals,
       pluginActivity: this.#pluginActivity,
       logger,
       clock: systemClock,

@@ -75,10 +75,11 @@ function fieldsOf(fields: Fields): SchemaFields {
 }
 
 function fieldOf(field: Field): SchemaField {
-  const { default: usual, required } = field
+  const { default: usual, required, help } = field
   const isComputed = typeof usual === 'function'
   return {
     ...typeOf(field),
+    ...(help !== undefined && { description: help }),
     ...(usual !== undefined && !isComputed && { default: usual }),
     ...(required && !isComputed && { required }),
   }

@@ -13,6 +13,7 @@ import type { Duplex, Readable } from 'node:stream'
 import type { Clock } from '../base/clock.ts'
 import type { LogThrottle } from '../base/log-throttle.ts'
 import type { LogFields, Logger } from '../base/logger.ts'
+import type { RouteCounts } from '../base/traffic-counts.ts'
 import type { BodyLimit, ResponseObserver } from '../plugins/plugin.ts'
 import { BufferedResponse } from './buffered-response.ts'
 import { BodyRefused, http2Needed, PluginFailed, UpstreamFailed } from './errors.ts'
@@ -26,6 +27,7 @@ import type { PipedResponse } from './piped-body.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyCounters } from './proxy-counters.ts'
 import type { ProxyRequest } from './proxy-request.ts'
+import type { RecentRefusals } from './recent-refusals.ts'
 import { type Client, type GatewayResponse, http2Version, type IncomingRequest } from './request.ts'
 import type { RequestResolver, Resolution } from './request-resolver.ts'
 import { isBodilessStatus } from './response-encoding.ts'
@@ -42,6 +44,8 @@ export interface ActiveRequestDeps {
   readonly heldBytesMax: number
   readonly counters: ProxyCounters
   readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
+  readonly routeCounts: RouteCounts
+  readonly refusals: RecentRefusals
   readonly clock: Clock
   readonly logger: Logger
   readonly logThrottle: LogThrottle
@@ -90,6 +94,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   }
 
   start(): void {
+    this.#deps.counters.add('open', 1)
     const resolution = this.#deps.resolver.resolve(this.#incoming, this)
     if (resolution instanceof Promise) void resolution.then((resolution) => this.#onResolved(resolution))
     else this.#onResolved(resolution)
@@ -100,7 +105,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     return this.#abortController.signal
   }
 
-  #onResolved({ match, request, steps, response }: Resolution): void {
+  #onResolved({ match, request, steps, response, plugin }: Resolution): void {
     this.#isResolved = true
     this.#match = match
     this.#request = request
@@ -108,7 +113,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     try {
       if (match && !match.answer) this.#deps.counters.add('routed', 1)
       if (!this.#reply.isOpen) this.#finish()
-      else if (response) this.#respond(response)
+      else if (response) this.#respond(response, plugin)
       else if (request?.bodyLimit && request.isOverLimit)
         this.#respond(this.#bodyRefusal(request.bodyLimit.answer))
       else if (match && request) this.#forward(match, request)
@@ -306,6 +311,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       if (this.#status === undefined) {
         const page = this.#wording.errorPage(error, this.#incoming, this.#request)
         const { body, headers } = this.#wording.encode(page, this.#context)
+        this.#recordRefusal(page.status, headers, plugin)
         this.#sendWhole(new MutableResponse(page.status, headers), body)
       } else {
         this.#reply.abort()
@@ -321,11 +327,18 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   }
 
   /** Sends a response of the gateway or of a plugin. */
-  #respond(gatewayResponse: GatewayResponse): void {
+  #respond(gatewayResponse: GatewayResponse, plugin?: string): void {
     const { body, headers } = this.#wording.encode(gatewayResponse, this.#context)
+    this.#recordRefusal(gatewayResponse.status, headers, plugin)
     const response = this.#runHeadersPhase(gatewayResponse.status, headers)
     if (response.isBodyChanged && body.length > 0) void this.#sendChanged(response, body)
     else this.#sendWhole(response, response.isBodyDropped ? noBytes : body)
+  }
+
+  #recordRefusal(status: number, headers: Headers, plugin: string | undefined): void {
+    if (status < 400) return
+    const id = headers.get('x-kong-request-id')
+    this.#deps.refusals.record({ incoming: this.#incoming, id, route: this.#request?.route, status, plugin })
   }
 
   #buffer(response: MutableResponse, reason: string | undefined): void {
@@ -418,9 +431,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     for (const observer of this.#observers) observer.onClose?.()
     const { clock, counters, onFinish } = this.#deps
     const endedAt = clock.monotonic()
+    counters.add('open', -1)
     counters.countResponse(this.#status ?? clientClosedRequest)
     counters.observeLatency('request', endedAt - this.#startedAt)
-    this.#countForSubjects()
+    this.#countForSubjects(endedAt)
     try {
       this.#runLogPhase(endedAt)
     } finally {
@@ -428,12 +442,14 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     }
   }
 
-  #countForSubjects(): void {
+  #countForSubjects(endedAt: number): void {
     const match = this.#match
     if (!match || !this.#request || match.answer) return
-    const { subjects } = this.#deps
+    const { subjects, routeCounts } = this.#deps
     this.#countFor(subjects[match.wording.subject].of(match.subject.id as string))
-    const { service } = this.#request
+    const { route, service } = this.#request
+    if (route)
+      routeCounts.count(route.id as string, this.#status ?? clientClosedRequest, endedAt - this.#startedAt)
     if (service) this.#countFor(subjects.service.of(service.id as string))
   }
 

@@ -13,7 +13,7 @@ import {
  * Clients: `active` connections are open, of which `reading` have not sent a request yet, `writing` have one in
  * progress and `waiting` are idle. `accepted` and `handled` count all that were ever opened, `handshakesFailed` those
  * whose TLS handshake failed. Of all `requests`, `fast` were read in the fast lane, `http2` came over HTTP/2 and
- * `routed` matched a route or an API.
+ * `routed` matched a route or an API; `open` have no complete response yet.
  *
  * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened` counts all
  * that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a connection that had carried
@@ -30,6 +30,7 @@ const counterNames = [
   'fast',
   'http2',
   'routed',
+  'open',
   'handshakesFailed',
   'upstreamOpen',
   'upstreamInUse',
@@ -47,13 +48,15 @@ export const latencies = ['proxy', 'upstream', 'request'] as const
 export type Latency = (typeof latencies)[number]
 
 /** In ms, from a lookup in memory to the timeout of an upstream. */
-const boundsMs = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 60_000]
+export const latencyBoundsMs = [
+  0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 60_000,
+]
 
 const statusMin = 100
 const statusMax = 599
 const statusCount = statusMax - statusMin + 1
 
-const latencyLength = Histogram.lengthFor(boundsMs)
+const latencyLength = Histogram.lengthFor(latencyBoundsMs)
 const statusesAt = counterNames.length
 // After the statuses, one number counts values that HTTP does not have.
 const refusalsAt = statusesAt + statusCount + 1
@@ -63,7 +66,7 @@ const latenciesAt = failuresAt + upstreamFailureReasons.length
 /** Numbers that the counters of one worker take. */
 export const counterCount = latenciesAt + latencies.length * latencyLength
 
-const gauges = ['active', 'reading', 'writing', 'waiting', 'upstreamOpen', 'upstreamInUse'] as const
+const gauges = ['open', 'active', 'reading', 'writing', 'waiting', 'upstreamOpen', 'upstreamInUse'] as const
 
 export class ProxyCounters {
   readonly #counts: SharedCounters<Counter>
@@ -81,7 +84,7 @@ export class ProxyCounters {
     this.#latencies = Object.fromEntries(
       latencies.map((latency, i) => {
         const at = latenciesAt + i * latencyLength
-        return [latency, new Histogram(boundsMs, numbers.subarray(at, at + latencyLength))]
+        return [latency, new Histogram(latencyBoundsMs, numbers.subarray(at, at + latencyLength))]
       }),
     ) as Record<Latency, Histogram>
   }

@@ -5,6 +5,7 @@ import type { Deadline } from '../base/deadline.ts'
 import { LogThrottle } from '../base/log-throttle.ts'
 import { type Logger, silentLogger } from '../base/logger.ts'
 import type { RequestExplanation } from '../base/request-explanation.ts'
+import { RouteCounts } from '../base/traffic-counts.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Plugin, PluginHost } from '../plugins/plugin.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './active-request.ts'
@@ -19,6 +20,7 @@ import type { PluginActivityTracker } from './plugin-activity-tracker.ts'
 import { PluginChains } from './plugin-chains.ts'
 import { ProxyCounters } from './proxy-counters.ts'
 import { ReadConsistency } from './read-consistency.ts'
+import { RecentRefusals } from './recent-refusals.ts'
 import { type ExplainedRequest, explainRequest, type Resolving } from './request-explainer.ts'
 import { RequestResolver, type RequestResolverDeps } from './request-resolver.ts'
 import { RouteRouting } from './routing/route-routing.ts'
@@ -56,6 +58,9 @@ export interface ProxyOptions {
   readonly counters: Float64Array
   /** Default: requests are not counted by API, route and service. */
   readonly subjects?: Readonly<Record<SubjectKind, SubjectCounters>> | undefined
+  /** Default: objects that no one else reads. */
+  readonly routeCounts?: RouteCounts
+  readonly refusals?: RecentRefusals
   /** Default: plugin activity is not published. */
   readonly pluginActivity?: PluginActivityTracker | undefined
   readonly logger: Logger
@@ -111,6 +116,8 @@ export function createProxy(options: ProxyOptions): Gateway {
     routing,
     counters: new ProxyCounters(options.counters),
     subjects: options.subjects ?? forEachKind(() => new SubjectCounters()),
+    routeCounts: options.routeCounts ?? new RouteCounts(),
+    refusals: options.refusals ?? new RecentRefusals(),
     outbound,
     clock,
     logger,

@@ -39,6 +39,8 @@ export interface Resolution {
   readonly steps: readonly PluginStep[]
   /** Undefined when the request goes upstream. */
   readonly response: GatewayResponse | undefined
+  /** The plugin that gave the response, or failed. */
+  readonly plugin?: string | undefined
 }
 
 export interface RequestResolverDeps extends OpenOptions {
@@ -94,7 +96,7 @@ export class RequestResolver {
     const check = (resolution: Resolution) => {
       if (this.#isCurrent(input, match, view, revision)) return resolution
       // The result can't be used, not even a refusal: its plugin may be gone.
-      if (attempt === attemptsMax) return { ...resolution, response: changedTooOften }
+      if (attempt === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
       return this.#attempt(input, attempt + 1)
     }
     const resolution = this.#runAccessPhase(input, match, view)
@@ -127,6 +129,7 @@ export class RequestResolver {
       request,
       steps: phase.steps,
       response,
+      plugin: response && phase.current,
     })
     const onError = (error: unknown) => resolve(this.#errorResponse(error, match, request, phase.current))
     try {

@@ -79,7 +79,7 @@ export function hasValues(where: Filter): RawBuilder<unknown> {
   return conditions.length > 0 ? sql.join(conditions, sql` and `) : sql`true`
 }
 
-function hasTags(tags: IdPage['tags']): RawBuilder<unknown> {
+export function hasTags(tags: IdPage['tags']): RawBuilder<unknown> {
   if (!tags) return sql`true`
   // As above: no row has such a tag.
   const isStorable = (tag: string) => !tag.includes('\0')

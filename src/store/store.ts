@@ -40,6 +40,35 @@ export interface Listing {
   readonly total: number
 }
 
+export interface SearchRequest extends Pick<IdPage, 'tags' | 'size'> {
+  readonly where: Filter
+  /** By column, the ids of which it must have one; null if it must be unset. */
+  readonly oneOf: Readonly<Record<string, readonly string[] | null>>
+  /** Each must be part of one of `columns`, or of the `column` of a related row, in any letter case. */
+  readonly words: readonly string[]
+  readonly columns: readonly string[]
+  /** Rows of other entities whose column `other` equals the column `own`. */
+  readonly related: readonly {
+    readonly own: string
+    readonly entity: Entity
+    readonly other: string
+    readonly column: string
+  }[]
+  /** Ids of the rows that come first, in this order. */
+  readonly ranked?: readonly string[]
+  readonly sort: { readonly column: string; readonly isDescending: boolean }
+  readonly skipped: number
+}
+
+/** The most frequent first. */
+export type TagCounts = readonly { readonly tag: string; readonly rows: number }[]
+
+/** All methods throw {DatastoreAway} or {DatastoreError}. */
+export interface RowSearch {
+  search(entity: Entity, request: SearchRequest): Promise<Listing>
+  countTags(entity: Entity, size: number): Promise<TagCounts>
+}
+
 /** `row` is the image after the write, or before a removal. */
 export interface WrittenRow {
   readonly entity: string

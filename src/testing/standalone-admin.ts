@@ -4,6 +4,7 @@ import type { LogView } from '../admin-server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
 import { silentLogger } from '../base/logger.ts'
 import { systemRandom } from '../base/random.ts'
+import { figuresOf } from '../base/traffic-counts.ts'
 import type { AdminOptions } from '../kong08/admin/admin.ts'
 
 const emptyLog: LogView = {
@@ -19,13 +20,29 @@ export const emptyCluster: AdminOptions['cluster'] = {
   joinAt: async () => {},
 }
 
+const noRows = async () => ({ data: [], unanswered: [] })
+
+const noActivity: AdminOptions['activity'] = {
+  members: async () => ({ data: [], total: 0, node: 'gw-1', head: 0 }),
+  watchMembers: () => ({ end() {} }),
+  changes: async () => ({ ...(await noRows()), before: null }),
+  traffic: async () => ({
+    ...{ minutes: [], gateway_p99_ms: null, unanswered: [] },
+    recent: { ...figuresOf([], []), requests_per_s: 0 },
+  }),
+  ...{ routeTraffic: noRows, refusals: noRows, upstreams: noRows },
+  targets: async () => ({ ...(await noRows()), nodes: 1 }),
+}
+
 export const standaloneAdminOptions: Omit<AdminOptions, 'store' | 'streams'> &
-  Pick<GatewayAdminOptions, 'explain' | 'targetHealth' | 'responseCache'> = {
+  Pick<GatewayAdminOptions, 'explain' | 'targetHealth' | 'responseCache' | 'rowSearch'> = {
   log: emptyLog,
   plugins: [],
   publish: async () => ({ applied: 1, of: 1, lagging: [] }),
   ackTimeoutMs: 1000,
   cluster: emptyCluster,
+  activity: noActivity,
+  rowSearch: { search: async () => ({ rows: [], total: 0 }), countTags: async () => [] },
   explain: () => Promise.reject(new Error('there is no worker')),
   targetHealth: { health: () => undefined, mark: async () => ({ applied: 1, of: 1, lagging: [] }) },
   responseCache: {

@@ -4,11 +4,12 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../src/admin/admin.ts'
 import { EventStreams } from '../../src/admin-server/event-streams.ts'
+import { Redaction } from '../../src/admin-server/redaction.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { migrateUp, ownModules } from '../../src/database/migrate.ts'
 import { storedEntities } from '../../src/gateway/stored.ts'
-import { PluginShapes } from '../../src/kong08/admin/plugin-shapes.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
+import { PostgresRowSearch } from '../../src/store/row-search.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
 import { openDatabase } from './log.ts'
 import { testDatabase } from './postgres.ts'
@@ -25,8 +26,7 @@ export async function startGatewayAdmin(options: Options): Promise<GatewayAdmin>
     ...standaloneAdminOptions,
     streams: new EventStreams(standaloneAdminOptions),
     nodeId: '5b1f3c1e-8a2d-4f7e-9c3b-0d1e2f3a4b5c',
-    entities: storedEntities,
-    configurations: new PluginShapes([]),
+    redaction: new Redaction(storedEntities),
     ...options,
   })
   const server = createServer(app.callback()).listen(0, '127.0.0.1')
@@ -46,7 +46,11 @@ export async function startGatewayAdminOnPostgres(options: Omit<Options, 'store'
   const test = await testDatabase()
   const database = openDatabase(test)
   await migrateUp(database.primary, ownModules, systemClock)
-  const admin = await startGatewayAdmin({ ...options, store: new PostgresStore(database) })
+  const admin = await startGatewayAdmin({
+    ...options,
+    store: new PostgresStore(database),
+    rowSearch: new PostgresRowSearch(database),
+  })
   return {
     ...admin,
     async stop() {

@@ -9,11 +9,6 @@ export function fillBlock(page: string, source: string, text: string): string {
   return `${page.slice(0, from)}\n\n${text}\n\n${page.slice(to)}`
 }
 
-/** @throws {Error} as `fillBlock` */
-export function blockOf(page: string, source: string): string {
-  return page.slice(...locateBlock(page, source))
-}
-
 function locateBlock(page: string, source: string): [from: number, to: number] {
   const begin = beginOf(source)
   const from = page.indexOf(begin) + begin.length

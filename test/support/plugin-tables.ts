@@ -1,12 +1,14 @@
 // The parts of the pages about plugins that are made from the configuration of the plugins.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Help } from '../../src/admin/help/help.ts'
+import { pluginHelp, sharedHelp } from '../../src/admin/help/plugin-help.ts'
 import type { Field as SchemaField, Fields as SchemaFields } from '../../src/gateway/schema.ts'
 import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
 import type { Plugin } from '../../src/plugins/plugin.ts'
 import { pluginTypeOf } from '../../src/plugins/plugin-type.ts'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
-import { blockOf, fillBlock } from './generated-block.ts'
+import { fillBlock } from './generated-block.ts'
 import { root } from './sources.ts'
 
 /** Plugins for APIs by priority; a star marks those that can be configured for one consumer. */
@@ -44,8 +46,8 @@ const fieldsOf: ReadonlyMap<string, SchemaFields> = new Map(
 export const pluginPages = gatewayPlugins.map(({ name }) => ({
   path: pathOf(name),
   make() {
-    const [text = '', written = ''] = readPage(name).split(fieldsHeading)
-    return `${text}${fieldsHeading}${fieldTable(name, written)}\n`
+    const [text = ''] = readPage(name).split(fieldsHeading)
+    return `${text}${fieldsHeading}${fieldTable(name)}\n`
   },
 }))
 
@@ -67,7 +69,7 @@ export function pluginsPage(page: string): string {
   const filled = fillBlock(page, 'order', `${plugins.map(({ name }) => name).join(', ')}.`)
   return Object.entries(sharedFields).reduce((text, [group, names]) => {
     const fields = names.flatMap((name) => membersOf(name, sharedField(name)))
-    return fillBlock(text, group, table(Object.fromEntries(fields), blockOf(text, group)))
+    return fillBlock(text, group, table(Object.fromEntries(fields), sharedHelp))
   }, filled)
 }
 
@@ -82,7 +84,7 @@ function membersOf(name: string, field: SchemaField): [string, SchemaField][] {
   return Object.entries(field.fields).map(([member, inner]) => [`${name}.${member}`, inner])
 }
 
-function fieldTable(plugin: string, written: string): string {
+function fieldTable(plugin: string): string {
   const fields = Object.entries(fieldsOf.get(plugin) ?? {})
   const groupOf = ([name, field]: [string, SchemaField]) =>
     Object.keys(sharedFields).find(
@@ -94,20 +96,14 @@ function fieldTable(plugin: string, written: string): string {
     return `${names} ([${group.replace('-', ' ')}](../plugins.md#${group}))`
   })
   return [
-    ...(own.length > 0 ? [table(Object.fromEntries(own), written)] : []),
+    ...(own.length > 0 ? [table(Object.fromEntries(own), pluginHelp[plugin] ?? {})] : []),
     ...(others.length > 0 ? [`${own.length > 0 ? 'Also' : 'Fields:'} ${others.join(', ')}.`] : []),
   ].join('\n\n')
 }
 
-/**
- * Types and defaults come from the schema. What a field means is written in the page, and stays.
- *
- * @param written  the table as it was, with the meanings; fields that share a row there still do if they are alike
- */
-function table(fields: SchemaFields, written: string): string {
-  const meanings = new Map(
-    [...written.matchAll(/^\| (`[^|]*) \| [^|]* \| (.*) \|$/gm)].map(([, names = '', text]) => [names, text]),
-  )
+/** Fields that share a text share a row, if their types and defaults are alike. */
+function table(fields: SchemaFields, help: Help): string {
+  const meanings = new Map(Object.entries(help).map(([names, text]) => [inCode(names.split(' ')), text]))
   const described = Object.entries(fields).map(([name, field]) => [`\`${name}\``, describe(field)] as const)
   const rows = Map.groupBy(described, ([name, values]) => {
     const names = [...meanings.keys()].find((names) => names.split(', ').includes(name))

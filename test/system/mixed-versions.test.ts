@@ -56,6 +56,15 @@ describe('version 0.1.0 beside this one', () => {
   }
   const statuses = (path: string) => Promise.all(nodes.map(async (node) => (await node.call(path)).status))
 
+  it('lists the older node as one that answers, and names it where it lacks the data', async () => {
+    const read = async (path: string) => (await (nodes[0] as NodeProcess).askGateway('GET', path)).body
+    await until(async () => (await read('/cluster')).data.every(({ answers }: JsonObject) => answers))
+    const { data, node } = await read('/cluster')
+    const older = data.find(({ name }: JsonObject) => name !== node)
+    expect(older).to.include({ status: 'alive', open_requests: null })
+    expect((await read('/cluster/traffic')).unanswered).to.deep.equal([older.name])
+  })
+
   it('serves what the other version has written from the next request on', async () => {
     for (const [i, node] of nodes.entries()) {
       const name = `api-${i}`

@@ -7,15 +7,17 @@ import { isStorable } from '../parameters.ts'
 import { send, sendNothing } from '../reply.ts'
 import { parametersOf } from '../request.ts'
 import {
+  booleanSchema,
   count,
   jsonResponse,
+  nullable,
   objectOf,
   pathParameter,
   queryParameter,
   type Route,
-  type Schema,
   text,
 } from '../route.ts'
+import type { ActivityView } from './activity.ts'
 
 const states = ['alive', 'leaving', 'left', 'failed']
 
@@ -31,38 +33,56 @@ export interface ClusterView {
 
 const memberSchema = { name: text, address: text, status: { ...text, enum: states } }
 
-export function clusterRoutes(cluster: ClusterView): readonly Route[] {
-  return [membersRoute(cluster), positionsRoute(cluster), ...leaveRoutes(cluster), joinRoute(cluster)]
+const detailsSchema = {
+  since: { ...count, description: 'start of the status, in milliseconds since 1970' },
+  answers: booleanSchema,
+  ...{ version: nullable('string'), uptime_ms: nullable('integer') },
+  ...{ applied: nullable('integer'), lag: nullable('integer'), open_requests: nullable('integer') },
+  requests: { ...nullable('integer'), description: 'in the last 5 minutes' },
+  errors: { ...nullable('integer'), description: 'responses among them with a status from 500' },
+  admin_url: { ...nullable('string'), description: 'null if other machines cannot reach it' },
+  proxy_port: nullable('integer'),
 }
 
-function membersRoute(cluster: ClusterView): Route {
-  const data = { type: 'array', items: objectOf(memberSchema) }
+/** @param activity  asks the members for details; undefined for the list that Kong 0.8 has */
+export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): readonly Route[] {
+  return [
+    membersRoute(cluster, activity),
+    positionsRoute(cluster),
+    ...leaveRoutes(cluster),
+    joinRoute(cluster),
+  ]
+}
+
+function membersRoute(cluster: ClusterView, activity: ActivityView | undefined): Route {
+  const data = { type: 'array', items: objectOf({ ...memberSchema, ...(activity && detailsSchema) }) }
+  const ownSchema = activity && { node: { ...text, description: 'the one that answers' }, head: count }
+  const plainList = () => ({
+    data: cluster.members().map(({ name, address, status }) => ({ name, address, status })),
+  })
   return {
     method: 'get',
     path: '/cluster',
     summary: 'The members of the cluster, as this node knows them',
     parameters: [queryParameter('status', 'only those in this state', { enum: [...states, 'active'] })],
-    responses: { 200: jsonResponse('All at once', objectOf({ data, total: count })) },
+    responses: { 200: jsonResponse('All at once', objectOf({ data, total: count, ...ownSchema })) },
     async handle(ctx) {
       const { status } = await parametersOf(ctx)
       // Kong 0.8's documentation also uses the name `active`.
       const wanted = status === 'active' ? 'alive' : status
-      const data = cluster
-        .members()
-        .filter((member) => wanted === undefined || member.status === wanted)
-        .map(({ name, address, status }) => ({ name, address, status }))
-      send(ctx, 200, { data, total: data.length })
+      const list = (await activity?.members()) ?? plainList()
+      const data = list.data.filter((member) => wanted === undefined || member.status === wanted)
+      send(ctx, 200, { ...list, data, total: data.length })
     },
   }
 }
 
 function positionsRoute(cluster: ClusterView): Route {
-  const nullable = (type: string): Schema => ({ type: [type, 'null'], minimum: 0 })
   const member = objectOf({
     ...memberSchema,
-    applied: { ...nullable('integer'), description: 'up to where it has applied the log' },
-    lag: { ...nullable('integer'), description: 'events that it has not' },
-    freshness: { ...nullable('number'), description: 'ms since it was certain to miss nothing' },
+    applied: { ...nullable('integer'), minimum: 0, description: 'up to where it has applied the log' },
+    lag: { ...nullable('integer'), minimum: 0, description: 'events that it has not' },
+    freshness: { ...nullable('number'), minimum: 0, description: 'ms since it was certain to miss nothing' },
     propagation: {
       type: 'object',
       additionalProperties: { type: 'number' },

@@ -1,6 +1,5 @@
 // /cluster/events: the change log, as pages or as a stream.
 import type { RouterContext } from '@koa/router'
-import type { Entity } from '../../entities/define.ts'
 import {
   type EventQuery,
   nextEventsUrl,
@@ -12,7 +11,7 @@ import {
 } from '../event-query.ts'
 import type { EventStreams } from '../event-streams.ts'
 import type { LogView } from '../log-view.ts'
-import { type ConfigurationFields, nodesTable, Redaction } from '../redaction.ts'
+import { nodesTable, type Redaction } from '../redaction.ts'
 import { send, sendNothing } from '../reply.ts'
 import { addressOf, parametersOf } from '../request.ts'
 import {
@@ -25,19 +24,19 @@ import {
   type Route,
   text,
 } from '../route.ts'
+import type { ActivityView } from './activity.ts'
 
 export interface EventSources {
   readonly log: LogView
   readonly streams: EventStreams
+  readonly activity: ActivityView
 }
 
 export function eventRoutes(
-  { log, streams }: EventSources,
-  entities: readonly Entity[],
-  configurations: ConfigurationFields,
+  { log, streams, activity }: EventSources,
+  redaction: Redaction,
 ): readonly Route[] {
-  const redaction = new Redaction(entities, configurations)
-  const logged = entities.filter(({ logged = true }) => logged).map(({ name }) => name)
+  const logged = redaction.entities.filter(({ logged = true }) => logged).map(({ name }) => name)
   const names = [...logged, nodesTable, 'log']
 
   const sendPage = async (ctx: RouterContext, query: EventQuery): Promise<void> => {
@@ -54,7 +53,7 @@ export function eventRoutes(
     })
   }
 
-  const stream = (ctx: RouterContext, { since, filter }: EventQuery): void => {
+  const stream = (ctx: RouterContext, { since, filter, members }: EventQuery): void => {
     const last = ctx.get('Last-Event-ID').trim()
     streams.open({
       response: ctx.res,
@@ -64,6 +63,7 @@ export function eventRoutes(
       filter,
       show: (event) => redaction.show(event),
       log,
+      watchMembers: members ? (onChange) => activity.watchMembers(onChange) : undefined,
     })
     ctx.respond = false
   }
@@ -79,6 +79,11 @@ export function eventRoutes(
         queryParameter('size', 'events a page', { ...count, maximum: sizeMax, default: sizeDefault }),
         queryParameter('entity', 'only events of this collection', enumOf(names)),
         queryParameter('operation', 'only events of this kind', enumOf(operations)),
+        queryParameter(
+          'members',
+          'of a stream: adds an event `member` for each new status of a node',
+          booleanSchema,
+        ),
         headerParameter('Last-Event-ID', 'of a stream: goes before `since`', count),
       ],
       responses: {

@@ -1,16 +1,16 @@
 // /tags: which rows have which tags.
 import type { RouterContext } from '@koa/router'
 import { send } from '../../admin-server/reply.ts'
-import { jsonResponse, objectOf, pathParameter, type Route } from '../../admin-server/route.ts'
+import { count, jsonResponse, objectOf, pathParameter, type Route } from '../../admin-server/route.ts'
 import type { Json } from '../../base/json.ts'
 import { isUuid } from '../../entities/uuid.ts'
 import { schemaViolation } from '../../gateway/errors.ts'
 import { Fault, RecordFaults } from '../../gateway/fault.ts'
 import type { Entity } from '../../gateway/schema.ts'
-import type { Store } from '../../store/store.ts'
+import type { RowSearch, Store } from '../../store/store.ts'
 import { tableOf } from '../entity-reader.ts'
 import { pageBody, parseOffset, parseSize } from '../listing.ts'
-import { refuse } from '../refusal.ts'
+import { nothingFound, refuse } from '../refusal.ts'
 
 /** The tags before a place in the list: all of earlier entities, of rows up to `after`, and `skipped` further ones. */
 type Place = readonly [entity: string, after: string | null, skipped: number]
@@ -21,7 +21,10 @@ interface Tagged {
   readonly end: Place
 }
 
-export function tagRoutes(store: Store, entities: Iterable<Entity>): readonly Route[] {
+/** More than one line of a page can show. */
+const countedTagsMax = 20
+
+export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable<Entity>): readonly Route[] {
   const names = [...entities]
     .filter(({ fields }) => fields.tags)
     .map(({ name }) => name)
@@ -79,6 +82,24 @@ export function tagRoutes(store: Store, entities: Iterable<Entity>): readonly Ro
       parameters: [pathParameter('tag', 'as rows have it')],
       responses,
       handle: (ctx) => list(ctx, ctx.params.tag),
+    },
+    {
+      method: 'get',
+      path: '/tag-counts/:entity',
+      summary: 'Counts the rows of an entity, and those with each of its most frequent tags',
+      parameters: [pathParameter('entity', 'e.g. `routes`')],
+      responses: {
+        200: jsonResponse('The counts', objectOf({ total: count, data: { type: 'array' } })),
+        404: 'No such entity has tags',
+      },
+      async handle(ctx) {
+        const name = ctx.params.entity as string
+        const table = names.includes(name) ? tableOf(name) : refuse(nothingFound)
+        send(ctx, 200, {
+          total: await store.count(table),
+          data: await rowSearch.countTags(table, countedTagsMax),
+        })
+      },
     },
   ]
 }

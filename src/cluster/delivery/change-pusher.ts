@@ -35,6 +35,7 @@ export interface ChangePusherDeps {
   /** Returns false for failed, left and unknown nodes. Writes do not wait for them. */
   readonly mayAcknowledge: (name: string) => boolean
   readonly self: () => Pick<Recipient, 'name' | 'life'>
+  readonly onAcknowledged?: (name: string, position: Position) => void
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -172,7 +173,10 @@ export class ChangePusher {
     if (known === undefined && position > change.position) return false
     if (position < change.position || known !== digest || !(await applier.contains(change)))
       logger.warn('member acknowledged another history', { member: name, position })
-    else if (acknowledgements.record(name, life)) this.#counts.add('acknowledged')
+    else if (acknowledgements.record(name, life)) {
+      this.#counts.add('acknowledged')
+      this.#deps.onAcknowledged?.(name, change.position)
+    }
     return true
   }
 }

@@ -14,8 +14,8 @@ export class Propagation {
   readonly histograms: Readonly<Record<DeliveryPath, Histogram>>
   readonly #clock: Clock
   readonly #last: LastTimes = {}
-  /** Difference between the database's clock and this machine's; undefined before the first heartbeat. */
-  #offsetMs: number | undefined
+  /** Bounds of the difference between the database's clock and this machine's; undefined before the first heartbeat. */
+  #offsetMs: { readonly least: number; readonly most: number } | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -29,17 +29,26 @@ export class Propagation {
   }
 
   /**
-   * Records that the database's clock showed `now` between `sentAt` and this call. The error is at most half of that
-   * time.
+   * Records that the database's clock showed `now` between `sentAt` and this call. A slow answer leaves the bounds of earlier
+   * ones, unless it contradicts them: then a clock has drifted or was set.
    */
   setDatabaseTime(now: number, sentAt: ClockReading): void {
-    this.#offsetMs = now - (sentAt.wall + this.#clock.now()) / 2
+    const measured = { least: now - this.#clock.now(), most: now - sentAt.wall }
+    const known = this.#offsetMs ?? measured
+    const both = { least: Math.max(known.least, measured.least), most: Math.min(known.most, measured.most) }
+    this.#offsetMs = both.least <= both.most ? both : measured
+  }
+
+  /** Estimates the time on the database's clock; undefined before the first heartbeat. */
+  databaseTime(): number | undefined {
+    const offset = this.#offsetMs
+    return offset && this.#clock.now() + (offset.least + offset.most) / 2
   }
 
   record(events: readonly LogEvent[], path: DeliveryPath): void {
-    const at = events[0] && committedAt(events[0])
-    if (at === undefined || this.#offsetMs === undefined) return
-    const tookMs = Math.max(0, this.#clock.now() + this.#offsetMs - at)
+    const [at, now] = [events[0] && committedAt(events[0]), this.databaseTime()]
+    if (at === undefined || now === undefined) return
+    const tookMs = Math.max(0, now - at)
     this.#last[path] = tookMs
     this.histograms[path].observe(tookMs)
   }

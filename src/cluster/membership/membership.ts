@@ -32,6 +32,8 @@ export interface MembershipDeps {
   readonly onProgress: (member: string, progress: Progress, askedAt: ClockReading) => void
   /** This node's generation has ended, or may have. If `certain` is false, the datastore must be asked. */
   readonly onFenced: (certain: boolean) => void
+  /** Another member has a new status. */
+  readonly onStatus?: (member: Member) => void
   /** This node or another member failed and returned in the same generation. */
   readonly onReturned: (member: Pick<Member, 'name' | 'life'>) => void
 }
@@ -216,6 +218,7 @@ export class Membership {
         const { name, address, life } = event.member
         const line = event.kind === 'failed' ? 'warn' : 'info'
         logger[line](`member ${event.kind}`, { member: name, address, life })
+        this.#deps.onStatus?.(event.member)
         if (event.kind === 'back') onReturned(event.member)
       }
     }

@@ -14,8 +14,10 @@ import {
 } from '../../admin-server/admin-server.ts'
 import { AdminError, methodNotAllowed } from '../../admin-server/errors.ts'
 import { withSpecification } from '../../admin-server/openapi.ts'
+import { type ConfigurationFields, Redaction } from '../../admin-server/redaction.ts'
 import { send } from '../../admin-server/reply.ts'
 import type { Route } from '../../admin-server/route.ts'
+import { activityRoutes } from '../../admin-server/routes/activity.ts'
 import { cacheRoutes } from '../../admin-server/routes/cache.ts'
 import { type ClusterView, clusterRoutes } from '../../admin-server/routes/cluster.ts'
 import { type EventSources, eventRoutes } from '../../admin-server/routes/events.ts'
@@ -39,6 +41,8 @@ export interface AdminOptions extends AdminServerOptions, CrudOptions, EventSour
   readonly plugins: readonly Plugin[]
   readonly cache: ApiCache
   readonly cluster: ClusterView
+  /** Those of the other model, whose events are in the same log. */
+  readonly otherConfigurations?: readonly ConfigurationFields[]
   /** Returns the node's metrics in Prometheus' text format. */
   readonly metrics: () => Promise<string>
 }
@@ -90,6 +94,11 @@ function createRoutes(options: AdminOptions): readonly Route[] {
   const shapes = new PluginShapes(plugins)
   const pluginEntities = plugins.flatMap(({ entities }) => entities)
   const entities = [...coreEntities, ...pluginEntities]
+  const redaction = new Redaction(
+    [...entities, ...storedEntities],
+    shapes,
+    ...(options.otherConfigurations ?? []),
+  )
   const routes = [
     ...informationRoutes(tools, options, plugins, entities),
     ...probeRoutes(options),
@@ -99,7 +108,8 @@ function createRoutes(options: AdminOptions): readonly Route[] {
     ...pluginRoutes(tools, plugins, shapes),
     ...cacheRoutes(withApiTable(options.cache)),
     ...clusterRoutes(options.cluster),
-    ...eventRoutes(options, [...entities, ...storedEntities], shapes),
+    ...eventRoutes(options, redaction),
+    ...activityRoutes(options.activity, redaction),
     metricsRoute(options.metrics),
   ]
   const routed = [...coreEntities, ...pluginEntities.filter(({ owner, collection }) => owner || collection)]

@@ -18,6 +18,8 @@ describe('the cluster query', () => {
     members: () => [member('self', 'alive'), member('dead', 'failed'), member('gone', 'left')],
     self: () => 'self',
     peer: () => undefined,
+    isAway: () => false,
+    lastPosition: () => undefined,
     rows: async () => [
       row('self'),
       row('dead'),

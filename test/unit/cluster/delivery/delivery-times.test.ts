@@ -30,6 +30,18 @@ describe('propagation times', () => {
     expect(push.counts[push.bounds.indexOf(50)]).to.equal(1)
   })
 
+  it("keep the estimate of the database's clock after a slow answer, but not after the clock was set", () => {
+    const clock = new ManualClock()
+    const propagation = new Propagation(clock)
+    const measure = (offsetMs: number, answerMs: number) => {
+      const sentAt = readClocks(clock)
+      clock.advance(answerMs)
+      propagation.setDatabaseTime(sentAt.wall + 1 + offsetMs, sentAt)
+      return Number(propagation.databaseTime()) - clock.now()
+    }
+    expect([measure(500, 2), measure(500, 400), measure(9000, 2)]).to.deep.equal([500, 500, 9000])
+  })
+
   it('are never negative, whatever the clocks show', () => {
     const propagation = new Propagation(new ManualClock())
     propagation.setDatabaseTime(0, { monotonic: 0, wall: 0 })

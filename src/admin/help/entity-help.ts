@@ -1,0 +1,123 @@
+// The meanings of the fields of entities, for schema documents.
+import type { Help } from './help.ts'
+
+export const commonHelp: Help = {
+  tags: 'words by which lists and files select it',
+  consumer: 'the consumer that it belongs to',
+}
+
+const active = (names: string) => names.replaceAll(/\S+/g, 'healthchecks.active.$&')
+const passive = (names: string) => names.replaceAll(/\S+/g, 'healthchecks.passive.$&')
+const both = (names: string) => `${active(names)} ${passive(names)}`
+
+export const entityHelp: Readonly<Record<string, Help>> = {
+  services: {
+    name: 'letters, digits and `.-_~`',
+    protocol: 'how Troop speaks to the service',
+    host: 'name or address of its server, or the name of an upstream with several servers',
+    port: 'its port; targets of an upstream have their own',
+    path: 'put before the path of each request',
+    retries: 'further attempts after a failure, if the request may be repeated',
+    connect_timeout: 'ms to wait for a connection',
+    write_timeout: 'ms that sending a request may stall',
+    read_timeout: 'ms that the response may stall',
+    enabled: 'its routes take requests',
+    client_certificate: 'the certificate that Troop presents to the service',
+    ca_certificates:
+      'ids of the authorities that may have issued its certificate; those of the node if not set',
+    tls_verify: 'check its certificate; as `proxy.upstream_verify` says if not set',
+    tls_verify_depth: 'most certificates between its own and the authority',
+  },
+  routes: {
+    name: 'letters, digits and `.-_~`',
+    service: 'gets the requests; without one, a plugin has to respond',
+    protocols: 'what clients may speak; `tcp`, `tls` and `udp` are stored, but not served',
+    methods: 'any if none is chosen',
+    hosts: '`*` stands for one or more names at an end; any host if not set',
+    paths: 'beginnings of the path, or regular expressions after `~`; any path if not set',
+    headers: 'headers that requests must have, each with one of its values',
+    snis: 'server names that TLS clients ask for',
+    'sources destinations': 'for `tcp`, `tls` and `udp`: each with `ip`, `port` or both',
+    https_redirect_status_code: 'status for plain HTTP if the route takes HTTPS alone',
+    regex_priority: 'of two regular expressions that match, the higher one wins',
+    strip_path: 'remove what matched: with the path `/orders`, `/orders/7` arrives as `/7`',
+    path_handling: 'no effect: a slash joins the path of the service and that of the request',
+    preserve_host: "send the client's `Host` to the service",
+    request_buffering: 'send the length of short bodies that come without one',
+    response_buffering: 'no effect: responses are passed on as they come',
+  },
+  consumers: {
+    username: 'services get it as `X-Consumer-Username`; this or `custom_id` is required',
+    custom_id: 'its id in your own systems; services get it as `X-Consumer-Custom-ID`',
+  },
+  plugins: {
+    instance_name: 'a name for this configuration',
+    route: 'only for the requests of this route',
+    service: 'only for the requests of this service',
+    consumer: 'only for the requests of this consumer; with none of the three, it is for all requests',
+    protocols: 'only for requests with these protocols',
+    enabled: 'the plugin runs',
+  },
+  certificates: {
+    cert: 'in PEM, followed by intermediate certificates; or `{vault://env/name}`',
+    key: 'its private key in PEM; or `{vault://env/name}`',
+    'cert_alt key_alt': 'a second pair with another type of key, such as ECDSA beside RSA',
+    snis: 'server names for which clients get it; `*` stands for names at an end',
+  },
+  upstreams: {
+    name: 'services with this host use the targets',
+    algorithm: 'how the target of a request is chosen',
+    hash_on: 'requests that are equal in this go to the same target',
+    hash_fallback: 'used if a request lacks that',
+    'hash_on_header hash_fallback_header': 'name of the header',
+    hash_on_cookie: 'name of the cookie; it is set if it is missing',
+    hash_on_cookie_path: 'path of that cookie',
+    'hash_on_query_arg hash_fallback_query_arg': 'name of the query parameter',
+    'hash_on_uri_capture hash_fallback_uri_capture': "name of the group in the route's regular expression",
+    slots: 'size of the ring for consistent hashing',
+    host_header: "`Host` of requests to the targets; the target's own if not set",
+    client_certificate: 'the certificate that Troop presents to the targets',
+    use_srv_name: 'send the name in an SRV record as `Host`',
+    'healthchecks.threshold': 'percent of the weight that must be healthy; below it, requests get 503',
+    [active('type')]: 'protocol of the probes',
+    [passive('type')]: 'protocol of the requests',
+    [active('timeout')]: 'seconds to wait for a probe',
+    [active('concurrency')]: 'probes at once',
+    [active('http_path')]: 'path that probes ask for',
+    [active('https_sni')]: 'server name of probes over TLS',
+    [active('https_verify_certificate')]: 'probes check the certificate',
+    [active('headers')]: 'headers of the probes',
+    [active('healthy.interval')]: 'seconds between probes of a healthy target; 0: none',
+    [active('unhealthy.interval')]: 'seconds between probes of a target that is out; 0: none',
+    [both('healthy.successes')]: 'good responses after which a target is back; 0: never',
+    [both('healthy.http_statuses')]: 'statuses that count as good',
+    [both('unhealthy.http_statuses')]: 'statuses that count as failures',
+    [both('unhealthy.tcp_failures')]: 'failed connections after which a target is out; 0: never',
+    [both('unhealthy.timeouts')]: 'timeouts after which a target is out; 0: never',
+    [both('unhealthy.http_failures')]: 'failing statuses after which a target is out; 0: never',
+  },
+  targets: {
+    target: '`host:port`; port 8000 if it has none',
+    weight: 'its share of the requests, beside the weights of the others; 0: no requests',
+  },
+  keyauth_credentials: { key: 'clients send it as `apikey`; random if not set' },
+  basicauth_credentials: { username: 'of the login', password: 'stored as a hash' },
+  hmacauth_credentials: {
+    username: 'as signatures name it',
+    secret: 'key of the signatures; random if not set',
+  },
+  jwt_secrets: {
+    key: 'the claim `iss` of its tokens; random if not set',
+    secret: 'for the HS algorithms; random if not set',
+    rsa_public_key: 'in PEM, for the other algorithms',
+    algorithm: 'how its tokens are signed',
+  },
+  oauth2_credentials: {
+    name: 'of the application',
+    'client_id client_secret': 'random if not set',
+    hash_secret: 'store the secret as a hash',
+    client_type: 'a `public` one cannot keep a secret',
+    redirect_uris: 'where users may be sent after they have agreed',
+  },
+  acls: { group: 'as `allow` and `deny` of the acl plugin name it' },
+}

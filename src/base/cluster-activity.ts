@@ -1,0 +1,175 @@
+// Responses of the Admin API about the running cluster, as the page reads them. Members are only ever added. Times are
+// milliseconds since 1970.
+import type { Row } from './json.ts'
+import type { Position } from './stamp.ts'
+
+export type MemberState = {
+  readonly name: string
+  readonly address: string
+  readonly status: string
+  /** Start of the status, as this node saw it. */
+  readonly since: number
+}
+
+/** Null stands for unknown, as with a node that does not answer. */
+export type MemberDetails = MemberState & {
+  readonly answers: boolean
+  readonly version: string | null
+  readonly uptime_ms: number | null
+  readonly applied: Position | null
+  readonly lag: number | null
+  readonly open_requests: number | null
+  /** Counts of the last 5 minutes. Errors have a status from 500. */
+  readonly requests: number | null
+  readonly errors: number | null
+  /** Null also if other machines can't reach it. */
+  readonly admin_url: string | null
+  readonly proxy_port: number | null
+}
+
+export type MemberList = {
+  readonly data: readonly MemberDetails[]
+  readonly total: number
+  /** Name of the node that answers. */
+  readonly node: string
+  readonly head: Position
+}
+
+/** Lists the nodes whose part is missing from a response. */
+export type Unanswered = { readonly unanswered: readonly string[] }
+
+/** An event with masked secrets. */
+export type ShownEvent = {
+  readonly position: Position
+  readonly first: Position
+  readonly at: number
+  readonly entity: string
+  readonly operation: string
+  readonly actor: string | null
+  readonly changed?: readonly string[]
+  readonly old: Row | null
+  readonly new: Row | null
+}
+
+/** A transaction. */
+export type Change = {
+  /** Position of its last event, as in `X-Troop-Position`. */
+  readonly position: Position
+  readonly first: Position
+  /** Its first event, or the first that matches the search. */
+  readonly event: ShownEvent
+  /** The node that took the write; null if unknown. */
+  readonly writer: string | null
+  /** By node, the ms from the commit until it had the change. Nodes keep these for their last 50 changes. */
+  readonly nodes: Readonly<Record<string, number>>
+}
+
+export type ChangeList = Unanswered & {
+  /** Newest first. */
+  readonly data: readonly Change[]
+  /** The value of `before` for the next page; null at the end of the log. */
+  readonly before: Position | null
+}
+
+export type TrafficFigures = {
+  readonly requests: number
+  /** Responses with a status from 500. */
+  readonly errors: number
+  /** Responses with a status from 400 to 499. */
+  readonly client_errors: number
+  /** Estimated from a histogram; null without requests. */
+  readonly p50_ms: number | null
+  readonly p99_ms: number | null
+}
+
+/** The figures of the last 5 minutes. */
+export type RecentTraffic = TrafficFigures & {
+  /** Over the current and the previous minute. */
+  readonly requests_per_s: number
+}
+
+export type TrafficMinute = TrafficFigures & {
+  readonly at: number
+  /** Below 60 for the current minute, and for the one in which the nodes started. */
+  readonly seconds: number
+}
+
+export type Traffic = Unanswered & {
+  /** Oldest first. */
+  readonly minutes: readonly TrafficMinute[]
+  readonly recent: RecentTraffic
+  /** The part of the recent latency before requests go upstream; null for one route. */
+  readonly gateway_p99_ms: number | null
+}
+
+export type RouteTraffic = RecentTraffic & { readonly id: string }
+
+export type RouteTrafficList = Unanswered & {
+  /** Routes with errors first, then the busiest. */
+  readonly data: readonly RouteTraffic[]
+}
+
+/** Routes with a larger share of errors come first in lists. */
+export const errorShareMax = 0.01
+
+/** A request to which the gateway or a plugin has responded with a status from 400. */
+export type RefusedRequest = {
+  readonly at: number
+  /** As in `X-Kong-Request-Id`; null for requests to APIs. */
+  readonly id: string | null
+  readonly method: string
+  readonly scheme: string
+  readonly host: string
+  /** Without the query, which may hold a key. */
+  readonly path: string
+  readonly route: { readonly id: string; readonly name: string | null } | null
+  readonly status: number
+  readonly plugin: string | null
+}
+
+export type RefusalList = Unanswered & {
+  /** Newest first. */
+  readonly data: readonly (RefusedRequest & { readonly node: string })[]
+}
+
+/** A time in which an address got no requests. */
+export type Outage = {
+  readonly from: number
+  /** Null while it lasts. */
+  readonly to: number | null
+  /** `probe`, `request` or `admin`. */
+  readonly by: string
+  /** `tcp`, `timeout` or `http`; null for a verdict by hand. */
+  readonly failure: string | null
+}
+
+/** One address of a target. A target whose name has no address is listed once, without one. */
+export type TargetState = {
+  readonly id: string
+  readonly target: string
+  readonly address: string | null
+  readonly weight: number
+  readonly open_requests: number
+  /** Start of its watch by the node whose `outages` these are. */
+  readonly since: number
+  /** The nodes that send it no requests. */
+  readonly unhealthy_on: readonly string[]
+  /** Those of the last hour, as the first of these nodes saw them, or else the node that answers. */
+  readonly outages: readonly Outage[]
+}
+
+export type TargetList = Unanswered & {
+  readonly data: readonly TargetState[]
+  /** The number of nodes that have answered. */
+  readonly nodes: number
+}
+
+export type UpstreamSummary = {
+  readonly id: string
+  readonly name: string
+  readonly targets: number
+  /** Targets that at least one node finds unhealthy. */
+  readonly unhealthy: readonly string[]
+}
+
+export type UpstreamList = Unanswered & { readonly data: readonly UpstreamSummary[] }

@@ -1,0 +1,64 @@
+// When this node applied its last changes, and when others acknowledged those that it wrote. Times are those of the
+// database's clock, like the times of commits.
+import { z } from 'zod'
+import type { Position } from '../../base/stamp.ts'
+
+export const arrivalsMax = 50
+
+/** Wire format: fields may only be added. */
+export const arrival = z.object({
+  /** The step covers the events between the two: one transaction, or several after a full reload. */
+  after: z.int(),
+  position: z.int(),
+  at: z.number(),
+  /** Times by node; only on the node that wrote the transaction at `position`. They outlast a node that fails. */
+  acknowledged: z.record(z.string(), z.number()).exactOptional(),
+})
+export type Arrival = z.infer<typeof arrival>
+
+/** A write without events delivers the head of the log, which an earlier write has made. */
+const ownWithinMs = 1000
+
+export class RecentArrivals {
+  readonly #now: () => number | undefined
+  #arrivals: Arrival[] = []
+  #applied: Position | undefined
+
+  /** @param now  returns undefined while the database's time is unknown */
+  constructor(now: () => number | undefined) {
+    this.#now = now
+  }
+
+  /** Oldest first. */
+  get all(): readonly Arrival[] {
+    return this.#arrivals
+  }
+
+  record(position: Position): void {
+    const [after, at] = [this.#applied, this.#now()]
+    this.#applied = position
+    if (after === undefined || at === undefined || position <= after) return
+    this.#arrivals.push({ after, position, at })
+    if (this.#arrivals.length > arrivalsMax) this.#arrivals.shift()
+  }
+
+  /** Starts again at `position`, since the same positions are other changes in another history. */
+  reset(position: Position): void {
+    this.#arrivals = []
+    this.#applied = position
+  }
+
+  onWritten(position: Position): void {
+    const found = this.#find(position)
+    if (found && (this.#now() ?? 0) - found.at < ownWithinMs) found.acknowledged ??= {}
+  }
+
+  onAcknowledged(position: Position, node: string): void {
+    const [times, at] = [this.#find(position)?.acknowledged, this.#now()]
+    if (times && at !== undefined) times[node] ??= at
+  }
+
+  #find(position: Position): Arrival | undefined {
+    return this.#arrivals.findLast((one) => one.position === position)
+  }
+}

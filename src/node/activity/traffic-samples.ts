@@ -1,0 +1,177 @@
+// The traffic of this node in the last hour: a sample a minute, for all requests and for the busiest routes.
+import { z } from 'zod'
+import {
+  type Counts,
+  RouteCounts,
+  type RouteEntry,
+  requestsIn,
+  routeCountsLength,
+  sumCounts,
+} from '../../base/traffic-counts.ts'
+
+export const minuteMs = 60_000
+const minutesMax = 60
+/** With the current one. */
+const recentMinutes = 5
+const rateMinutes = 2
+
+const counts = z.array(z.number()).readonly()
+
+/** Wire formats: fields may only be added. */
+const recentCounts = z.object({ counts, perSecond: z.number() })
+export type RecentCounts = z.infer<typeof recentCounts>
+
+export const nodeTraffic = z.object({
+  minutes: z.array(z.object({ at: z.number(), seconds: z.number(), counts })),
+  recent: recentCounts,
+  /** Recent requests by their latency before they went upstream; empty for a route. */
+  gatewayBuckets: counts,
+})
+export type NodeTraffic = z.infer<typeof nodeTraffic>
+
+export const routeTraffic = z.array(recentCounts.extend({ id: z.string() }))
+
+/** Counts of all requests. */
+export interface Totals {
+  readonly counts: Counts
+  readonly gatewayBuckets: Counts
+}
+
+interface Sample extends Totals {
+  /** Start of its minute. */
+  readonly at: number
+  readonly seconds: number
+  readonly routes: Pick<PackedRoutes, 'get' | 'busiest'>
+}
+
+export class TrafficSamples {
+  #samples: Sample[] = []
+  readonly #routes = new RouteCounts()
+  /** Start of the current sample, and the totals then. */
+  #start: { readonly ms: number; readonly totals: Totals }
+  #end: { readonly ms: number; readonly totals: Totals }
+
+  /** @param totals  since the start of the node */
+  constructor(nowMs: number, totals: Totals) {
+    this.#start = { ms: nowMs, totals }
+    this.#end = this.#start
+  }
+
+  addRoutes(routes: readonly RouteEntry[]): void {
+    for (const entry of routes) this.#routes.add(entry)
+  }
+
+  /**
+   * Extends the current sample, and completes it if its minute is over.
+   * @param totals  since the start of the node
+   */
+  update(nowMs: number, totals: Totals): void {
+    this.#end = { ms: nowMs, totals }
+    if (minuteOf(nowMs) !== minuteOf(this.#start.ms)) {
+      this.#samples.push({ ...this.#current, routes: new PackedRoutes(this.#routes.take()) })
+      this.#start = this.#end
+    }
+    // The clock can be set in both directions.
+    const isKept = ({ at }: Sample) => at < minuteOf(nowMs) && at > nowMs - minutesMax * minuteMs
+    this.#samples = this.#samples.filter(isKept)
+  }
+
+  /** @param route  its id; undefined for all requests */
+  read(route?: string): NodeTraffic {
+    const countsIn = (sample: Sample) =>
+      route === undefined ? sample.counts : (sample.routes.get(route) ?? [])
+    const buckets = route === undefined ? this.#last(recentMinutes).map((one) => one.gatewayBuckets) : []
+    return {
+      minutes: this.#last(minutesMax).map((one) => ({
+        at: one.at,
+        seconds: one.seconds,
+        counts: countsIn(one),
+      })),
+      recent: {
+        counts: sumCounts(this.#last(recentMinutes).map(countsIn)),
+        perSecond: this.#rateOf(sumCounts(this.#last(rateMinutes).map(countsIn))),
+      },
+      gatewayBuckets: sumCounts(buckets),
+    }
+  }
+
+  /** Returns the recent traffic of the busiest routes. */
+  readRoutes(): z.infer<typeof routeTraffic> {
+    const [recent, newest] = [this.#sumRoutes(recentMinutes), this.#sumRoutes(rateMinutes)]
+    return recent
+      .busiest()
+      .map(([id, counts]) => ({ id, counts, perSecond: this.#rateOf(newest.get(id) ?? []) }))
+  }
+
+  #sumRoutes(minutes: number): RouteCounts {
+    const sum = new RouteCounts()
+    for (const { routes } of this.#last(minutes)) for (const entry of routes.busiest()) sum.add(entry)
+    return sum
+  }
+
+  #rateOf(counts: Counts): number {
+    const seconds = this.#last(rateMinutes).reduce((sum, { seconds }) => sum + seconds, 0)
+    return requestsIn(counts) / Math.max(1, seconds)
+  }
+
+  #last(minutes: number): Sample[] {
+    const current = this.#current
+    return [...this.#samples.filter(({ at }) => at > current.at - minutes * minuteMs), current]
+  }
+
+  get #current(): Sample {
+    const [start, end] = [this.#start, this.#end]
+    const growth = (of: keyof Totals) => end.totals[of].map((count, i) => count - (start.totals[of][i] ?? 0))
+    return {
+      at: minuteOf(start.ms),
+      seconds: Math.min(60, Math.max(0, (end.ms - start.ms) / 1000)),
+      counts: growth('counts'),
+      gatewayBuckets: growth('gatewayBuckets'),
+      routes: this.#routes,
+    }
+  }
+}
+
+function minuteOf(ms: number): number {
+  return ms - (ms % minuteMs)
+}
+
+/** The length of a UUID. */
+const idBytes = 16
+
+/** Takes 72 bytes for each route, a third of what a map of arrays takes. */
+class PackedRoutes {
+  readonly #ids: Buffer
+  readonly #counts: Uint32Array
+
+  constructor(entries: readonly RouteEntry[]) {
+    this.#ids = Buffer.alloc(entries.length * idBytes)
+    this.#counts = new Uint32Array(entries.length * routeCountsLength)
+    for (const [i, [id, counts]] of entries.entries()) {
+      bytesOf(id).copy(this.#ids, i * idBytes)
+      this.#counts.set(counts, i * routeCountsLength)
+    }
+  }
+
+  get(route: string): Counts | undefined {
+    const id = bytesOf(route)
+    let at = this.#ids.indexOf(id)
+    while (at > 0 && at % idBytes !== 0) at = this.#ids.indexOf(id, at + 1)
+    return at < 0 || id.length !== idBytes ? undefined : this.#countsAt(at / idBytes)
+  }
+
+  busiest(): RouteEntry[] {
+    return Array.from({ length: this.#ids.length / idBytes }, (_, i) => {
+      const hex = this.#ids.toString('hex', i * idBytes, (i + 1) * idBytes)
+      return [hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'), this.#countsAt(i)]
+    })
+  }
+
+  #countsAt(i: number): Counts {
+    return [...this.#counts.subarray(i * routeCountsLength, (i + 1) * routeCountsLength)]
+  }
+}
+
+function bytesOf(uuid: string): Buffer {
+  return Buffer.from(uuid.replaceAll('-', ''), 'hex')
+}

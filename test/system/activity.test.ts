@@ -1,0 +1,162 @@
+// One node answers for all: their changes, traffic, refused requests and targets.
+import { expect } from 'chai'
+import type { JsonObject } from '../../src/base/json.ts'
+import { until } from '../support/log.ts'
+import { NodeGroup } from '../support/node-group.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+
+describe('activity of a cluster', () => {
+  let group: NodeGroup
+  let one: NodeProcess
+  let two: NodeProcess
+  let names: string[]
+  let route: string
+
+  const read = async (path: string) => (await one.askGateway('GET', path)).body
+  const post = async (node: NodeProcess, path: string, body: JsonObject) => {
+    const answer = await node.askGateway('POST', path, body)
+    expect(answer.status, answer.text).to.equal(201)
+    return answer
+  }
+
+  before(async () => {
+    group = await NodeGroup.make()
+    ;[one, two] = await Promise.all([group.start(), group.start({ workers: 2 })])
+    await until(
+      async () => (await read('/cluster')).data.filter(({ answers }: JsonObject) => answers).length === 2,
+    )
+    names = await Promise.all(
+      [one, two].map(async (node) => (await node.askGateway('GET', '/cluster')).body.node),
+    )
+    await post(one, '/services', { name: 'shop', url: group.upstream.url })
+    route = (await post(one, '/services/shop/routes', { name: 'shop', paths: ['/shop'] })).body.id
+    await post(one, '/routes/shop/plugins', { name: 'key-auth' })
+    await post(one, '/consumers', { username: 'bob' })
+    await post(one, '/consumers/bob/key-auth', { key: 'right' })
+  })
+  after(() => group?.remove())
+
+  it('lists a change with its writer and the time of each node, without secrets', async () => {
+    const config = { minute: 1000, redis: { password: 'hidden' } }
+    const { headers } = await post(two, '/routes/shop/plugins', { name: 'rate-limiting', config })
+    const { data, unanswered } = await read('/cluster/changes?size=1')
+    expect(data[0]).to.include({ position: Number(headers.get('x-troop-position')), writer: names[1] })
+    expect(data[0].nodes).to.have.all.keys(names)
+    expect(data[0].event.new.config).to.nested.include({ minute: 1000, 'redis.password': '******' })
+    expect(unanswered).to.deep.equal([])
+  })
+
+  it('counts the requests of all nodes and workers, in all and by route', async () => {
+    group.upstream.answer = ({ url = '' }, response) =>
+      response.writeHead(url.includes('fail') ? 503 : 200).end()
+    for (const node of [one, two]) {
+      for (const path of ['/shop?apikey=right', '/shop/fail?apikey=right', '/shop/ü?apikey=wrong', '/other'])
+        await node.call(path, { headers: { connection: 'close' } })
+    }
+    await until(async () => (await read('/cluster/traffic')).recent.requests === 8)
+    expect((await read('/cluster/traffic')).recent).to.include({ errors: 2, client_errors: 4 })
+    const figures = { requests: 6, errors: 2, client_errors: 2 }
+    expect((await read(`/cluster/traffic?route=${route}`)).recent).to.include(figures)
+    expect((await read('/cluster/traffic/routes')).data[0]).to.include({ id: route, ...figures })
+    for (const member of (await read('/cluster')).data)
+      expect(member).to.include({ requests: 4, errors: 1, open_requests: 0, version: '0.2.0', lag: 0 })
+  })
+
+  it('lists what the gateway has refused, without queries and without errors of services', async () => {
+    const { headers } = await two.call('/shop/last?apikey=wrong')
+    const { data } = await read('/cluster/refusals')
+    expect(data.map(({ status }: JsonObject) => status)).to.have.members([401, 401, 401, 404, 404])
+    expect(data[0]).to.deep.equal({
+      ...{
+        at: data[0].at,
+        id: headers.get('x-kong-request-id'),
+        node: names[1],
+        method: 'GET',
+        scheme: 'http',
+      },
+      ...{ host: new URL(two.proxy).host, path: '/shop/last', route: { id: route, name: 'shop' } },
+      ...{ status: 401, plugin: 'key-auth' },
+    })
+    expect(data.find(({ status }: JsonObject) => status === 404)).to.include({ route: null, plugin: null })
+  })
+
+  it('keeps the last 100 refused requests of a node, with paths of bounded length', async () => {
+    await Promise.all(Array.from({ length: 130 }, (_, i) => two.call(`/${i}/${'x'.repeat(5000)}`)))
+    const { data } = await read('/cluster/refusals')
+    const lengths = data
+      .filter(({ node }: JsonObject) => node === names[1])
+      .map(({ path }: { path: string }) => path.length)
+    expect(lengths).to.deep.equal(Array(100).fill(500))
+  })
+
+  it('counts open requests', async () => {
+    const reached = Promise.withResolvers<() => void>()
+    group.upstream.answer = (_, response) => reached.resolve(() => response.end())
+    const call = two.call('/shop?apikey=right')
+    const respond = await reached.promise
+    const { data } = await read('/cluster')
+    expect(data.find(({ name }: JsonObject) => name === names[1])).to.include({
+      open_requests: 1,
+      admin_url: two.gatewayAdmin,
+    })
+    respond()
+    await call
+  })
+
+  it('names the nodes that find a target unhealthy, and why', async () => {
+    const healthchecks = { passive: { unhealthy: { http_failures: 1 } } }
+    const { id } = (await post(one, '/upstreams', { name: 'pool', healthchecks })).body
+    const target = new URL(group.upstream.url).host
+    await post(one, '/upstreams/pool/targets', { target })
+    await post(one, '/services', { name: 'pool', host: 'pool' })
+    await post(one, '/services/pool/routes', { paths: ['/pool'] })
+    group.upstream.answer = (_, response) => response.writeHead(500).end()
+    await two.call('/pool')
+    const stateOf = async () => (await read(`/cluster/targets?upstream=${id}`)).data[0]
+    await until(async () => (await stateOf()).outages.length > 0)
+    expect(await stateOf()).to.deep.include({ target, address: target, unhealthy_on: [names[1]] })
+    expect((await stateOf()).outages[0]).to.include({ to: null, by: 'request', failure: 'http' })
+    expect((await read('/cluster/upstreams')).data).to.deep.equal([
+      { id, name: 'pool', targets: 1, unhealthy: [target] },
+    ])
+  })
+
+  it('refuses unknown and wrong parameters', async () => {
+    for (const path of [
+      'changes?size=201',
+      'changes?before=x',
+      'traffic?route=shop',
+      'targets',
+      'refusals?a=1',
+    ])
+      expect((await one.askGateway('GET', `/cluster/${path}`)).status, path).to.equal(400)
+  })
+
+  it('streams the failure of a node if asked to, names it, and keeps its times', async () => {
+    const open = (query: string) =>
+      fetch(`${one.gatewayAdmin}/cluster/events${query}`, { headers: { accept: 'text/event-stream' } })
+    const streams = await Promise.all([open('?members=true'), open('')])
+    await post(one, '/consumers', { username: 'before' })
+    two.signal('SIGKILL')
+    await until(async () => (await read('/cluster?status=failed')).total === 1)
+    await post(one, '/consumers', { username: 'after' })
+    const [withMembers, plain] = await Promise.all(streams.map((stream) => textUntil(stream, '"after"')))
+    expect(withMembers).to.match(/event: member\ndata: \{"name":"[^"]+","address":"[^"]+","status":"failed"/)
+    expect(plain).to.not.include('event: member')
+
+    const { data, unanswered } = await read('/cluster/changes?search=consumers&size=2')
+    expect(data.map(({ nodes }: { nodes: object }) => Object.keys(nodes).length)).to.deep.equal([1, 2])
+    expect(unanswered).to.deep.equal([names[1]])
+    expect((await read('/cluster?status=failed')).data[0]).to.include({ answers: false, open_requests: null })
+    expect((await one.ask('GET', '/cluster')).body.data[0]).to.have.all.keys('name', 'address', 'status')
+  })
+})
+
+async function textUntil({ body }: Response, end: string): Promise<string> {
+  let text = ''
+  for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    text += chunk
+    if (text.includes(end)) break
+  }
+  return text
+}
