@@ -30,6 +30,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'admin-server': ['base', 'entities', 'store', 'event-log (types)'],
   admin: ['base', 'entities', 'store', 'gateway', 'gateway-file', 'admin-server'],
   kong08: ['base', 'entities', 'store', 'catalog', 'plugins', 'proxy', 'gateway', 'admin-server'],
+  // Runs in the browser, so it takes only files without imports of Node.
+  page: ['base (types)', 'base/cluster-activity.ts', 'base/json.ts', 'base/text.ts'],
   control: ['base', 'rpc'],
   dev: ['base', 'config', 'control', 'node'],
   node: [
@@ -100,6 +102,7 @@ const sideDoors: readonly string[] = [
   'src/event-log/digest.ts',
   'src/event-log/event.ts',
   'src/event-log/history.ts',
+  'src/event-log/transactions.ts',
   'src/node/certificates.ts',
   'src/node/datastore.ts',
   'src/node/background-launch.ts',
@@ -140,10 +143,10 @@ describe('the repository', () => {
     expect(cycles(sources)).to.deep.equal([])
   })
 
-  it('asks for time and chance only in src/base', () => {
+  it('asks for time and chance only in src/base, and in the clock of the page', () => {
     const forbidden =
       /\bDate\.now\b|\bnew Date\(\)|\bperformance\b|\bhrtime\b|\bset(Timeout|Interval|Immediate)\b|\bMath\.random\b|\brandom(UUID|Bytes|Int)\b|'node:timers/
-    expect(linesWith(forbidden, (path) => !path.startsWith('src/base/'))).to.deep.equal([])
+    expect(linesWith(forbidden, (path) => !/^src\/(base\/|page\/state\/clock)/.test(path))).to.deep.equal([])
   })
 
   it('does nothing and keeps nothing on import: no module-level let', () => {
@@ -162,7 +165,7 @@ describe('the repository', () => {
   it('names files with nouns in kebab-case', () => {
     const paths = [...sources, ...readSources('test')].map(({ path }) => path)
     const wrong = paths.filter((path) => {
-      const name = basename(path).replace(/(\.test)?\.ts$/, '')
+      const name = basename(path).replace(/(\.test)?\.tsx?$/, '')
       const isMigration = path.startsWith('migrations/') && /^\d{4}_[a-z0-9_]+$/.test(name)
       const isKebab = /^[a-z][a-z0-9]*(-[a-z0-9]+)*$/.test(name)
       return !(isMigration || isKebab) || /\b(utils?|helpers?|managers?|common)\b/.test(path)

@@ -173,6 +173,7 @@ class Dev {
   async #start(node: LocalNode): Promise<void> {
     await node.start()
     const { number, proxy, admin } = node
+    if (number === 1) this.#options.screen.print(`The page of the cluster: ${admin}/`)
     const where = `proxy ${proxy}, admin ${admin}, process ${await node.pid()}`
     this.#options.screen.print(`  node ${number} serves: ${where}`)
   }

@@ -39,6 +39,7 @@ export function gettingStartedLines(cluster: DevCluster): string[] {
     'Below, applied is the number of the newest change that a node has, and lag how many it lacks. A change comes by',
     'write (made on that node), push (sent by the node that made it), notify or pull (from Postgres).',
     '',
+    `Or do all this in a browser: ${first.admin}/`,
     `Ctrl-C stops everything.${hasKeys ? ' r restarts nodes that have ended.' : ''}`,
     `What you configured is kept; to start over, stop everything and run: ${nodeCommand(first, 'migrations reset', cluster)}`,
   ]

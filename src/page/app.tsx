@@ -1,0 +1,107 @@
+// The frame of the page, and the view for each URL.
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
+import { kindOfPath, upstreams } from './kinds.ts'
+import { Bar, Notices } from './parts/bar.tsx'
+import { Reading } from './parts/reading.tsx'
+import { denial, setToken, token } from './state/admin-client.ts'
+import { cutOffSince } from './state/cluster.ts'
+import { hasSingleKeys, setSingleKeys } from './state/keyboard.ts'
+import { href, place } from './state/place.ts'
+import { ClusterView } from './views/cluster.tsx'
+import { EditView } from './views/edit.tsx'
+import { ExplainView } from './views/explain.tsx'
+import { acceptDroppedFiles, FileView } from './views/file.tsx'
+import { HistoryView } from './views/history.tsx'
+import { ListView } from './views/list.tsx'
+import { SearchView } from './views/search.tsx'
+import { SignInView } from './views/sign-in.tsx'
+import { HomeView, StartView } from './views/start.tsx'
+import { UpstreamView } from './views/upstream.tsx'
+
+const views = new Map([
+  ['/', HomeView],
+  ['/start', StartView],
+  ['/cluster', ClusterView],
+  ['/explain', ExplainView],
+  ['/history', HistoryView],
+  ['/search', SearchView],
+  ['/file', FileView],
+])
+
+export function App() {
+  const { path } = place.value
+  const main = useRef<HTMLElement>(null)
+  const shownPath = useRef(path)
+  useEffect(acceptDroppedFiles, [])
+  // As after the load of another document, except while someone types into the search field.
+  useLayoutEffect(() => {
+    if (shownPath.current === path) return
+    shownPath.current = path
+    scrollTo(0, 0)
+    if (path !== '/search') main.current?.focus({ preventScroll: true })
+  }, [path])
+  return (
+    <>
+      <button type="button" class="skip" onClick={() => main.current?.focus()}>
+        To the content
+      </button>
+      <Bar />
+      <main ref={main} tabIndex={-1} class={cutOffSince.value === undefined ? undefined : 'outdated'}>
+        {denial.value ? <SignInView denial={denial.value} /> : <Notices />}
+        {/* Hidden, not removed, so that forms keep what was typed. */}
+        <div hidden={denial.value !== undefined} key={path}>
+          <View path={path} />
+        </div>
+      </main>
+      <Footer />
+    </>
+  )
+}
+
+function View({ path }: { readonly path: string }) {
+  const Fixed = views.get(path)
+  if (Fixed) return <Fixed />
+  const [, list, key, inner, innerKey] = path.split('/')
+  const kind = kindOfPath(list)
+  const innerKind = kind && kindOfPath(inner, kind)
+  if (kind && !key) return <ListView kind={kind} />
+  if (kind === upstreams && key && key !== 'new' && !inner) return <UpstreamView upstream={key} />
+  if (kind && key && (!inner || inner === 'edit'))
+    return <EditView kind={kind} list={`/${list}`} item={key} />
+  if (innerKind && innerKey)
+    return <EditView kind={innerKind} list={`/${list}/${key}/${inner}`} item={innerKey} />
+  return (
+    <Reading sentence="This address leads to no view">
+      <a href={href('/')}>See the cluster</a>
+    </Reading>
+  )
+}
+
+function Footer() {
+  return (
+    <footer>
+      <label class="wide">
+        <input
+          type="checkbox"
+          checked={hasSingleKeys.value}
+          onChange={(event) => setSingleKeys(event.currentTarget.checked)}
+        />
+        <span>
+          Single keys: <kbd>/</kbd> finds, <kbd>j</kbd> <kbd>k</kbd> move in lists, <kbd>g</kbd> and the first
+          letter opens a view
+        </span>
+      </label>
+      {token.value !== '' && !denial.value && (
+        <button type="button" class="plain" onClick={signOut}>
+          Sign out
+        </button>
+      )}
+    </footer>
+  )
+}
+
+/** The reload drops all data that the token has given access to. */
+function signOut(): void {
+  setToken('')
+  location.reload()
+}

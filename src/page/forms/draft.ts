@@ -1,0 +1,235 @@
+// A row while it is edited. It keeps what was typed apart from what is stored, so a write sends only the changed fields, and
+// the changes can be put on top of someone else's.
+import { batch, computed, signal } from '@preact/signals'
+import type { Json, Row } from '../../base/json.ts'
+import type { Kind } from '../kinds.ts'
+import { asFailure, type Reply, request } from '../state/admin-client.ts'
+import { after } from '../state/clock.ts'
+import { type Difference, differenceOf, isSame, mask } from '../words/differences.ts'
+import { type FieldErrors, fieldErrorsOf } from './field-errors.ts'
+import { formatValue, parseText, TextInvalid } from './field-text.ts'
+import { type FormField, readFields, rowOf, valueAt } from './schema.ts'
+
+/** The text of a field, or the value that was picked. */
+export type Entry = { readonly text: string } | { readonly value: Json }
+
+interface Version {
+  readonly row: Row
+  readonly tag: string
+}
+
+/** Pause in typing after which the Admin API checks the row. */
+const checkDelayMs = 300
+
+/** The check of a row looks up no others, so any id can stand for a reference. */
+const someReference = { id: '00000000-0000-4000-8000-000000000000' }
+
+export class Draft {
+  readonly kind: Kind
+  readonly fields: readonly FormField[]
+  /** Name of the plugin, for a plugin configuration. */
+  readonly plugin: string | undefined
+  /** Undefined for a new row. */
+  readonly stored = signal<Version | undefined>(undefined)
+  /** By path. */
+  readonly entries = signal<Readonly<Record<string, Entry>>>({})
+  /** The newer version, after a write was refused because of it. */
+  readonly conflict = signal<Version | undefined>(undefined)
+  /** The path to which a new row is posted. */
+  readonly #list: string
+  readonly #refused = signal<FieldErrors>({})
+  /** Until then, a new row shows no errors about fields that are still to be filled in. */
+  readonly #wasSubmitted = signal(false)
+  #cancelCheck: (() => void) | undefined
+
+  /** @param item  id or name of a stored row; undefined for a new one */
+  static async open(kind: Kind, list: string, item: string | undefined, newPlugin?: string): Promise<Draft> {
+    const stored = item === undefined ? undefined : versionOf(await request('GET', `${list}/${item}`))
+    const plugin = kind.entity === 'plugins' ? String(stored?.row.name ?? newPlugin) : undefined
+    const draft = new Draft(kind, list, await readFields(kind, plugin), plugin)
+    draft.stored.value = stored
+    return draft
+  }
+
+  private constructor(kind: Kind, list: string, fields: readonly FormField[], plugin: string | undefined) {
+    this.kind = kind
+    this.#list = list
+    this.fields = fields
+    this.plugin = plugin
+  }
+
+  /** The values that differ from the stored ones, or from the defaults; and the texts that can't be read. */
+  readonly #parsed = computed(() => {
+    const changed = new Map<string, Json>()
+    const errors: Record<string, string> = {}
+    for (const field of this.fields) {
+      const entry = this.entries.value[field.path]
+      const before = this.#baseOf(field)
+      if (!entry || ('text' in entry && entry.text === formatValue(field, before))) continue
+      try {
+        const value = 'text' in entry ? parseText(field, entry.text) : entry.value
+        if (!isSame(value, before)) changed.set(field.path, value)
+      } catch (error) {
+        if (!(error instanceof TextInvalid)) throw error
+        errors[field.path] = `${error.message}.`
+      }
+    }
+    return { changed, errors }
+  })
+
+  readonly errors = computed((): FieldErrors => {
+    const showsAll = this.stored.value !== undefined || this.#wasSubmitted.value
+    const refused = Object.entries(this.#refused.value).filter(
+      ([path]) => showsAll || path in this.entries.value,
+    )
+    return { ...Object.fromEntries(refused), ...this.#parsed.value.errors }
+  })
+
+  /** By path. */
+  readonly differences = computed(() => {
+    const { changed } = this.#parsed.value
+    const fields = this.fields.filter(({ path }) => changed.has(path))
+    return new Map(
+      fields.map((field) => [field.path, maskedDifference(field, this.#baseOf(field), this.valueOf(field))]),
+    )
+  })
+
+  get isChanged(): boolean {
+    const { changed, errors } = this.#parsed.value
+    return changed.size > 0 || Object.keys(errors).length > 0
+  }
+
+  get path(): string {
+    return `${this.#list}/${this.stored.value?.row.id}`
+  }
+
+  /** Returns what differs between two versions of the row. */
+  compare(before: Row | null, next: Row): Difference[] {
+    return this.fields.flatMap((field) => {
+      const [old, value] = [
+        before ? valueAt(before, field.path) : (field.default ?? null),
+        valueAt(next, field.path),
+      ]
+      return isSame(old, value) ? [] : maskedDifference(field, before && old, value)
+    })
+  }
+
+  valueOf(field: FormField): Json {
+    const { changed } = this.#parsed.value
+    return changed.has(field.path) ? (changed.get(field.path) ?? null) : this.#baseOf(field)
+  }
+
+  textOf(field: FormField): string {
+    const entry = this.entries.value[field.path]
+    return entry && 'text' in entry ? entry.text : formatValue(field, this.valueOf(field))
+  }
+
+  set(path: string, entry: Entry): void {
+    this.entries.value = { ...this.entries.value, [path]: entry }
+    this.#cancelCheck?.()
+    this.#cancelCheck = after(checkDelayMs, () => void this.check().catch(() => undefined))
+  }
+
+  /** Drops what was typed, and takes the newer version if there is one. */
+  discard(): void {
+    batch(() => {
+      this.acceptConflict()
+      this.entries.value = {}
+      this.#refused.value = {}
+      this.#wasSubmitted.value = false
+    })
+  }
+
+  acceptConflict(): void {
+    this.stored.value = this.conflict.value ?? this.stored.value
+    this.conflict.value = undefined
+  }
+
+  /** Follows changes by others as long as nothing was typed. */
+  async refresh(): Promise<void> {
+    const before = this.stored.peek()
+    if (!before || this.isChanged) return
+    const version = versionOf(await request('GET', this.path))
+    if (this.isChanged || this.stored.peek() !== before || version.tag === before.tag) return
+    this.discard()
+    this.stored.value = version
+  }
+
+  /** Lets the Admin API check the row. Resolves to false if it has errors. @throws {RequestFailed} */
+  async check(isSubmitted = false): Promise<boolean> {
+    this.#cancelCheck?.()
+    const entries = this.entries.peek()
+    const values = this.fields.flatMap((field) => {
+      const value = this.valueOf(field)
+      if (!this.stored.peek() && !this.#parsed.value.changed.has(field.path)) return []
+      return [[field.path, field.type === 'foreign' && value ? someReference : value] as const]
+    })
+    const fixed = {
+      ...(this.plugin && { name: this.plugin }),
+      ...(this.kind.owner && { [this.kind.owner]: someReference }),
+    }
+    const body = { ...rowOf(values), ...fixed }
+    const errors = await request('POST', `/schemas/${this.kind.entity}/validate`, { body }).then(
+      () => ({}),
+      (error) => this.#errorsOf(error),
+    )
+    if (isSubmitted) this.#wasSubmitted.value = true
+    if (entries === this.entries.peek()) this.#refused.value = errors
+    return Object.keys({ ...errors, ...this.#parsed.value.errors }).length === 0
+  }
+
+  /**
+   * Resolves with the headers of the response and what has changed; with undefined after a conflict or errors of fields.
+   * @throws {RequestFailed} for other failures
+   */
+  async save(): Promise<
+    { readonly headers: Headers; readonly differences: readonly Difference[] } | undefined
+  > {
+    const before = this.stored.peek()
+    const body = rowOf([...this.#parsed.value.changed])
+    try {
+      const reply = before
+        ? await request<Row>('PATCH', this.path, { body, headers: { 'If-Match': before.tag } })
+        : await request<Row>('POST', this.#list, {
+            body: { ...body, ...(this.plugin && { name: this.plugin }) },
+          })
+      this.discard()
+      this.stored.value = versionOf(reply)
+      return { headers: reply.headers, differences: this.compare(before?.row ?? null, reply.body) }
+    } catch (error) {
+      if (asFailure(error).status === 412) this.conflict.value = versionOf(await request('GET', this.path))
+      else this.#refused.value = this.#errorsOf(error)
+      return undefined
+    }
+  }
+
+  /** Resolves with the headers of the response. @throws {RequestFailed} also if someone else has changed the row */
+  async remove(): Promise<Headers> {
+    return (await request('DELETE', this.path, { headers: { 'If-Match': this.stored.peek()?.tag ?? '' } }))
+      .headers
+  }
+
+  #baseOf(field: FormField): Json {
+    const row = this.stored.value?.row
+    return row ? valueAt(row, field.path) : (field.default ?? null)
+  }
+
+  /** @throws the failure, unless it is about the row */
+  #errorsOf(error: unknown): FieldErrors {
+    const failure = asFailure(error)
+    if (![400, 409].includes(failure.status)) throw failure
+    return fieldErrorsOf(
+      failure,
+      this.fields.map(({ path }) => path),
+    )
+  }
+}
+
+function versionOf({ body, headers }: Reply<Row>): Version {
+  // A proxy that compresses responses makes the tag a weak one.
+  return { row: body, tag: headers.get('ETag')?.replace(/^W\//, '') ?? '' }
+}
+
+function maskedDifference({ path, encrypted }: FormField, before: Json, next: Json): Difference {
+  return encrypted ? differenceOf(path, before && mask, next && mask) : differenceOf(path, before, next)
+}

@@ -1,0 +1,245 @@
+// One field of a form: the control that fits its schema, its help text, and its error.
+import { useId, useState } from 'preact/hooks'
+import type { Json } from '../../base/json.ts'
+import { kindOfEntity } from '../kinds.ts'
+import { DiffLines } from '../parts/diff.tsx'
+import { type RowList, read } from '../state/admin-client.ts'
+import { useLoad } from '../state/loading.ts'
+import { labelOf } from '../words/differences.ts'
+import { capitalized } from '../words/numbers.ts'
+import type { Draft } from './draft.ts'
+import { formatValue, notationOf } from './field-text.ts'
+import type { FormField } from './schema.ts'
+
+interface FieldProps {
+  readonly draft: Draft
+  readonly field: FormField
+}
+
+interface ControlProps extends FieldProps {
+  readonly common: {
+    readonly id: string
+    readonly 'aria-describedby': string
+    readonly 'aria-invalid': true | undefined
+  }
+}
+
+const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
+
+const hints: Readonly<Record<string, string>> = {
+  list: 'One a line.',
+  map: 'One `name: value` a line.',
+  json: 'In JSON.',
+}
+
+interface RowProps extends FieldProps {
+  /** Within a plugin of another row's form, which shows the differences itself. */
+  readonly isInner: boolean
+  /** The field before it has the same description. */
+  readonly repeatsHelp: boolean
+}
+
+export function Field({ draft, field, isInner, repeatsHelp }: RowProps) {
+  const id = useId()
+  const error = draft.errors.value[field.path]
+  const difference = draft.differences.value.get(field.path)
+  const common = { id, 'aria-describedby': `${id}-note`, 'aria-invalid': error ? true : undefined } as const
+  const choices = choicesOf(draft, field)
+  const label = labelOf(field.path)
+  return (
+    <div class={isInner ? undefined : 'row'}>
+      {choices ? (
+        <span class="label" id={`${id}-label`}>
+          {label}
+        </span>
+      ) : (
+        <label for={id}>{label}</label>
+      )}
+      <div class={field.type === 'boolean' && field.default !== undefined ? 'flag' : undefined}>
+        {choices ? (
+          <Picks {...{ draft, field, common, choices }} />
+        ) : (
+          <Control {...{ draft, field, common }} />
+        )}
+        <p class={error ? 'note fail' : 'note'} id={`${id}-note`}>
+          {error ? (
+            <FieldError {...{ draft, field, error }} />
+          ) : (
+            <Help field={repeatsHelp ? { ...field, description: '' } : field} hasHint={!choices} />
+          )}
+        </p>
+      </div>
+      {difference && !isInner && (
+        <div class="was">
+          <DiffLines difference={difference} />
+        </div>
+      )}
+    </div>
+  )
+}
+
+/** Returns undefined unless several of some known values can be picked. */
+function choicesOf(draft: Draft, field: FormField): readonly Json[] | undefined {
+  if (draft.kind.entity !== 'routes' || field.path !== 'methods') return field.elements?.one_of
+  return [...new Set([...usualMethods, ...((draft.stored.value?.row.methods ?? []) as string[])])]
+}
+
+function Picks({ draft, field, common, choices }: ControlProps & { readonly choices: readonly Json[] }) {
+  const picked = (draft.valueOf(field) ?? []) as readonly Json[]
+  const toggle = (choice: Json) => {
+    const value = picked.includes(choice) ? picked.filter((one) => one !== choice) : [...picked, choice]
+    draft.set(field.path, value.length > 0 ? { value } : { text: '' })
+  }
+  return (
+    <fieldset
+      class="picks"
+      aria-labelledby={`${common.id}-label`}
+      aria-describedby={common['aria-describedby']}
+    >
+      {choices.map((choice) => (
+        <label key={choice}>
+          <input
+            type="checkbox"
+            aria-invalid={common['aria-invalid']}
+            checked={picked.includes(choice)}
+            onChange={() => toggle(choice)}
+          />
+          {String(choice)}
+        </label>
+      ))}
+    </fieldset>
+  )
+}
+
+function Control(props: ControlProps) {
+  const { draft, field, common } = props
+  const value = draft.valueOf(field)
+  if (field.type === 'foreign') return <Reference {...props} />
+  if (field.type === 'boolean' && field.default !== undefined)
+    return (
+      <input
+        type="checkbox"
+        {...common}
+        checked={value === true}
+        onChange={() => draft.set(field.path, { value: !value })}
+      />
+    )
+  const options = field.type === 'boolean' ? [true, false] : field.one_of
+  if (!options) return <Text {...props} />
+  const all = field.default === undefined || value === null ? [null, ...options] : options
+  const textOf = (option: Json) =>
+    ({ null: 'not set', true: 'yes', false: 'no' })[String(option)] ?? String(option)
+  return (
+    <select
+      class="input"
+      {...common}
+      onChange={(event) => draft.set(field.path, { value: all[event.currentTarget.selectedIndex] ?? null })}
+    >
+      {all.map((option) => (
+        <option key={option} selected={option === value}>
+          {textOf(option)}
+        </option>
+      ))}
+    </select>
+  )
+}
+
+function Text({ draft, field, common }: ControlProps) {
+  const [isShown, setShown] = useState(false)
+  const text = draft.textOf(field)
+  const notation = notationOf(field)
+  if (field.encrypted && !isShown && text !== '' && !(field.path in draft.entries.value))
+    return (
+      <button
+        type="button"
+        class="secret"
+        {...common}
+        aria-label={`Show ${labelOf(field.path)}`}
+        onClick={() => setShown(true)}
+      >
+        Show
+      </button>
+    )
+  const attributes = {
+    ...{
+      ...common,
+      class: notation === 'block' || notation === 'json' ? 'input mono' : 'input',
+      value: text,
+    },
+    ...{ spellcheck: false, autocomplete: 'off', autocapitalize: 'off' as const },
+    placeholder: field.required && !field.auto && field.default === undefined ? 'required' : '',
+    onInput: (event: { currentTarget: { value: string } }) =>
+      draft.set(field.path, { text: event.currentTarget.value }),
+  }
+  // A field of one line would drop the line breaks of a stored text.
+  if (notation === 'line' && !text.includes('\n'))
+    return <input {...attributes} inputMode={field.type === 'integer' ? 'numeric' : undefined} />
+  return <textarea {...attributes} rows={notation === 'block' ? 6 : Math.min(12, text.split('\n').length)} />
+}
+
+/** Takes a name or an id, and suggests rows while one types. */
+function Reference({ draft, field, common }: ControlProps) {
+  const [hasFocus, setFocus] = useState(false)
+  const kind = kindOfEntity(field.reference ?? '')
+  const text = draft.textOf(field)
+  const { data } = useLoad(
+    async () => (kind && hasFocus ? read<RowList>(`/${kind.path}`, { search: text, size: 20 }) : undefined),
+    [text, hasFocus],
+  )
+  return (
+    <>
+      <input
+        class="input"
+        {...common}
+        list={`${common.id}-rows`}
+        autocomplete="off"
+        spellcheck={false}
+        placeholder="none"
+        value={text}
+        onFocus={() => setFocus(true)}
+        onInput={(event) => draft.set(field.path, { text: event.currentTarget.value })}
+      />
+      <datalist id={`${common.id}-rows`}>
+        {data?.data.map((row) => (
+          <option key={row.id} value={String(row[kind?.key ?? 'id'] ?? row.id)}>
+            {kind?.nameOf(row)}
+          </option>
+        ))}
+      </datalist>
+    </>
+  )
+}
+
+function Help({ field, hasHint }: { readonly field: FormField; readonly hasHint: boolean }) {
+  const notation = notationOf(field)
+  const usual = notation === 'json' ? '' : formatValue(field, field.default ?? null).replaceAll('\n', ', ')
+  const sentences = [
+    field.description &&
+      `${capitalized(field.description).replace(/^Ms /, 'Milliseconds ').replace(/\.$/, '')}.`,
+    hasHint && field.elements?.type !== 'integer' && hints[notation],
+    usual && usual.length < 40 && `Default: ${{ true: 'yes', false: 'no' }[usual] ?? usual}.`,
+  ]
+  const parts = sentences
+    .filter((sentence) => sentence)
+    .join(' ')
+    .split('`')
+  return <>{parts.map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>
+}
+
+/** Offers the correction of the most common mistake: a path without its first slash. */
+function FieldError({ draft, field, error }: FieldProps & { readonly error: string }) {
+  const text = draft.textOf(field)
+  const wrong =
+    /^paths?$/.test(field.path) && error.includes('should start with') && /^ *([^/~\s].*)$/m.exec(text)
+  const correct = () => draft.set(field.path, { text: text.replace(/^ *(?=[^/~\s])/m, '/') })
+  return (
+    <>
+      <b>× {error}</b>{' '}
+      {wrong && (
+        <button type="button" class="plain" onClick={correct}>
+          Make it /{wrong[1]}
+        </button>
+      )}
+    </>
+  )
+}

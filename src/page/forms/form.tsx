@@ -1,0 +1,150 @@
+// The form of a row, with the bar that saves it.
+import type { ComponentChildren } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Change, ChangeList } from '../../base/cluster-activity.ts'
+import type { Row } from '../../base/json.ts'
+import { useAction, WriteFailure } from '../parts/buttons.tsx'
+import { DiffTable } from '../parts/diff.tsx'
+import { read } from '../state/admin-client.ts'
+import { nodes } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { authorOf } from '../words/change-summary.ts'
+import { labelOf } from '../words/differences.ts'
+import { ago, counted, listed } from '../words/numbers.ts'
+import type { Draft } from './draft.ts'
+import type { Editor, Saved } from './editor.ts'
+import { Fields } from './fields.tsx'
+
+interface FormProps {
+  readonly editor: Editor
+  readonly onSaved: (saved: Saved) => void
+  /** Further rows. */
+  readonly children?: ComponentChildren
+}
+
+export function Form({ editor, onSaved, children }: FormProps) {
+  const { isBusy, error, run } = useAction()
+  const form = useRef<HTMLFormElement>(null)
+  const [refusals, setRefusals] = useState(0)
+  const focusError = () => form.current?.querySelector<HTMLElement>('[aria-invalid], [data-invalid]')?.focus()
+  useEffect(focusError, [refusals])
+  useUnloadWarning(editor.isChanged)
+  const save = () =>
+    run(async () => {
+      const saved = await editor.save()
+      if (saved) onSaved(saved)
+      else setRefusals(refusals + 1)
+    })
+  const submit = (event: Event) => {
+    event.preventDefault()
+    void save()
+  }
+  const changes = editor.drafts.reduce((sum, draft) => sum + editor.differencesOf(draft).length, 0)
+  const wrong = editor.drafts.flatMap(wrongFields)
+  const conflicting = editor.drafts.find((draft) => draft.conflict.value)
+  const savedSoFar = editor.savedSoFar.value
+  return (
+    <form ref={form} data-saves noValidate onSubmit={submit}>
+      <section class="form" aria-label="Fields">
+        <p class="will wide">What will change</p>
+        <Fields draft={editor.main} />
+        {children}
+      </section>
+      <div class={editor.isChanged || error ? 'save' : 'save idle'}>
+        {conflicting ? (
+          <Conflict editor={editor} draft={conflicting} onSave={save} />
+        ) : (
+          <>
+            <div role="status">
+              {!isBusy && savedSoFar.length > 0 && (
+                <p class="warn">! Saved already: {listed(savedSoFar.map(({ label }) => label))}.</p>
+              )}
+              <b>{changes === 0 ? 'No changes' : counted(changes, 'change')}.</b>{' '}
+              {wrong.length > 0 && (
+                <button type="button" class="plain fail" onClick={focusError}>
+                  × {listed(wrong)} {wrong.length === 1 ? 'has an error' : 'have errors'}
+                </button>
+              )}
+              <WriteFailure error={error} />
+            </div>
+            <button type="button" disabled={!editor.isChanged} onClick={() => editor.discard()}>
+              Discard
+            </button>
+            <button
+              type="submit"
+              class="first"
+              aria-busy={isBusy || undefined}
+              aria-disabled={wrong.length > 0 || editor.pending.length === 0 || undefined}
+            >
+              Save on {counted(nodes.value.length, 'node')}
+            </button>
+          </>
+        )}
+      </div>
+    </form>
+  )
+}
+
+function wrongFields(draft: Draft): string[] {
+  return Object.keys(draft.errors.value).map((path) =>
+    path === '' ? (draft.plugin ?? `The ${draft.kind.noun}`) : labelOf(path),
+  )
+}
+
+function useUnloadWarning(isNeeded: boolean): void {
+  useEffect(() => {
+    const warn = (event: Event) => event.preventDefault()
+    if (isNeeded) addEventListener('beforeunload', warn)
+    return () => removeEventListener('beforeunload', warn)
+  }, [isNeeded])
+}
+
+/** Returns the last change of the row itself, if it is among the last that name it. */
+export async function readLastChange({ id }: Row): Promise<Change | undefined> {
+  const { data } = await read<ChangeList>('/cluster/changes', { search: String(id), size: 20 })
+  return data.find(({ event }) => (event.new ?? event.old)?.id === id)
+}
+
+interface ConflictProps {
+  readonly editor: Editor
+  readonly draft: Draft
+  readonly onSave: () => void
+}
+
+/** Shows both changes. Saving then writes the changed fields alone, so the other change stays in all others. */
+function Conflict({ editor, draft, onSave }: ConflictProps) {
+  const [before, theirs] = [draft.stored.value?.row ?? null, draft.conflict.value?.row ?? {}]
+  const event = useLoad(() => readLastChange(theirs), [theirs]).data?.event
+  const author = (event && authorOf(event)) ?? 'someone'
+  const saveOnTop = () => {
+    draft.acceptConflict()
+    onSave()
+  }
+  return (
+    <div class="conflict">
+      <h2 class="say fail" tabIndex={-1} data-invalid>
+        Not saved: {author} changed {draft.kind.nameOf(theirs)}
+        {event && ` ${ago(event.at)}`}.
+      </h2>
+      <section aria-label="The other change">
+        <h3>The other change</h3>
+        <DiffTable differences={draft.compare(before, theirs)} />
+      </section>
+      <section aria-label="Your change">
+        <h3>Your change</h3>
+        <DiffTable differences={editor.differencesOf(draft)} />
+      </section>
+      <p class="acts">
+        <button type="button" class="first" onClick={saveOnTop}>
+          Save mine on top
+        </button>
+        <button type="button" onClick={() => draft.discard()}>
+          Discard mine
+        </button>
+        <span class="soft">
+          Fields that you did not change keep the other change. In those that both changed, yours counts.
+        </span>
+      </p>
+    </div>
+  )
+}

@@ -1,0 +1,179 @@
+// The plugins of a route, a service or a consumer, within its form.
+import type { Row } from '../../base/json.ts'
+import { type Kind, pathOf, plugins } from '../kinds.ts'
+import { useAction } from '../parts/buttons.tsx'
+import { DiffLines } from '../parts/diff.tsx'
+import { Failure } from '../parts/reading.tsx'
+import { type RowList, read } from '../state/admin-client.ts'
+import { href } from '../state/place.ts'
+import { isSame } from '../words/differences.ts'
+import { Draft } from './draft.ts'
+import type { Editor } from './editor.ts'
+import { Fields } from './fields.tsx'
+import { inRunOrder, readFields, readPlugins, valueAt } from './schema.ts'
+
+export interface PluginChoices {
+  /** In the order in which they run. */
+  readonly own: readonly { readonly row: Row; readonly summary: string }[]
+  /** Those that also need another route, service or consumer, and those of the route's service or of all requests. */
+  readonly others: readonly Row[]
+  readonly names: readonly string[]
+}
+
+export async function readPluginChoices(kind: Kind, row: Row): Promise<PluginChoices> {
+  const none = { search: '', route: 'null', service: 'null', consumer: 'null' }
+  const service = valueAt(row, 'service.id')
+  const [names, mine, ...inherited] = await Promise.all([
+    readPlugins(),
+    read<RowList>(`${pathOf(kind, row)}/plugins`, { search: '' }),
+    read<RowList>('/plugins', none),
+    ...(service ? [read<RowList>('/plugins', { ...none, service: String(service) })] : []),
+  ])
+  const isOwn = (plugin: Row) =>
+    [plugin.route, plugin.service, plugin.consumer].filter((id) => id).length === 1
+  const own = (await inRunOrder(mine.data.filter(isOwn))).map(async (row) => ({
+    row,
+    summary: await summaryOf(row),
+  }))
+  const others = [...mine.data.filter((plugin) => !isOwn(plugin)), ...inherited.flatMap(({ data }) => data)]
+  return { own: await Promise.all(own), others: await inRunOrder(others), names: Object.keys(names).sort() }
+}
+
+/** Lists the settings that differ from their defaults, without secrets. */
+async function summaryOf(row: Row): Promise<string> {
+  if (!row.enabled) return 'disabled'
+  const fields = await readFields(plugins, String(row.name))
+  const settings = fields.flatMap(({ path, default: usual, encrypted, auto }) => {
+    const value = valueAt(row, path)
+    const isShown = /^config\.\w+$/.test(path) && !encrypted && !auto && !isSame(value, usual)
+    const texts = [value].flat().filter((one) => typeof one !== 'object' && !String(one).includes('@'))
+    return isShown && texts.length > 0
+      ? `${path.slice('config.'.length).replaceAll('_', ' ')} ${texts.join(', ')}`
+      : []
+  })
+  return settings.join('; ')
+}
+
+export function PluginFields({
+  editor,
+  choices,
+}: {
+  readonly editor: Editor
+  readonly choices: PluginChoices
+}) {
+  const { error, run } = useAction()
+  const drafts = editor.plugins.value
+  const stored = choices.own.map(({ row }) => String(row.name))
+  const added = [...drafts].filter(
+    ([name, draft]) => !stored.includes(name) && (draft.isChanged || !draft.stored.value),
+  )
+  const open = async (name: string, row?: Row) => {
+    const list = row ? '/plugins' : `${editor.main.path}/plugins`
+    editor.setPlugin(name, await Draft.open(plugins, list, row && String(row.id), name))
+  }
+  const addable = choices.names.filter(
+    (name) => !stored.includes(name) && !added.some(([other]) => other === name),
+  )
+  return (
+    <div class="row">
+      <span class="label">Plugins</span>
+      <div>
+        {choices.own.map(({ row, summary }, i) => {
+          const draft = drafts.get(String(row.name))
+          const onToggle = () => draft ?? run(() => open(String(row.name), row))
+          return (
+            <details key={row.id} class="plugin" open={hasErrors(draft) || undefined} onToggle={onToggle}>
+              <summary>
+                <b>
+                  {i + 1}. {String(row.name)}
+                </b>
+                <span>{summary}</span>
+              </summary>
+              <div class="fields">
+                {draft && <Fields draft={draft} isInner />}
+                <a class="link more" href={href(pathOf(plugins, row))}>
+                  Open {String(row.name)} alone, or delete it
+                </a>
+              </div>
+            </details>
+          )
+        })}
+        {added.map(([name, draft]) => (
+          <details key={name} class="plugin" open>
+            <summary>
+              <b>{name}</b>
+              <span>new</span>
+            </summary>
+            <div class="fields">
+              <Fields draft={draft} isInner />
+              <button type="button" class="plain more" onClick={() => editor.setPlugin(name, undefined)}>
+                Leave {name} out
+              </button>
+            </div>
+          </details>
+        ))}
+        <AddPlugin names={addable} onAdd={(name) => run(() => open(name))} />
+        <Failure error={error} />
+        <OtherPlugins rows={choices.others} />
+      </div>
+      <div class="was">
+        {[...drafts.values()].flatMap((draft) =>
+          editor.differencesOf(draft).map((difference) => (
+            <div key={`${draft.plugin} ${difference.label}`}>
+              {difference.label}
+              <DiffLines difference={difference} />
+            </div>
+          )),
+        )}
+      </div>
+    </div>
+  )
+}
+
+function hasErrors(draft: Draft | undefined): boolean {
+  return Object.keys(draft?.errors.value ?? {}).length > 0
+}
+
+/** The list alone adds nothing, since arrow keys change its value. */
+function AddPlugin({
+  names,
+  onAdd,
+}: {
+  readonly names: readonly string[]
+  readonly onAdd: (name: string) => void
+}) {
+  const add = (event: { currentTarget: HTMLElement }) => {
+    const list = event.currentTarget.previousElementSibling as HTMLSelectElement
+    if (list.value === '') list.focus()
+    else onAdd(list.value)
+    list.value = ''
+  }
+  return (
+    <p class="add">
+      <select class="input" aria-label="Plugin to add">
+        <option value="">Choose a plugin</option>
+        {names.map((name) => (
+          <option key={name}>{name}</option>
+        ))}
+      </select>
+      <button type="button" onClick={add}>
+        Add the plugin
+      </button>
+    </p>
+  )
+}
+
+function OtherPlugins({ rows }: { readonly rows: readonly Row[] }) {
+  if (rows.length === 0) return null
+  return (
+    <p class="note">
+      Configured elsewhere:{' '}
+      {rows.map((row, i) => (
+        <span key={row.id}>
+          {i > 0 && ', '}
+          <a href={href(pathOf(plugins, row))}>{String(row.name)}</a>
+        </span>
+      ))}
+    </p>
+  )
+}

@@ -1,0 +1,104 @@
+// The fields of a form, from the schema documents of the Admin API.
+import { isObject, type Json, type Row } from '../../base/json.ts'
+import type { Kind } from '../kinds.ts'
+import { read } from '../state/admin-client.ts'
+
+export interface FieldSchema {
+  readonly type: string
+  readonly description?: string
+  readonly default?: Json
+  readonly required?: boolean
+  readonly auto?: boolean
+  readonly encrypted?: boolean
+  readonly eq?: Json
+  readonly one_of?: readonly Json[]
+  readonly elements?: FieldSchema
+  readonly values?: FieldSchema
+  readonly fields?: readonly Readonly<Record<string, FieldSchema>>[]
+  readonly reference?: string
+}
+
+export interface FormField extends FieldSchema {
+  /** With dots between records. */
+  readonly path: string
+}
+
+export interface PluginInfo {
+  readonly priority: number
+}
+
+/** Schemas change only with a reload of the node. */
+const documents = new Map<string, Promise<unknown>>()
+
+function readOnce<Body>(path: string): Promise<Body> {
+  const document = documents.get(path) ?? read(path)
+  documents.set(path, document)
+  document.catch(() => documents.delete(path))
+  return document as Promise<Body>
+}
+
+/** Returns the plugins that this node has, by name. */
+export async function readPlugins(): Promise<Readonly<Record<string, PluginInfo>>> {
+  return (await readOnce<{ plugins: { available_on_server: Record<string, PluginInfo> } }>('/')).plugins
+    .available_on_server
+}
+
+/** Returns plugin configurations in the order in which they run. */
+export async function inRunOrder(rows: readonly Row[]): Promise<readonly Row[]> {
+  const known = await readPlugins()
+  const priority = ({ name }: Row) => known[String(name)]?.priority ?? 0
+  return rows.toSorted((one, other) => priority(other) - priority(one))
+}
+
+/**
+ * Returns the fields that people can set, those of records in the place of these.
+ * @param plugin  its name, for a plugin configuration
+ */
+export async function readFields({ entity, owner }: Kind, plugin?: string): Promise<readonly FormField[]> {
+  const paths = [`/schemas/${entity}`, ...(plugin ? [`/schemas/plugins/${encodeURIComponent(plugin)}`] : [])]
+  const fields = new Map<string, FieldSchema>()
+  for (const document of await Promise.all(paths.map((path) => readOnce<FieldSchema>(path))))
+    for (const [name, field] of membersOf(document)) fields.set(name, { ...fields.get(name), ...field })
+  const fixed = ['id', 'created_at', 'updated_at', owner, plugin && 'name']
+  const all = [...fields]
+    .filter(([name]) => !fixed.includes(name))
+    .flatMap(([name, field]) => flatten(name, field))
+  return [...all.filter(({ path }) => path !== 'tags'), ...all.filter(({ path }) => path === 'tags')]
+}
+
+function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
+  if (field.eq === null || 'deprecation' in field) return []
+  const description = field.description ?? help
+  if (field.type !== 'record') return [{ ...field, path, ...(description && { description }) }]
+  return membersOf(field).flatMap(([name, inner]) => {
+    const usual = inner.default ?? (isObject(field.default) ? field.default[name] : undefined)
+    return flatten(
+      `${path}.${name}`,
+      { ...inner, ...(usual !== undefined && { default: usual }) },
+      description,
+    )
+  })
+}
+
+function membersOf({ fields = [] }: FieldSchema): [string, FieldSchema][] {
+  return fields.flatMap((named) => Object.entries(named))
+}
+
+export function valueAt(row: Row | null, path: string): Json {
+  return path.split('.').reduce<Json>((value, name) => (isObject(value) ? (value[name] ?? null) : null), row)
+}
+
+/** Returns a row with these values, by path. */
+export function rowOf(values: readonly (readonly [path: string, value: Json])[]): Row {
+  const row: Record<string, Json> = {}
+  for (const [path, value] of values) {
+    const names = path.split('.')
+    let record = row
+    for (const name of names.slice(0, -1)) {
+      record[name] ??= {}
+      record = record[name] as Record<string, Json>
+    }
+    record[names.at(-1) as string] = value
+  }
+  return row
+}

@@ -1,0 +1,138 @@
+// The entities that the page lists and edits. Their fields come from the schemas of the Admin API.
+import { isObject, type Json, type Row } from '../base/json.ts'
+
+export interface Kind {
+  /** As in `/schemas`. */
+  readonly entity: string
+  /** Of its list; behind the path of the owner, if it has one. */
+  readonly path: string
+  readonly noun: string
+  /** The field that refers to its owner. */
+  readonly owner?: 'upstream' | 'consumer'
+  /** The field by which a reference can name it. */
+  readonly key?: string
+  /** The fields that a form shows at once, in this order. Default: all. */
+  readonly mainFields?: readonly string[]
+  /** What goes with a deleted row. */
+  readonly deletion: string
+  readonly nameOf: (row: Row) => string
+}
+
+/** Many rows need no name. */
+const named =
+  (...fields: readonly string[]) =>
+  (row: Row) =>
+    String(fields.map((field) => [row[field]].flat()[0]).find((name) => name) ?? String(row.id).slice(0, 8))
+
+export const routes: Kind = {
+  ...{
+    entity: 'routes',
+    path: 'routes',
+    noun: 'route',
+    key: 'name',
+    nameOf: named('name', 'paths', 'hosts'),
+  },
+  mainFields: ['name', 'service', 'protocols', 'hosts', 'paths', 'methods', 'headers', 'strip_path', 'tags'],
+  deletion: 'Its plugins go with it, and other routes may take its requests.',
+}
+
+export const services: Kind = {
+  ...{ entity: 'services', path: 'services', noun: 'service', key: 'name', nameOf: named('name', 'host') },
+  mainFields: ['name', 'protocol', 'host', 'port', 'path', 'enabled', 'tags'],
+  deletion: 'Its plugins go with it. A service with routes cannot be deleted.',
+}
+
+export const consumers: Kind = {
+  ...{ entity: 'consumers', path: 'consumers', noun: 'consumer', key: 'username' },
+  nameOf: named('username', 'custom_id'),
+  deletion: 'Its credentials and plugins go with it.',
+}
+
+export const plugins: Kind = {
+  ...{ entity: 'plugins', path: 'plugins', noun: 'plugin', nameOf: named('name') },
+  mainFields: ['route', 'service', 'consumer', 'enabled', 'config'],
+  deletion: 'Requests pass without it from then on.',
+}
+
+export const certificates: Kind = {
+  ...{ entity: 'certificates', path: 'certificates', noun: 'certificate', nameOf: named('snis') },
+  mainFields: ['snis', 'cert', 'key', 'tags'],
+  deletion: 'Clients that ask for its names get another certificate.',
+}
+
+export const upstreams: Kind = {
+  ...{ entity: 'upstreams', path: 'upstreams', noun: 'upstream', key: 'name', nameOf: named('name') },
+  mainFields: [
+    ...['name', 'algorithm'],
+    ...['http_path', 'healthy.interval', 'unhealthy.interval', 'healthy.successes']
+      .concat(['unhealthy.tcp_failures', 'unhealthy.timeouts', 'unhealthy.http_failures'])
+      .map((name) => `healthchecks.active.${name}`),
+    'tags',
+  ],
+  deletion: 'Its targets go with it, and services with this host look the name up in DNS.',
+}
+
+export const targets: Kind = {
+  ...{ entity: 'targets', path: 'targets', noun: 'target', owner: 'upstream', nameOf: named('target') },
+  deletion: 'It gets no more requests.',
+}
+
+const credential = (entity: string, path: string, noun: string, nameOf: Kind['nameOf']): Kind => ({
+  ...{ entity, path, noun, nameOf, owner: 'consumer' },
+  deletion: 'Requests that need it are refused from then on.',
+})
+
+export const groups = credential('acls', 'acls', 'group', named('group'))
+
+export const credentials: readonly Kind[] = [
+  credential('keyauth_credentials', 'key-auth', 'key', ({ key }) => keyName(String(key))),
+  credential('basicauth_credentials', 'basic-auth', 'login', named('username')),
+  credential('jwt_secrets', 'jwt', 'JWT secret', named('key')),
+  credential('hmacauth_credentials', 'hmac-auth', 'HMAC secret', named('username')),
+  credential('oauth2_credentials', 'oauth2', 'OAuth application', named('name')),
+  groups,
+]
+
+/** Four characters would give too much of a short key away. */
+function keyName(key: string): string {
+  return key.length < 16 ? 'key' : `key ending ${key.slice(-4)}`
+}
+
+/** Those with a list of their own. */
+export const listedKinds: readonly Kind[] = [routes, services, consumers, plugins, certificates, upstreams]
+
+const allKinds = [...listedKinds, targets, ...credentials]
+
+/** By the fields that refer to them. */
+export const referencedKinds: Readonly<Record<string, Kind>> = {
+  route: routes,
+  service: services,
+  consumer: consumers,
+  upstream: upstreams,
+}
+
+export function kindOfEntity(entity: string): Kind | undefined {
+  return allKinds.find((kind) => kind.entity === entity)
+}
+
+/** @param table  as events name it */
+export function kindOfTable(table: string): Kind | undefined {
+  return allKinds.find(({ entity }) => table === `gateway_${entity}`)
+}
+
+/** @param owner  the kind of the row before it in the path */
+export function kindOfPath(path: string | undefined, owner?: Kind): Kind | undefined {
+  return allKinds.find((kind) => kind.path === path && referencedKinds[kind.owner ?? ''] === owner)
+}
+
+/** The Admin API shows a reference as an object, an event as the id. */
+export function idOf(reference: Json | undefined): string | undefined {
+  const id = isObject(reference) ? reference.id : reference
+  return typeof id === 'string' ? id : undefined
+}
+
+/** Returns the path of a row, in the Admin API and in this page. */
+export function pathOf(kind: Kind, row: Row): string {
+  const owner = kind.owner && `/${referencedKinds[kind.owner]?.path}/${idOf(row[kind.owner])}`
+  return `${owner ?? ''}/${kind.path}/${row.id}`
+}

@@ -1,0 +1,157 @@
+// The bar above all views, and the notices about what does not answer.
+import { useRef } from 'preact/hooks'
+import { kindOfPath, listedKinds, upstreams } from '../kinds.ts'
+import { denial } from '../state/admin-client.ts'
+import {
+  agreeing,
+  cluster,
+  cutOffSince,
+  failedNodes,
+  isDatastoreAway,
+  lateNodes,
+  nodes,
+  ownNode,
+} from '../state/cluster.ts'
+import { focusRow } from '../state/keyboard.ts'
+import { go, href, hrefWith, place } from '../state/place.ts'
+import { nodeName } from '../words/node-name.ts'
+import { ago, capitalized, secondOf } from '../words/numbers.ts'
+import { Time } from './reading.tsx'
+
+const views = ['cluster', 'routes', 'upstreams', 'explain', 'history']
+
+export function Bar() {
+  const [, first = ''] = place.value.path.split('/')
+  const isConfiguration =
+    first === 'file' || listedKinds.some((kind) => kind !== upstreams && kind.path === first)
+  const current = isConfiguration ? 'routes' : ['', 'start'].includes(first) ? 'cluster' : first
+  return (
+    <header class="bar">
+      <div>
+        <a class="name" href={href('/')}>
+          Troop
+        </a>
+        <nav aria-label="Views">
+          <ul>
+            {views.map((view) => (
+              <li key={view}>
+                <a href={href(`/${view}`)} aria-current={view === current ? 'page' : undefined}>
+                  {capitalized(view)}
+                </a>
+              </li>
+            ))}
+          </ul>
+        </nav>
+        <SearchField />
+        <div role="status" class="state">
+          {!denial.value && <State />}
+        </div>
+      </div>
+    </header>
+  )
+}
+
+/** Filters a list or the history; in other views, its results take the place of the content. */
+function SearchField() {
+  const { path, query } = place.value
+  /** The view to which Esc leads back. */
+  const origin = useRef(href('/'))
+  const list = path.slice(1)
+  const scope = list === 'history' ? 'Changes' : kindOfPath(list) && capitalized(list)
+  const isSearching = path === '/search'
+  const search = (text: string) => {
+    if (scope) go(hrefWith({ q: text || null, before: null, change: null }), 'replace')
+    else if (isSearching) go(href('/search', { q: text }), 'replace')
+    else widen(text)
+  }
+  const widen = (text: string) => {
+    origin.current = hrefWith({})
+    go(href('/search', { q: text }))
+  }
+  const onKeyDown = (event: KeyboardEvent) => {
+    if (event.key === 'Escape' && isSearching) go(origin.current, 'replace')
+    else if (event.key === 'ArrowDown') focusRow(1)
+    else if (event.key === 'Backspace' && scope && !query.q && !event.repeat) widen('')
+    else return
+    event.preventDefault()
+  }
+  const open = (event: Event) => {
+    event.preventDefault()
+    // The results may still be those of the text before; they open the first one when they are current.
+    if (isSearching) go(hrefWith({ open: true }), 'replace')
+    else focusRow(1)
+  }
+  return (
+    <search>
+      <form class="find" onSubmit={open}>
+        <label for="find" class={scope ? undefined : 'hidden'}>
+          {scope ?? 'Find or do'}
+        </label>
+        <input
+          id="find"
+          type="search"
+          autocomplete="off"
+          spellcheck={false}
+          placeholder={
+            scope ? (list === 'history' ? 'name, or by:author' : 'name, or tag:shop') : 'Find or do anything'
+          }
+          value={scope || isSearching ? (query.q ?? '') : ''}
+          onInput={(event) => search(event.currentTarget.value)}
+          onKeyDown={onKeyDown}
+        />
+        <kbd>/</kbd>
+      </form>
+    </search>
+  )
+}
+
+function State() {
+  const since = cutOffSince.value
+  const [late] = lateNodes.value
+  const count = `${agreeing.value} of ${nodes.value.length}`
+  const agree = ` ${nodes.value.length === 1 ? 'node agrees' : 'nodes agree'}`
+  const link = (tone: string, first: string, rest: string) => (
+    <a class={tone} href={href('/cluster')}>
+      {tone === 'soft' ? first : <b>{first}</b>}
+      <span class="wide">{rest}</span>
+    </a>
+  )
+  if (since !== undefined) return link('warn', '! No answer', ` since ${secondOf(since)}`)
+  if (!cluster.value) return null
+  if (failedNodes.value.length > 0) return link('fail', `× ${count}`, agree)
+  return late ? link('warn', `! ${count}`, agree) : link('soft', count, agree)
+}
+
+export function Notices() {
+  const since = cutOffSince.value
+  const others = nodes.value.filter(
+    (node) => node !== ownNode.value && node.status === 'alive' && node.admin_url,
+  )
+  if (since !== undefined)
+    return (
+      <div class="notice" role="alert">
+        <h2 class="warn">
+          ! {ownNode.value ? nodeName(ownNode.value.name) : 'The node'} does not answer this page.
+        </h2>
+        <p class="soft">
+          What you see is from <Time at={since} />, <b aria-live="off">{ago(since)}</b>.{' '}
+          {others.slice(0, 5).map(({ name, admin_url }) => (
+            <a key={name} class="other" href={`${admin_url}/${hrefWith({})}`}>
+              Open it on {nodeName(name)}
+            </a>
+          ))}
+          {others.length === 0 && 'No other node has an address that this page knows.'}
+        </p>
+      </div>
+    )
+  if (!isDatastoreAway.value) return null
+  return (
+    <div class="notice" role="alert">
+      <h2 class="fail">× The datastore does not answer.</h2>
+      <p class="soft">
+        Nodes go on with what they have: change {cluster.value?.head}. Nothing can be changed now. Asked again
+        every 2 s.
+      </p>
+    </div>
+  )
+}

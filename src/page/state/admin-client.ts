@@ -1,0 +1,113 @@
+// Requests to the Admin API that served this page, with the token of this tab.
+import { batch, signal } from '@preact/signals'
+import type { JsonObject, Row } from '../../base/json.ts'
+import { type Query, withQuery } from './place.ts'
+
+export interface Reply<Body> {
+  readonly body: Body
+  readonly headers: Headers
+}
+
+export interface RowList {
+  readonly data: readonly Row[]
+  readonly total: number
+}
+
+export interface RequestOptions {
+  readonly body?: JsonObject
+  readonly headers?: Readonly<Record<string, string>>
+  readonly signal?: AbortSignal
+}
+
+export class RequestFailed extends Error {
+  /** 0 if the Admin API did not answer. */
+  readonly status: number
+  readonly body: JsonObject
+
+  constructor(status: number, body: JsonObject = {}) {
+    super(
+      String(body.message ?? (status === 0 ? 'The node does not answer' : Object.values(body).join('; '))),
+    )
+    this.status = status
+    this.body = body
+  }
+
+  /** True if the same request may succeed later. */
+  get isPassing(): boolean {
+    return this.status === 0 || this.status >= 500
+  }
+}
+
+/** A reverse proxy may put the Admin API below a path, and people leave out its last slash. */
+export const adminUrl = `${location.origin}${location.pathname}`.replace(/\/$/, '')
+
+/** Longer than the node waits for the datastore. */
+const timeoutMs = 20_000
+
+const tokenKey = `troop token ${location.pathname.replace(/\/$/, '')}`
+
+export const token = signal(sessionStorage.getItem(tokenKey) ?? '')
+
+/** Set while the Admin API wants a token, or another one. */
+export const denial = signal<RequestFailed | undefined>(undefined)
+
+export function setToken(text: string): void {
+  if (text === '') sessionStorage.removeItem(tokenKey)
+  else sessionStorage.setItem(tokenKey, text)
+  batch(() => {
+    token.value = text
+    denial.value = undefined
+  })
+}
+
+/** @throws {RequestFailed} */
+export async function read<Body>(path: string, query?: Query): Promise<Body> {
+  return (await request<Body>('GET', withQuery(path, query))).body
+}
+
+/** @throws {RequestFailed} */
+export async function request<Body>(
+  method: string,
+  path: string,
+  options: RequestOptions = {},
+): Promise<Reply<Body>> {
+  const response = await open(method, path, { signal: AbortSignal.timeout(timeoutMs), ...options })
+  return { body: (await bodyOf(response)) as Body, headers: response.headers }
+}
+
+/** Resolves once the head of a successful response has arrived. @throws {RequestFailed} */
+export async function open(method: string, path: string, options: RequestOptions): Promise<Response> {
+  const sent = token.peek()
+  const headers = {
+    Accept: 'application/json',
+    ...(options.body && { 'Content-Type': 'application/json' }),
+    // A reverse proxy may need `Authorization` for a login of its own.
+    ...(sent !== '' && { 'Kong-Admin-Token': sent }),
+    ...options.headers,
+  }
+  const body = options.body ? JSON.stringify(options.body) : null
+  const init = { method, headers, body, signal: options.signal ?? null, cache: 'no-store' } as const
+  const response = await fetch(adminUrl + path, init).catch(() => Promise.reject(new RequestFailed(0)))
+  if (response.ok) return response
+  const error = new RequestFailed(response.status, await bodyOf(response))
+  const needsToken = error.status === 401 || (error.status === 403 && error.message.startsWith('Host'))
+  if (needsToken && sent === token.peek()) denial.value ??= error
+  throw error
+}
+
+/** Other bodies than JSON are pages of a reverse proxy. */
+async function bodyOf(response: Response): Promise<JsonObject> {
+  const text = await response.text().catch(() => Promise.reject(new RequestFailed(0)))
+  if (response.ok && text === '') return {}
+  if (response.headers.get('Content-Type')?.includes('json')) return JSON.parse(text)
+  const { status } = response
+  if (response.ok || status >= 500) throw new RequestFailed(0)
+  throw new RequestFailed(status, { message: `A proxy before the Admin API responds with status ${status}` })
+}
+
+/** Errors of the page itself are shown like those of requests. */
+export function asFailure(error: unknown): RequestFailed {
+  if (error instanceof RequestFailed) return error
+  reportError(error)
+  return new RequestFailed(500, { message: String(error) })
+}

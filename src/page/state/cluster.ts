@@ -1,0 +1,121 @@
+// The state of the cluster, which all views share. One event stream reports changes and failures at once; polls bring the numbers.
+import { batch, computed, effect, signal } from '@preact/signals'
+import type { MemberDetails, MemberList, MemberState, ShownEvent } from '../../base/cluster-activity.ts'
+import { asFailure, denial, read, request, token } from './admin-client.ts'
+import { after, now, Repeater } from './clock.ts'
+import { readEvents } from './event-stream.ts'
+import { clearNames, updateName } from './names.ts'
+
+export const pollMs = 2000
+/** `/health` needs neither the datastore nor other nodes, so a node that takes longer hangs. */
+const healthLimitMs = 3000
+/** Least time between two reloads of a view for changes. */
+const revisionGapMs = 250
+/** After so many events of one transaction, the stream starts again behind it. */
+const eventsMax = 200
+
+export const cluster = signal<MemberList | undefined>(undefined)
+
+/** Rises when the configuration has changed, or may have. */
+export const revision = signal(0)
+
+/** Time of the last answer, while this page's node does not answer. */
+export const cutOffSince = signal<number | undefined>(undefined)
+
+export const isDatastoreAway = signal(false)
+
+/** A node that lacks a change of the poll before is late. Newer ones may be on their way. */
+const previousHead = signal(0)
+
+/** Without those that have left, by name. */
+export const nodes = computed(() =>
+  (cluster.value?.data ?? [])
+    .filter(({ status }) => status !== 'left')
+    .sort((a, b) => a.name.localeCompare(b.name)),
+)
+export const failedNodes = computed(() => nodes.value.filter(({ status }) => status === 'failed'))
+export const lateNodes = computed(() => nodes.value.filter(isLate))
+export const agreeing = computed(() => nodes.value.length - failedNodes.value.length - lateNodes.value.length)
+
+/** The node that serves this page. */
+export const ownNode = computed(() => nodes.value.find(({ name }) => name === cluster.value?.node))
+
+function isLate({ status, answers, applied }: MemberDetails): boolean {
+  return status !== 'failed' && (!answers || (applied ?? 0) < previousHead.value)
+}
+
+const members = new Repeater(async () => {
+  const list = await read<MemberList>('/cluster').catch(() => undefined)
+  if (list)
+    batch(() => {
+      previousHead.value = Math.min(cluster.peek()?.head ?? 0, list.head)
+      cluster.value = list
+    })
+  return denial.peek() ? undefined : pollMs
+})
+
+/** For this page's own writes, since the stream may be broken. */
+export function reloadViews(): void {
+  members.run()
+  revision.value++
+}
+
+export function followCluster(): void {
+  const health = watchHealth()
+  const stream = watchEvents(health.run)
+  effect(() => {
+    if (denial.value) return
+    void token.value
+    for (const repeater of [members, health, stream]) repeater.run()
+  })
+}
+
+function watchHealth(): Repeater {
+  let answeredAt = now.peek()
+  return new Repeater(async () => {
+    try {
+      const signal = AbortSignal.timeout(healthLimitMs)
+      const { body } = await request<{ datastore: { reachable: boolean } }>('GET', '/health', { signal })
+      answeredAt = now.peek()
+      isDatastoreAway.value = !body.datastore.reachable
+      cutOffSince.value = undefined
+    } catch (error) {
+      if (asFailure(error).isPassing) cutOffSince.value = answeredAt
+    }
+    return pollMs
+  })
+}
+
+function watchEvents(onEnd: () => void): Repeater {
+  const reload = new Repeater(() => {
+    revision.value++
+    return new Promise((resolve) => after(revisionGapMs, () => resolve(undefined)))
+  })
+  return new Repeater(async () => {
+    const ending = new AbortController()
+    // Browsers allow six connections to a server, for all tabs together.
+    document.addEventListener('visibilitychange', () => ending.abort(), { signal: ending.signal })
+    await readEvents('/cluster/events?members=true', ending.signal, (name, data) => {
+      if (name === 'member') return setMember(data as MemberState)
+      const event = data as ShownEvent
+      if (name !== 'change') clearNames()
+      else if (event.position - event.first < eventsMax) updateName(event)
+      else ending.abort()
+      reload.run()
+    }).catch(() => undefined)
+    const delayMs = ending.signal.aborted ? 0 : 1000
+    ending.abort()
+    onEnd()
+    return denial.peek() ? undefined : delayMs
+  })
+}
+
+function setMember(state: MemberState): void {
+  const list = cluster.peek()
+  if (list)
+    cluster.value = {
+      ...list,
+      data: list.data.map((one) => (one.name === state.name ? { ...one, ...state } : one)),
+    }
+  members.run()
+}

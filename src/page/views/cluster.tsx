@@ -1,0 +1,123 @@
+// Whether the nodes agree, and what to do if not.
+import type { ChangeList, MemberDetails, Traffic } from '../../base/cluster-activity.ts'
+import { isOnItsWay } from '../parts/arrivals.tsx'
+import { EndButton } from '../parts/buttons.tsx'
+import { Charts } from '../parts/charts.tsx'
+import { Bones, Failure, Reading, Section, Time } from '../parts/reading.tsx'
+import { read, request } from '../state/admin-client.ts'
+import {
+  agreeing,
+  cluster,
+  failedNodes,
+  isDatastoreAway,
+  lateNodes,
+  nodes,
+  pollMs,
+  reloadViews,
+  revision,
+} from '../state/cluster.ts'
+import { live, useLoad } from '../state/loading.ts'
+import { nodeName } from '../words/node-name.ts'
+import { ago, counted, listed } from '../words/numbers.ts'
+import { Timeline } from './timeline.tsx'
+
+export function ClusterView() {
+  const changes = useLoad(
+    () => read<ChangeList>('/cluster/changes'),
+    [revision.value],
+    ({ data }) => (isOnItsWay(data[0]) ? 200 : pollMs),
+  )
+  const traffic = useLoad(() => read<Traffic>('/cluster/traffic'), [], live)
+  if (!cluster.value || !(changes.data ?? changes.error ?? isDatastoreAway.value))
+    return <Bones what="The cluster" />
+  const failed = failedNodes.value
+  const missing = listed(traffic.data?.unanswered.map(nodeName) ?? [])
+  const notes = [
+    failed.length > 0 && `dashed: ${namesOf(failed)} failed`,
+    missing && `without the requests of ${missing}`,
+  ]
+  return (
+    <>
+      <Agreement />
+      {failed[0] && <Remedy key={failed[0].name} node={failed[0]} />}
+      <Failure error={changes.error} />
+      <Timeline changes={changes.data?.data ?? []} />
+      <Section title="Traffic, last hour" note={notes.filter((note) => note).join('; ')}>
+        <Charts traffic={traffic.data} marks={failed.map(({ since }) => since)} />
+      </Section>
+    </>
+  )
+}
+
+function Agreement() {
+  const all = nodes.value.length
+  const count = all === 1 ? '1 of 1 node agrees' : `${agreeing.value} of ${all} nodes agree`
+  const [failed, late] = [failedNodes.value, lateNodes.value]
+  const trouble = (tone: string, text: string) => (
+    <>
+      {count}. <br />
+      <span class={tone}>{text}.</span>
+    </>
+  )
+  if (failed[0])
+    return (
+      <Reading
+        title="Cluster"
+        sentence={trouble('fail', `${namesOf(failed)} ${failed[1] ? 'have' : 'has'} failed`)}
+      >
+        {failed[1] ? nodeName(failed[0].name) : 'It'} stopped answering at <Time at={failed[0].since} />,{' '}
+        <b>{ago(failed[0].since)}</b>. Changes do not wait for it. If clients still reach it, it may serve old
+        routes.
+      </Reading>
+    )
+  if (late[0])
+    return (
+      <Reading title="Cluster" sentence={trouble('warn', `${namesOf(late)} ${late[1] ? 'are' : 'is'} late`)}>
+        {nodeName(late[0].name)}{' '}
+        {late[0].answers ? `lacks ${counted(late[0].lag ?? 0, 'change')}` : 'does not answer'}. Changes wait
+        for it for up to <code>cluster.ack_timeout</code>, and then name it.
+      </Reading>
+    )
+  return (
+    <Reading title="Cluster" sentence={count}>
+      {all === 1 ? 'It serves' : 'All serve'} change <b>{cluster.value?.head}</b>.
+    </Reading>
+  )
+}
+
+function Remedy({ node: { name, address, lag } }: { readonly node: MemberDetails }) {
+  const host = address.replace(/:\d+$/, '')
+  const remove = async () => {
+    await request('DELETE', `/cluster/nodes/${encodeURIComponent(name)}`)
+    reloadViews()
+  }
+  return (
+    <ol class="todo" aria-label="What to do">
+      <li>
+        <b>1. Keep clients away</b>
+        <p>
+          A load balancer that asks <code>/ready</code> has done so. From any other, take {host} out.
+        </p>
+      </li>
+      <li>
+        <b>2. Start it</b>
+        <p>
+          <code>{host.startsWith('127.') ? '' : `ssh ${host} `}troop restart</code>
+          <br />
+          It fetches {lag ? `the ${counted(lag, 'change')}` : 'all changes'} by itself.
+        </p>
+      </li>
+      <li>
+        <b>3. Or remove it</b>
+        <p>Then it no longer counts.</p>
+        <EndButton label={`Remove ${nodeName(name)}`} verb="Remove" act={remove}>
+          <b class="fail">Remove {nodeName(name)}?</b> If it runs again, it joins again.
+        </EndButton>
+      </li>
+    </ol>
+  )
+}
+
+function namesOf(some: readonly MemberDetails[]): string {
+  return listed(some.map(({ name }) => nodeName(name)))
+}

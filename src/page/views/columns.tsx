@@ -1,0 +1,136 @@
+// The columns of each list, after the name.
+import type { ComponentChildren } from 'preact'
+import type { RouteTraffic, UpstreamSummary } from '../../base/cluster-activity.ts'
+import type { Json, Row } from '../../base/json.ts'
+import { services } from '../kinds.ts'
+import { Time } from '../parts/reading.tsx'
+import { ownNode } from '../state/cluster.ts'
+import { nameOf } from '../state/names.ts'
+import { href } from '../state/place.ts'
+import { scopeOf } from '../words/change-summary.ts'
+import { amount, listed, momentOf, percent } from '../words/numbers.ts'
+
+/** Data of the running nodes, by the id of the row. */
+export interface LiveData {
+  readonly traffic?: ReadonlyMap<string, RouteTraffic>
+  readonly highestRate?: number
+  readonly health?: ReadonlyMap<string, UpstreamSummary>
+}
+
+export interface Column {
+  readonly title: string
+  /** Classes of its cells. Without `wide`, phones show it, too. */
+  readonly classes: string
+  /** The value of `sort` for it. */
+  readonly sort?: string
+  readonly cell: (row: Row, live: LiveData) => ComponentChildren
+}
+
+const none = <span class="soft">none</span>
+const joined = (list: Json | undefined, separator = ', ') => [list ?? []].flat().join(separator)
+
+const tags: Column = { title: 'Tags', classes: 'wide soft', cell: ({ tags }) => joined(tags) }
+const changed: Column = {
+  ...{ title: 'Changed', classes: 'n soft c-time', sort: '-updated_at' },
+  cell: ({ updated_at }) => <Time at={Number(updated_at) * 1000} format={momentOf} />,
+}
+
+export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
+  routes: [
+    { title: 'Takes', classes: 'wide c-takes', cell: takenBy },
+    { title: 'Methods', classes: 'wide old c-short', cell: ({ methods }) => joined(methods, ' ') || 'any' },
+    {
+      title: 'Service',
+      classes: 'wide c-short',
+      cell: ({ service }) => (service ? nameOf(services, service) : none),
+    },
+    { title: 'Plugins, in order', classes: 'wide soft', cell: ({ plugins }) => joined(plugins) },
+    { title: 'Requests per s', classes: 'n wide load', sort: 'traffic', cell: requestRate },
+    { title: 'Errors, 5 min', classes: 'n c-rate', cell: errorRate },
+  ],
+  services: [{ title: 'Address', classes: 'wide', sort: 'host', cell: addressOf }, tags, changed],
+  consumers: [
+    { title: 'Custom ID', classes: 'wide', sort: 'custom_id', cell: ({ custom_id }) => joined(custom_id) },
+    tags,
+    changed,
+  ],
+  plugins: [
+    { title: 'For', classes: 'wide', cell: pluginScope },
+    { title: 'Name', classes: 'wide soft', cell: ({ instance_name }) => joined(instance_name) },
+    tags,
+    changed,
+  ],
+  certificates: [{ title: 'Server names', classes: 'wide', cell: ({ snis }) => joined(snis) }, tags, changed],
+  upstreams: [
+    { title: 'Targets', classes: '', cell: targetHealth },
+    { title: 'Algorithm', classes: 'wide soft', cell: ({ algorithm }) => joined(algorithm) },
+    tags,
+    { ...changed, classes: `${changed.classes} wide` },
+  ],
+}
+
+/** One line about a row, for phones and for the results of a search. */
+export const detailOf: Readonly<Record<string, (row: Row) => string>> = {
+  routes: (row) => `${joined(row.methods, ' ')} ${takenBy(row)}`.trim(),
+  services: addressOf,
+  consumers: ({ custom_id }) => joined(custom_id),
+  plugins: pluginScope,
+  certificates: ({ snis }) => joined(snis),
+  upstreams: ({ algorithm }) => joined(algorithm),
+}
+
+function takenBy({ hosts, paths }: Row): string {
+  const [host = '', ...otherHosts] = (hosts ?? []) as string[]
+  const [path = '/', ...otherPaths] = (paths ?? []) as string[]
+  const others = otherHosts.length + otherPaths.length
+  return `${host}${path}${others > 0 ? ` and ${others} more` : ''}`
+}
+
+function addressOf({ protocol, host, port, path, enabled }: Row): string {
+  const isUsual = port === (protocol === 'https' ? 443 : 80)
+  return `${protocol}://${host}${isUsual ? '' : `:${port}`}${path ?? ''}${enabled ? '' : ', disabled'}`
+}
+
+function pluginScope(row: Row): string {
+  const hasScope = row.route ?? row.service ?? row.consumer
+  return `${hasScope ? scopeOf(row) : 'all requests'}${row.enabled ? '' : ', disabled'}`
+}
+
+function requestRate({ id }: Row, { traffic, highestRate }: LiveData) {
+  const rate = traffic?.get(String(id))?.requests_per_s
+  if (rate === undefined) return none
+  return (
+    <>
+      <i style={{ '--w': highestRate ? rate / highestRate : 0 }} />
+      {amount(rate)}
+    </>
+  )
+}
+
+function errorRate({ id }: Row, { traffic }: LiveData) {
+  const recent = traffic?.get(String(id))
+  return recent ? <span class="rate">{percent(recent.errors, recent.requests)}</span> : none
+}
+
+function targetHealth({ id }: Row, { health }: LiveData) {
+  const { targets = 0, unhealthy = [] } = health?.get(String(id)) ?? {}
+  if (unhealthy.length === 0) return targets === 0 ? none : `${targets} of ${targets}`
+  return (
+    <span class="fail">
+      <b>
+        × {targets - unhealthy.length} of {targets}
+      </b>
+      , out: {listed(unhealthy)}
+    </span>
+  )
+}
+
+/** Returns the link that explains a request made for this route. */
+export function explainLinkOf({ protocols, methods, hosts, paths }: Row): string {
+  const first = (list: Json | undefined) => (list as string[] | null)?.[0]
+  const scheme = joined(protocols).split(', ').includes('http') ? 'http' : 'https'
+  const host =
+    first(hosts)?.replace('*', 'any') ?? `${location.hostname}:${ownNode.value?.proxy_port ?? 8000}`
+  const path = first(paths)?.replace(/^~([^[(\\.*+?$]*).*/, '$1') ?? '/'
+  return href('/explain', { method: first(methods) ?? 'GET', url: `${scheme}://${host}${path}` })
+}

@@ -1,0 +1,71 @@
+// What the views of a route and of a consumer show below their forms.
+import type { Traffic } from '../../base/cluster-activity.ts'
+import type { Row } from '../../base/json.ts'
+import { consumers, credentials, pathOf } from '../kinds.ts'
+import { Charts } from '../parts/charts.tsx'
+import { Failure, Section, Time } from '../parts/reading.tsx'
+import { Refusals } from '../parts/refusals.tsx'
+import { type RowList, read } from '../state/admin-client.ts'
+import { revision } from '../state/cluster.ts'
+import { live, useLoad } from '../state/loading.ts'
+import { href } from '../state/place.ts'
+import { counted, momentOf, whole } from '../words/numbers.ts'
+
+export function RouteTraffic({ route }: { readonly route: string }) {
+  const { data } = useLoad(() => read<Traffic>('/cluster/traffic', { route }), [], live)
+  const sum = (of: 'requests' | 'errors' | 'client_errors') =>
+    data?.minutes.reduce((sum, minute) => sum + minute[of], 0) ?? 0
+  const note = `${counted(sum('requests'), 'request')}: ${whole(sum('client_errors'))} got 4xx, ${whole(sum('errors'))} got 5xx`
+  return (
+    <>
+      <Section title="Traffic, last hour" note={data && note}>
+        <Charts traffic={data} />
+      </Section>
+      <Refusals route={route} />
+    </>
+  )
+}
+
+export function Credentials({ consumer }: { readonly consumer: Row }) {
+  const path = pathOf(consumers, consumer)
+  const { data, error } = useLoad(
+    () =>
+      Promise.all(
+        credentials.map(async (kind) => ({
+          kind,
+          ...(await read<RowList>(`${path}/${kind.path}`, { sort: '-created_at' })),
+        })),
+      ),
+    [revision.value],
+  )
+  const rows = data?.flatMap(({ kind, data }) => data.map((row) => ({ kind, row }))) ?? []
+  const total = data?.reduce((sum, { total }) => sum + total, 0) ?? 0
+  return (
+    <Section
+      title="Credentials and groups"
+      note={total > rows.length && `the newest ${whole(rows.length)} of ${whole(total)}`}
+    >
+      <Failure error={error} />
+      <ul class="found">
+        {rows.map(({ kind, row }) => (
+          <li key={row.id}>
+            <a data-row href={href(pathOf(kind, row))}>
+              <span class="soft">{kind.noun}</span>
+              <b>{kind.nameOf(row)}</b>
+              <span class="soft wide">
+                <Time at={Number(row.created_at) * 1000} format={momentOf} />
+              </span>
+            </a>
+          </li>
+        ))}
+      </ul>
+      <p class="acts">
+        {credentials.map((kind) => (
+          <a key={kind.path} class="button" href={href(`${path}/${kind.path}/new`)}>
+            Add {/^[HO]/.test(kind.noun) ? 'an' : 'a'} {kind.noun}
+          </a>
+        ))}
+      </p>
+    </Section>
+  )
+}

@@ -1,0 +1,188 @@
+// What the search field finds, and the commands that it offers. A command only opens a form.
+import type { Change, ChangeList, RefusalList } from '../../base/cluster-activity.ts'
+import type { Row } from '../../base/json.ts'
+import {
+  certificates,
+  consumers,
+  type Kind,
+  listedKinds,
+  pathOf,
+  plugins,
+  routes,
+  services,
+  targets,
+  upstreams,
+} from '../kinds.ts'
+import { readChange } from '../parts/delivery.tsx'
+import { explainLink } from '../parts/refusals.tsx'
+import { type RowList, read } from '../state/admin-client.ts'
+import { nodes } from '../state/cluster.ts'
+import { href } from '../state/place.ts'
+import { authorOf, summarize } from '../words/change-summary.ts'
+import { parseRequest } from '../words/curl.ts'
+import { nodeName } from '../words/node-name.ts'
+import { momentOf, secondOf } from '../words/numbers.ts'
+import { detailOf, explainLinkOf } from './columns.tsx'
+import { rememberHeaders } from './explain.tsx'
+
+export interface Result {
+  /** A noun, or the verb of a command. */
+  readonly kind: string
+  readonly link: string
+  /** Called while the page renders, so names that are read later appear. */
+  readonly describe: () => readonly [text: string, detail: string]
+}
+
+export interface Results {
+  readonly words: readonly string[]
+  readonly found: readonly Result[]
+  readonly commands: readonly Result[]
+}
+
+interface FoundRow {
+  readonly kind: Kind
+  readonly row: Row
+}
+
+const rowsOfKind = 5
+const verbs = ['add', 'explain', 'drain', 'remove']
+
+export async function findResults(text: string): Promise<Results> {
+  const pasted = parseRequest(text.replace(/^\s*explain\s+/i, ''))
+  if (pasted) {
+    rememberHeaders(pasted)
+    const { method, url } = pasted
+    return {
+      words: [],
+      found: [],
+      commands: [result('explain', href('/explain', { method, url }), `${method} ${url}`)],
+    }
+  }
+  const typed = text
+    .toLowerCase()
+    .split(/\s+/)
+    .filter((word) => word !== '')
+  const verb = verbs.find((one) => one === typed[0])
+  const rest = typed.slice(verb ? 1 : 0)
+  const noun = verb && [...listedKinds, targets].find((kind) => kind.noun === rest[0])
+  const words = rest.slice(noun ? 1 : 0)
+  const [rows, others] = await Promise.all([findRows(words), findOthers(verb ? '' : words.join(' '))])
+  const additions =
+    words.length > 0 && !noun
+      ? []
+      : listedKinds.filter((kind) => !noun || kind === noun).map((kind) => addition(kind, words))
+  const commands = [...rows.flatMap((found) => commandsFor(found, verb, noun || undefined)), ...additions]
+  return {
+    words,
+    found: verb ? [] : [...others.exact, ...rows.map(rowResult), ...others.changes],
+    commands: commands.filter(({ kind }) => !verb || kind === verb).slice(0, 8),
+  }
+}
+
+function result(kind: string, link: string, text: string, detail = ''): Result {
+  return { kind, link, describe: () => [text, detail] }
+}
+
+async function findRows(words: readonly string[]): Promise<readonly FoundRow[]> {
+  if (words.length === 0) return []
+  const search = async (kind: Kind, path: string, wanted: readonly string[]) => {
+    const { data } = await read<RowList>(path, { search: wanted.join(' '), size: rowsOfKind })
+    return data.map((row) => ({ kind, row }))
+  }
+  const kinds = [services, routes, upstreams, consumers, plugins, certificates]
+  const rows = (await Promise.all(kinds.map((kind) => search(kind, `/${kind.path}`, words)))).flat()
+  const ofUpstreams = rows
+    .filter(({ kind }) => kind === upstreams)
+    .map(({ row }) => {
+      const others = words.filter((word) => !String(row.name).toLowerCase().includes(word))
+      return search(targets, `${pathOf(upstreams, row)}/targets`, others)
+    })
+  const isExact = ({ kind, row }: FoundRow) => Number(kind.nameOf(row).toLowerCase() === words.join(' '))
+  return [...rows, ...(await Promise.all(ofUpstreams)).flat()].sort(
+    (one, other) => isExact(other) - isExact(one),
+  )
+}
+
+function rowResult({ kind, row }: FoundRow): Result {
+  return {
+    kind: kind.noun,
+    link: href(pathOf(kind, row)),
+    describe: () => [kind.nameOf(row), detailOf[kind.entity]?.(row) ?? `weight ${row.weight}`],
+  }
+}
+
+/** Refused requests, nodes and a change with this number are `exact`, and come before the rows. */
+async function findOthers(text: string): Promise<Record<'exact' | 'changes', readonly Result[]>> {
+  if (text === '') return { exact: [], changes: [] }
+  const isNumber = /^\d{1,15}$/.test(text)
+  const [refusals, changes] = await Promise.all([
+    /^[\da-f]{8,32}$/.test(text) ? read<RefusalList>('/cluster/refusals') : undefined,
+    isNumber
+      ? readChange(Number(text)).then((change) => (change ? [change] : []))
+      : read<ChangeList>('/cluster/changes', { search: text, size: 3 }).then(({ data }) => data),
+  ])
+  const members = nodes
+    .peek()
+    .filter(({ name }) => [name.replace(/_[^_]*$/, ''), nodeName(name)].join().toLowerCase().includes(text))
+  const exact = [
+    ...(refusals?.data ?? [])
+      .filter(({ id }) => id?.startsWith(text))
+      .slice(0, rowsOfKind)
+      .map((one) =>
+        result(
+          'request',
+          explainLink(one),
+          `${one.method} ${one.host}${one.path}`,
+          `${one.status} at ${secondOf(one.at)}`,
+        ),
+      ),
+    ...members
+      .slice(0, rowsOfKind)
+      .map(({ name, address, status }) =>
+        result('node', href('/cluster'), nodeName(name), `${address}, ${status}`),
+      ),
+  ]
+  const found = changes.map(changeResult)
+  return isNumber ? { exact: [...found, ...exact], changes: [] } : { exact, changes: found }
+}
+
+function changeResult(change: Change): Result {
+  const describe = () => {
+    const { subject, detail } = summarize(change)
+    return [
+      `${subject}: ${detail}`,
+      `${momentOf(change.event.at)} by ${authorOf(change.event) ?? 'someone'}`,
+    ] as const
+  }
+  return { kind: 'change', link: href('/history', { change: change.position }), describe }
+}
+
+/** @param noun  the kind that follows the verb */
+function commandsFor({ kind, row }: FoundRow, verb: string | undefined, noun: Kind | undefined): Result[] {
+  const [name, path] = [kind.nameOf(row), pathOf(kind, row)]
+  const key = String(row[kind.key ?? 'id'] ?? row.id)
+  const add = (added: Kind, link: string) =>
+    (noun ?? (added === plugins ? undefined : added)) === added &&
+    result('add', link, `a ${added.noun} to ${name}`, `add ${added.noun} ${name}`)
+  const commands = [
+    kind === services && add(routes, href('/routes/new', { service: key })),
+    kind === upstreams && add(targets, href(`${path}/targets/new`)),
+    [routes, services, consumers].includes(kind) && add(plugins, href('/plugins/new', { [kind.noun]: key })),
+    kind === routes && result('explain', explainLinkOf(row), `a request to ${name}`, `explain ${name}`),
+    kind === targets && result('drain', href(path, { weight: 0 }), name, `drain ${name}`),
+    verb === 'remove' &&
+      (noun ?? kind) === kind &&
+      result(
+        'remove',
+        href(kind === upstreams ? `${path}/edit` : path, { remove: true }),
+        `the ${kind.noun} ${name}`,
+      ),
+  ]
+  return commands.filter((command) => command !== false)
+}
+
+function addition(kind: Kind, words: readonly string[]): Result {
+  const name = words.length === 1 && kind.key ? { [kind.key]: words[0] } : {}
+  const text = `${kind === upstreams ? 'an' : 'a'} ${kind.noun}${words.length === 1 && kind.key ? ` named ${words[0]}` : ''}`
+  return result('add', href(`/${kind.path}/new`, name), text, `add ${kind.noun}`)
+}

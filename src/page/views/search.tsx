@@ -1,0 +1,74 @@
+// The results of the search field.
+import { useEffect } from 'preact/hooks'
+import { Bones, Failure, Section } from '../parts/reading.tsx'
+import { focusRow, focusSearch } from '../state/keyboard.ts'
+import { useLoad } from '../state/loading.ts'
+import { go, hrefWith, place } from '../state/place.ts'
+import { findResults, type Result } from './search-results.ts'
+
+export function SearchView() {
+  const { q = '', open } = place.value.query
+  const { data, error } = useLoad(async () => ({ q, ...(await findResults(q)) }), [q])
+  const { found = [], commands = [], words = [] } = data ?? {}
+  const first = found[0] ?? commands[0]
+  useEffect(() => {
+    document.title = `${q || 'Search'} · Troop`
+    if (!open || data?.q !== q) return
+    go(hrefWith({ open: null }), 'replace')
+    if (first) go(first.link)
+  }, [q, open, data])
+  const list = (results: readonly Result[]) => (
+    <ul class="found">
+      {results.map((result) => {
+        const [text, detail] = result.describe()
+        return (
+          <li key={result.link} class={result === first ? 'pick' : undefined}>
+            <a data-row href={result.link} onKeyDown={moveFocus}>
+              <span class="soft">{result.kind}</span>
+              <b>{marked(text, words)}</b>
+              <span class="soft wide">{detail}</span>
+            </a>
+          </li>
+        )
+      })}
+    </ul>
+  )
+  return (
+    <>
+      <div role="status" class={first || !data ? 'hidden' : 'reading'}>
+        <h1>
+          {first || !data ? `${found.length + commands.length} results` : `Nothing matches “${data.q}”`}
+        </h1>
+      </div>
+      <Failure error={error} />
+      {!data && !error && <Bones what="The result" />}
+      {found.length > 0 && <section aria-label="Results">{list(found)}</section>}
+      {commands.length > 0 && <Section title="Do">{list(commands)}</Section>}
+      {data && (
+        <p class="under">
+          <kbd>↑</kbd> <kbd>↓</kbd> choose, <kbd>Enter</kbd> opens, <kbd>Esc</kbd> goes back. Also finds
+          addresses, ids of refused requests, change numbers and URLs. Commands: <code>add</code>,{' '}
+          <code>explain</code>, <code>drain</code>, <code>remove</code>.
+        </p>
+      )}
+    </>
+  )
+}
+
+function moveFocus(event: KeyboardEvent): void {
+  if (event.key === 'Escape')
+    document.querySelector('#find')?.dispatchEvent(new KeyboardEvent('keydown', event))
+  else if (event.key === 'ArrowDown') focusRow(1)
+  else if (event.key !== 'ArrowUp') return
+  else if (!focusRow(-1)) focusSearch()
+  event.preventDefault()
+}
+
+function marked(text: string, words: readonly string[]) {
+  if (words.length === 0) return text
+  const pattern = new RegExp(
+    `(${words.map((word) => word.replace(/[^\w]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, '0')}`)).join('|')})`,
+    'i',
+  )
+  return text.split(pattern).map((part, i) => (i % 2 === 1 ? <mark key={i}>{part}</mark> : part))
+}

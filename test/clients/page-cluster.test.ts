@@ -1,0 +1,218 @@
+// The page while nodes, the datastore and tokens fail, and on its first day.
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { expect } from 'chai'
+import { Nginx } from '../support/nginx.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+import { button, field, inspect, link, PageCluster, reads, row, signIn, tokens } from '../support/page.ts'
+import { type TestServer, testServer } from '../support/postgres.ts'
+import { requireProgram } from '../support/program.ts'
+
+describe('page of a cluster', () => {
+  let server: TestServer
+  let cluster: PageCluster
+
+  before(async function () {
+    const program = requireProgram(this, 'chromium')
+    server = await testServer()
+    cluster = await PageCluster.start(program, {}, await server.database())
+  })
+  afterEach(async () => {
+    await cluster.group.revive()
+    await cluster.closeTabs()
+    await cluster.untilAgreed()
+  })
+  after(async () => {
+    await cluster?.stop()
+    await server?.remove()
+  })
+
+  /** The page calls nodes of one machine by its name and their port. */
+  const portOf = (node: NodeProcess) => node.clusterAddress.replace(/^.*:/, ':')
+
+  it('shows the commands for a first service, which work in a terminal', async function () {
+    requireProgram(this, 'curl')
+    const page = await cluster.open('/')
+    await reads(page, 'Which service should Troop serve?')
+    await field(page, 'Address of the service').fill(cluster.group.upstream.url)
+    const commands = await page.getByRole('region', { name: 'Or from a terminal' }).locator('pre').innerText()
+    await promisify(execFile)('sh', ['-ec', commands], {
+      env: { PATH: process.env.PATH, TOKEN: tokens.deploy },
+    })
+    await reads(page, 'Troop has a route')
+    expect((await cluster.nodes[2].call('/any')).status).to.equal(200)
+    await page.getByText('The first request has arrived, and the service has responded.').waitFor()
+    for (const path of ['/routes/web', '/services/web']) await cluster.ask(`DELETE ${path}`)
+  })
+
+  it('leads from an empty gateway to its first request', async () => {
+    const page = await cluster.open('/')
+    await reads(page, 'Which service should Troop serve?')
+    await inspect(page, 'start')
+    await field(page, 'Address of the service').fill('http://not a host')
+    await button(page, 'Serve it').click()
+    await page.getByRole('alert').getByText('host: invalid').waitFor()
+    await field(page, 'Address of the service').fill(` ${new URL(cluster.group.upstream.url).host} `)
+    await page.keyboard.press('Enter')
+    await reads(page, /^On 3 of 3 nodes in \d/)
+    await page.getByText('Waiting for it.').waitFor()
+    await link(page, 'Send it in a new tab').click()
+    await page.getByText('The first request has arrived, and the service has responded.').waitFor()
+    await inspect(page, 'start-done')
+    await page.reload()
+    await reads(page, '3 of 3 nodes agree')
+  })
+
+  it('shows each node, and a change as it arrives', async () => {
+    const page = await cluster.open('/cluster')
+    await reads(page, '3 of 3 nodes agree')
+    await cluster.ask('POST /consumers', { username: 'newcomer' }, cluster.nodes[1])
+    await page.getByRole('columnheader', { name: /newcomer created .*deploy/ }).waitFor()
+    for (const node of cluster.nodes) {
+      const line = row(page, portOf(node))
+      await line.locator('td.new').getByText(/\d/).waitFor()
+      expect(await line.innerText()).to.match(/127\.0\.0\.1 · 0\.2\.0 · up \d+/)
+      expect(await line.locator('td.new.writer').count()).to.equal(node === cluster.nodes[1] ? 1 : 0)
+    }
+    await inspect(page, 'cluster')
+    await link(page, 'Earlier').click()
+    await page.getByRole('columnheader', { name: /newcomer/ }).waitFor({ state: 'detached' })
+  })
+
+  it('turns a killed node red, names it after a write, and removes it on request', async () => {
+    const killed = cluster.nodes[2]
+    const page = await cluster.open('/cluster')
+    await reads(page, '3 of 3 nodes agree')
+    // Only the event stream can tell it now.
+    await page.route('**/cluster', (route) => route.abort())
+    killed.signal('SIGKILL')
+    await reads(page, new RegExp(`2 of 3 nodes agree.*${portOf(killed)} has failed`))
+    await page.unrouteAll()
+    await page.getByRole('list', { name: 'What to do' }).getByText('troop restart').waitFor()
+
+    const other = await cluster.open('/consumers/new')
+    await field(other, 'Username').fill('late')
+    await button(other, 'Save on 3 nodes').click()
+    await reads(other, new RegExp(`On 2 of 3 nodes in .*${portOf(killed)} does not have it`))
+    await inspect(other, 'saved-lagging')
+    await cluster.ask('POST /consumers', { username: 'later' })
+    await row(page, portOf(killed)).getByText('Has none of these 2 changes').waitFor()
+    await inspect(page, 'cluster-failed')
+
+    await button(page, /^Remove /).click()
+    await inspect(page, 'cluster-removing')
+    await button(page, /^Remove$/).click()
+    await reads(page, '2 of 2 nodes agree')
+  })
+
+  it('turns a hung node red, and back when it continues', async () => {
+    const page = await cluster.open('/cluster')
+    await reads(page, '3 of 3 nodes agree')
+    cluster.nodes[1].signal('SIGSTOP')
+    await reads(page, `${portOf(cluster.nodes[1])} has failed`)
+    cluster.nodes[1].signal('SIGCONT')
+    await reads(page, '3 of 3 nodes agree')
+  })
+
+  for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
+    it(`says that its own node does not answer after ${signal}, keeps what was typed, and links to the others`, async () => {
+      const [own, other] = cluster.nodes
+      const page = await cluster.open('/routes/web')
+      await field(page, 'Hosts').fill('typed.test')
+      await page.getByText('3 of 3 nodes agree').waitFor()
+      own.signal(signal)
+      await page
+        .getByRole('alert')
+        .getByText(`${portOf(own)} does not answer this page`)
+        .waitFor()
+      expect(await field(page, 'Hosts').inputValue()).to.equal('typed.test')
+      await inspect(page, 'cut-off')
+      await link(page, new RegExp(`Open it on .*${portOf(other)}`)).click()
+      await signIn(page, tokens.editor)
+      await reads(page, 'web')
+      expect(page.url()).to.equal(`${other.gatewayAdmin}/#/routes/web`)
+    })
+  }
+
+  it('says that the datastore does not answer, saves nothing, and goes on when it is back', async () => {
+    const page = await cluster.open('/routes/web')
+    await field(page, 'Tags').fill('kept')
+    await server.stop()
+    try {
+      await page.getByText('The datastore does not answer.').waitFor()
+      await button(page, 'Save on 3 nodes').click()
+      await page.getByText('The datastore cannot be reached; nothing was changed').waitFor()
+      await inspect(page, 'datastore-away')
+      const fresh = await cluster.open('/')
+      await reads(fresh, '3 of 3 nodes agree')
+      await inspect(fresh, 'cluster-datastore-away')
+      await link(fresh, 'Routes').click()
+      await reads(fresh, 'The list of routes cannot be read')
+      await server.start()
+      await reads(fresh, '1 route')
+    } finally {
+      await server.start()
+    }
+    await page.getByText('The datastore does not answer.').waitFor({ state: 'detached' })
+    await button(page, 'Save on 3 nodes').click()
+    await reads(page, /^On \d of 3 nodes/)
+  })
+
+  it('asks for a token, keeps it for the tab alone, and asks again when it has expired', async () => {
+    const [node] = cluster.nodes
+    const page = await cluster.visit(`${node.gatewayAdmin}/#/routes/web`)
+    await reads(page, 'Which token do you have?')
+    await signIn(page, 'wröng')
+    await page.getByText('This node does not know that token').waitFor()
+    await inspect(page, 'sign-in')
+    await signIn(page, ` ${tokens.editor} `)
+    await reads(page, 'web')
+    await page.reload()
+    await field(page, 'Hosts').fill('typed.test')
+    const tab = await page.context().newPage()
+    await tab.goto(page.url())
+    await reads(tab, 'Which token do you have?')
+
+    await node.configure({ admin_api_tokens: [`deploy:${tokens.deploy}`] })
+    node.signal('SIGHUP')
+    await reads(page, 'Your token is no longer valid')
+    await signIn(page, tokens.deploy)
+    await reads(page, 'web')
+    expect(await field(page, 'Hosts').inputValue()).to.equal('typed.test')
+    await button(page, 'Sign out').click()
+    await reads(page, 'Which token do you have?')
+    const before = node.output.length
+    await node.configure({})
+    node.signal('SIGHUP')
+    await node.logged(/"reloaded"/, before)
+  })
+
+  it('works below the path of a reverse proxy, and names the setting if that changes the host', async function () {
+    const admin = cluster.nodes[0].gatewayAdmin
+    const nginx = await Nginx.start(
+      requireProgram(this, 'nginx'),
+      ({ port }) => `server {
+        listen 127.0.0.1:${port};
+        gzip on; gzip_types application/json; gzip_min_length 1;
+        location /tools/troop { rewrite ^/tools/troop/?(.*) /$1 break; proxy_pass ${admin}; proxy_set_header Host $http_host; }
+        location /other/ { proxy_pass ${admin}/; }
+      }`,
+    )
+    try {
+      const page = await cluster.open('/routes/web', tokens.editor, `${nginx.url}/tools/troop`)
+      await field(page, 'Tags').fill('proxied')
+      await button(page, 'Save on 3 nodes').click()
+      await reads(page, /^On 3 of 3 nodes/)
+      await link(page, 'History').click()
+      await cluster.ask('POST /consumers', { username: 'streamed' })
+      await reads(page, 'deploy created streamed')
+
+      const refused = await cluster.open('/routes/web', tokens.editor, `${nginx.url}/other/`)
+      await field(refused, 'Tags').fill('refused')
+      await button(refused, 'Save on 3 nodes').click()
+      await refused.getByText(`Origin ${nginx.url} is not in admin_api_origins`).waitFor()
+    } finally {
+      await nginx.stop()
+    }
+  })
+})

@@ -1,0 +1,266 @@
+// The forms of the page, and files that are dropped on it.
+import { expect } from 'chai'
+import type { Page } from 'playwright-core'
+import { gatewayPlugins } from '../../src/plugins/plugins.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
+import { button, field, inspect, link, PageCluster, reads, row, tokens } from '../support/page.ts'
+import { requireProgram } from '../support/program.ts'
+
+// biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
+declare const document: any, DataTransfer: any, DragEvent: any
+
+describe('forms of the page', () => {
+  let cluster: PageCluster
+
+  before(async function () {
+    cluster = await PageCluster.start(requireProgram(this, 'chromium'))
+    await cluster.apply({
+      services: [{ name: 'orders', url: cluster.group.upstream.url }],
+      routes: ['orders', 'shared', 'doomed'].map((name) => ({
+        name,
+        service: 'orders',
+        paths: [`/${name}`],
+      })),
+      plugins: [{ name: 'rate-limiting', route: 'orders', config: { minute: 600 } }],
+    })
+  })
+  afterEach(() => cluster.closeTabs())
+  after(() => cluster?.stop())
+
+  const stored = async (path: string) => (await cluster.ask(`GET ${path}`)).body
+  const save = async (page: Page) => {
+    await button(page, 'Save on 3 nodes').click()
+    await reads(page, /^On 3 of 3 nodes in \d/)
+  }
+
+  it('show help, errors and differences at the fields, and after saving the time of each node', async () => {
+    const page = await cluster.open('/routes/orders')
+    await page.getByText('Beginnings of the path').waitFor()
+    await field(page, 'Paths').fill('/orders\nv2/orders')
+    await page.getByText('Line 2: should start with: /').waitFor()
+    await field(page, 'Headers').fill('x-channel: app\nx-channel: web')
+    await page.getByText('1. rate-limiting').click()
+    await field(page, 'Minute').fill('900')
+    await page.getByText('3 changes.').waitFor()
+    expect(await page.locator('.was :is(ins, del)').allInnerTexts()).to.deep.equal([
+      'v2/orders',
+      'x-channel: app',
+      'x-channel: web',
+      '600',
+      '900',
+    ])
+    await inspect(page, 'route-edit')
+
+    await page.keyboard.press('Control+s')
+    await page.locator('textarea:focus[aria-invalid]').waitFor()
+    expect((await stored('/routes/orders/plugins')).data[0].config.minute).to.equal(600)
+    await button(page, 'Make it /v2/orders').click()
+    await page.keyboard.press('Control+s')
+    await reads(page, /^On 3 of 3 nodes in \d/)
+    expect(
+      await page.getByRole('table', { name: 'When each node had it' }).getByRole('row').count(),
+    ).to.equal(3)
+    await row(page, 'rate-limiting, minute').getByText('900').waitFor()
+    await inspect(page, 'route-saved')
+    const { headers } = await cluster.nodes[2].call('/v2/orders', { headers: { 'x-channel': 'web' } })
+    expect(headers.get('ratelimit-limit')).to.equal('900')
+  })
+
+  it('lose nothing when two people change one route at once', async () => {
+    const [one, other] = await Promise.all([
+      cluster.open('/routes/shared'),
+      cluster.open('/routes/shared', tokens.deploy, `${cluster.nodes[1].gatewayAdmin}/`),
+    ])
+    await field(one, 'Hosts').fill('one.test, two.test')
+    await field(other, 'Tags').fill('other')
+    await save(other)
+    await button(one, 'Save on 3 nodes').click()
+    await one.getByRole('heading', { name: /Not saved: deploy changed shared/ }).waitFor()
+    expect(await one.getByRole('region', { name: 'The other change' }).innerText()).to.match(/Tags\s+other/)
+    expect(await one.getByRole('region', { name: 'Your change' }).innerText()).to.match(/Hosts\s+one.test/)
+    expect((await stored('/routes/shared')).hosts).to.equal(null)
+    await inspect(one, 'route-conflict')
+    await button(one, 'Save mine on top').click()
+    await reads(one, /^On 3 of 3 nodes/)
+    expect(await stored('/routes/shared')).to.deep.include({
+      hosts: ['one.test', 'two.test'],
+      tags: ['other'],
+    })
+
+    // A form in which nothing is typed follows.
+    await button(other, 'Edit again').click()
+    await other.waitForFunction(() => document.querySelector('textarea').value === 'one.test\ntwo.test')
+  })
+
+  it('create a service and a route to it, and name what is missing, taken or unknown', async () => {
+    const page = await cluster.open('/services')
+    await link(page, 'New service').click()
+    expect(await field(page, 'Port').inputValue()).to.equal('80')
+    await field(page, 'Name').fill('orders')
+    await button(page, 'Save on 3 nodes').click()
+    await page.getByText('Required field missing').waitFor()
+    await field(page, 'Host').fill('127.0.0.1')
+    await field(page, 'Port').fill('eighty')
+    await page.getByText('Expected an integer').waitFor()
+    await field(page, 'Port').fill(new URL(cluster.group.upstream.url).port)
+    await page.keyboard.press('Enter')
+    await page.getByText('Another one has this already').waitFor()
+    await field(page, 'Name').fill('stock')
+    await page.keyboard.press('Enter')
+    await link(page, 'Add a route').click()
+    await field(page, 'Paths').fill('/stock')
+    expect(await field(page, 'Service').inputValue()).to.equal('stock')
+    await field(page, 'Service').fill('stok')
+    await page.keyboard.press('Enter')
+    await page.getByText('None has this name').waitFor()
+    await field(page, 'Service').fill('stock')
+    await page.keyboard.press('Enter')
+    await reads(page, /^On 3 of 3 nodes/)
+    expect((await cluster.nodes[1].call('/stock')).status).to.equal(200)
+  })
+
+  it('add a plugin to a route, and a consumer with a key that passes it', async () => {
+    const page = await cluster.open('/routes/doomed')
+    await field(page, 'Plugin to add').selectOption('key-auth')
+    await button(page, 'Add the plugin').click()
+    await page.getByText('1 change.').waitFor()
+    await save(page)
+    expect((await cluster.nodes[1].call('/doomed')).status).to.equal(401)
+
+    await link(page, 'Routes').click()
+    await link(page, 'Consumers').click()
+    await link(page, 'Add a consumer').click()
+    await field(page, 'Username').fill('acme')
+    await save(page)
+    await link(page, 'Open it').click()
+    await link(page, 'Add a key').click()
+    await reads(page, 'New key')
+    await save(page)
+    const key = await row(page, 'Key').locator('ins').innerText()
+    expect((await cluster.nodes[2].call(`/doomed?apikey=${key}`)).status).to.equal(200)
+    await link(page, 'Open the consumer').click()
+    await page.getByText(`key ending ${key.slice(-4)}`).waitFor()
+    await inspect(page, 'consumer')
+  })
+
+  it('take a certificate, and show its key on request alone', async () => {
+    const page = await cluster.open('/certificates/new')
+    await field(page, 'Server names').fill('shop.test')
+    await field(page, 'Certificate').fill(certificate)
+    await field(page, 'Key').fill('no key')
+    await page.getByText('Invalid key').waitFor()
+    await field(page, 'Key').fill(certificateKey)
+    await page.getByText('Invalid key').waitFor({ state: 'detached' })
+    await save(page)
+    await link(page, 'Open it').click()
+    await reads(page, 'shop.test')
+    await inspect(page, 'certificate')
+    expect(await page.locator('textarea.mono').count()).to.equal(1)
+    await button(page, 'Show Key').click()
+    expect(await field(page, 'Key').inputValue()).to.equal(certificateKey)
+  })
+
+  it('exist for each plugin, and change nothing by being opened', async () => {
+    const page = await cluster.open('/plugins/new')
+    await reads(page, 'Which plugin should run?')
+    await inspect(page, 'plugin-choice')
+    for (const { name } of gatewayPlugins) {
+      await link(page, name).click()
+      await reads(page, `New ${name}`)
+      await button(page, /more field/).click()
+      await page.getByText('No changes.').waitFor()
+      if (name === 'statsd') await inspect(page, 'plugin-new')
+      await page.goBack()
+    }
+  })
+
+  it('keep what was typed over a visit to another view, until it is discarded', async () => {
+    const page = await cluster.open('/services/orders')
+    await field(page, 'Path').fill('/typed')
+    await link(page, 'History').click()
+    await reads(page, / ago|just now/)
+    await page.goBack()
+    await page.getByText('1 change.').waitFor()
+    await button(page, 'Discard').click()
+    expect(await field(page, 'Path').inputValue()).to.equal('')
+  })
+
+  it('ask before they delete, and say why a row cannot be deleted', async () => {
+    const page = await cluster.open('/services/orders?remove=true')
+    await button(page, /^Delete$/).click()
+    await page.getByRole('alert').getByText('references this').waitFor()
+    await page.goto(`${cluster.nodes[0].gatewayAdmin}/#/routes/doomed`)
+    await button(page, 'Delete this route').click()
+    await page.keyboard.press('Enter')
+    await button(page, 'Delete this route').click()
+    await page.getByText('Delete doomed for good?').waitFor()
+    await button(page, /^Delete$/).click()
+    await reads(page, /^On 3 of 3 nodes/)
+    expect((await cluster.nodes[1].call('/doomed')).status).to.equal(404)
+    await page.reload()
+    await reads(page, 'The route does not exist')
+  })
+
+  describe('for files', () => {
+    const fileOf = (routes: string) =>
+      `_format_version: "3.0"\r\nservices:\r\n- name: filed\r\n  url: ${cluster.group.upstream.url}\r\n  routes: [${routes}]\r\n`
+
+    const drop = (page: Page, bytes: Buffer) =>
+      page.evaluate(
+        (bytes) => {
+          const dataTransfer = new DataTransfer()
+          dataTransfer.items.add(new File([new Uint8Array(bytes)], 'kong.yml'))
+          document.body.dispatchEvent(new DragEvent('drop', { dataTransfer, bubbles: true }))
+        },
+        [...bytes],
+      )
+
+    it('show the plan of a dropped one, and apply it', async () => {
+      const page = await cluster.open('/cluster')
+      await reads(page, '3 of 3 nodes agree')
+      await drop(page, Buffer.from(fileOf('{name: filed, paths: [filed]}')))
+      await reads(page, 'kong.yml: 1 error')
+      await row(page, 'kong.yml, line 5').getByText('should start with').waitFor()
+      await inspect(page, 'file-errors')
+      await drop(page, Buffer.from([0xff, 0, 0xc3]))
+      await page.getByText('kong.yml is neither UTF-8 nor UTF-16').waitFor()
+
+      // As Windows saves it.
+      const routes = '{name: filed, paths: [/filed]}, {name: spare, paths: [/spare]}'
+      await drop(page, Buffer.from(`\ufeff${fileOf(routes)}`, 'utf16le'))
+      await reads(page, 'kong.yml would create 3')
+      await field(page, 'Tags').fill('team')
+      await page.keyboard.press('Tab')
+      await row(page, 'route filed').getByText('team').waitFor()
+      expect((await cluster.nodes[1].call('/filed')).status).to.equal(404)
+      await button(page, 'Apply on 3 nodes').click()
+      await reads(page, /^On 3 of 3 nodes/)
+      expect((await cluster.nodes[1].call('/filed')).status).to.equal(200)
+    })
+
+    it('ask for variables and before deletes, and refuse a plan that is out of date', async () => {
+      const page = await cluster.open('/file')
+      await field(page, 'Tags').fill('team')
+      await page.keyboard.press('Tab')
+      const buffer = Buffer.from(fileOf(`{name: filed, paths: ['\${{ env "DECK_PATH" }}']}`))
+      await field(page, 'Choose files').setInputFiles({ name: 'kong.yml', mimeType: 'text/yaml', buffer })
+      await field(page, 'DECK_PATH').fill('/moved')
+      await page.keyboard.press('Tab')
+      await reads(page, 'kong.yml would change 1 and delete 1')
+      await inspect(page, 'file-plan')
+      const apply = async () => {
+        await button(page, 'Apply on 3 nodes').click()
+        await button(page, 'Apply and delete').click()
+      }
+      await cluster.ask('PATCH /routes/spare', { hosts: ['needed.test'] })
+      await apply()
+      await page.getByText(/Not applied: the plan is out of date: deploy changed route spare/).waitFor()
+      await button(page, 'Plan again').click()
+      await apply()
+      await reads(page, /^On 3 of 3 nodes/)
+      expect(
+        (await stored('/services/filed/routes')).data.map(({ paths }: { paths: string[] }) => paths),
+      ).to.deep.equal([['/moved']])
+    })
+  })
+})
