@@ -4,8 +4,8 @@ import type { TrafficFigures } from './cluster-activity.ts'
 /** Errors, client errors, then the requests in each bucket of latency. Wire format. */
 export type Counts = readonly number[]
 
-/** Upper bounds of a route's buckets, in ms. With 12 buckets, an hour of 1,000 routes takes 4.3 MB. */
-export const routeBoundsMs = [1, 3, 10, 20, 50, 100, 200, 500, 1000, 3000, 10_000]
+/** Upper bounds of a route's buckets, in ms. With 11 buckets, an hour of 1,000 routes takes 4.1 MB. */
+export const routeBoundsMs = [1, 3, 10, 25, 50, 100, 250, 1000, 3000, 10_000]
 
 const errorsAt = 0
 const clientErrorsAt = 1

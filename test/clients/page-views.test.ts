@@ -173,7 +173,7 @@ describe('views of the page', () => {
       .getByRole('link')
       .click()
     await button(page, 'Next rows').click()
-    await page.getByText(/^6 to 10 of 10.0\d\d/).waitFor()
+    await page.getByText(/^9 to 16 of 10.0\d\d/).waitFor()
     await inspect(page, 'history-file')
     await find(page).fill('by:editor')
     await reads(page, 'editor created partners of acme')

@@ -31,7 +31,7 @@ describe('events of bulk writes', () => {
 
   async function write(bulk: 'on' | 'off', ...statements: string[]) {
     const before = await head()
-    await client.query(`begin; set local troop.bulk = ${bulk}; set local troop.actor = 'mira'`)
+    await client.query(`begin; set local troop.bulk = ${bulk}; set local troop.actor = 'oncall'`)
     for (const statement of statements) await client.query(statement)
     await client.query('commit')
     const written = await events(before)

@@ -370,7 +370,7 @@ vaults: [{name: env, prefix: safe, config: {prefix: APP_}, tags: [g]}]
     class Racing extends MemoryStore {
       override async write(...given: Parameters<MemoryStore['write']>) {
         const row = { name: 'orders', protocol: 'http', host: 'a.test', port: 80 }
-        await super.write('mira', (rows) => rows.insert(gatewayTables.services, row))
+        await super.write('oncall', (rows) => rows.insert(gatewayTables.services, row))
         return super.write(...given)
       }
     }

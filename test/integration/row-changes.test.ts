@@ -79,12 +79,16 @@ describe('many rows in one transaction', () => {
     const rename = [{ entity: services, before, after: { ...before, name: 'new' } }]
     const id = before.id as string
     const route = { protocols: ['http'], service: id }
-    await store.write('mira', (rows) => rows.insert(table('routes'), route))
+    await store.write('oncall', (rows) => rows.insert(table('routes'), route))
     expect(await failure([{ entity: services, before }], since)).to.deep.include({ code: 'rows-changed' })
     await store.write(null, (rows) => rows.remove(table('routes'), { service: id }))
-    await store.write('mira', (rows) => rows.update(services, { id }, (row) => ({ ...row, port: 81 })))
+    await store.write('oncall', (rows) => rows.update(services, { id }, (row) => ({ ...row, port: 81 })))
     const refused = await failure(rename, since)
-    expect(refused.event).to.deep.include({ actor: 'mira', operation: 'update', entity: 'gateway_services' })
+    expect(refused.event).to.deep.include({
+      actor: 'oncall',
+      operation: 'update',
+      entity: 'gateway_services',
+    })
     expect(refused.event.new).to.deep.include({ port: 81 })
     await store.write(null, (rows) => rows.remove(services, { id }))
     expect((await failure(rename, (await head()) - 1)).event.operation).to.equal('delete')
@@ -122,7 +126,7 @@ describe('many rows in one transaction', () => {
       { entity: plugins, after: plugin('acl') },
     ]
     let refused: Promise<unknown> | undefined
-    await store.write('mira', (rows) =>
+    await store.write('oncall', (rows) =>
       rows.remove(services, { id: owner.id as string }, async () => {
         refused = failure(changes, since)
         const waiting =

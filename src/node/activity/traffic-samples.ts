@@ -139,7 +139,7 @@ function minuteOf(ms: number): number {
 /** The length of a UUID. */
 const idBytes = 16
 
-/** Takes 72 bytes for each route, a third of what a map of arrays takes. */
+/** Takes 68 bytes for each route, a third of what a map of arrays takes. */
 class PackedRoutes {
   readonly #ids: Buffer
   readonly #counts: Uint32Array

@@ -54,7 +54,7 @@ const members = new Repeater(async () => {
   return denial.peek() ? undefined : pollMs
 })
 
-/** For this page's own writes, since the stream may be broken. */
+/** Also for this page's own writes, since the stream may be broken. */
 export function reloadViews(): void {
   members.run()
   revision.value++
@@ -88,7 +88,7 @@ function watchHealth(): Repeater {
 
 function watchEvents(onEnd: () => void): Repeater {
   const reload = new Repeater(() => {
-    revision.value++
+    reloadViews()
     return new Promise((resolve) => after(revisionGapMs, () => resolve(undefined)))
   })
   return new Repeater(async () => {

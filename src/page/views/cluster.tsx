@@ -41,7 +41,7 @@ export function ClusterView() {
       <Agreement />
       {failed[0] && <Remedy key={failed[0].name} node={failed[0]} />}
       <Failure error={changes.error} />
-      <Timeline changes={changes.data?.data ?? []} />
+      <Timeline changes={changes.data?.data ?? []} isKnown={changes.data !== undefined} />
       <Section title="Traffic, last hour" note={notes.filter((note) => note).join('; ')}>
         <Charts traffic={traffic.data} marks={failed.map(({ since }) => since)} />
       </Section>

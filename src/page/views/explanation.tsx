@@ -1,5 +1,6 @@
 // The way of a request through route, plugins and target, and the routes that came close.
 import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import type {
   CloseMatch,
   ExplainedPlugin,
@@ -153,7 +154,11 @@ const conditions: Readonly<Record<string, readonly string[]>> = {
   priority: [],
 }
 
+/** So many of the closest routes stand below the one that matches. */
+const closeMax = 6
+
 function Comparison({ told: { route, reason, close } }: Told) {
+  const [showsAll, setShowsAll] = useState(false)
   const columns = Object.values(conditions)
   const reachOf = ({ lacks }: CloseMatch) =>
     (columns.findIndex((names) => names.includes(lacks)) + columns.length) % columns.length
@@ -192,6 +197,7 @@ function Comparison({ told: { route, reason, close } }: Told) {
           )}
           {close
             .toSorted((one, other) => reachOf(other) - reachOf(one))
+            .slice(0, showsAll ? undefined : closeMax)
             .map((match) => (
               <tr key={(match.route ?? match.api)?.id}>
                 <th scope="row">
@@ -211,6 +217,11 @@ function Comparison({ told: { route, reason, close } }: Told) {
             ))}
         </tbody>
       </table>
+      {!showsAll && close.length > closeMax && (
+        <button type="button" class="plain" onClick={() => setShowsAll(true)}>
+          Show all {close.length}
+        </button>
+      )}
     </Section>
   )
 }

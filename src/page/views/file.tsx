@@ -266,7 +266,7 @@ function ApplyBar({ plan: { body, report }, onDone, onOutdated }: ApplyProps) {
   return (
     <div class="save">
       <div>
-        <b>{counted(report.changes.length, 'change')}.</b> {whole(report.keep)} stay as they are.
+        <b>{counted(report.changes.length, 'change')}.</b> Unchanged: {counted(report.keep, 'row')}.
         <WriteFailure error={error} />
       </div>
       {report.delete > 0 ? (

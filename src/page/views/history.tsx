@@ -18,7 +18,7 @@ import { ago, counted, dayOf, duration, whole } from '../words/numbers.ts'
 
 const pageChanges = 100
 /** Rows of one transaction that are shown at once. */
-const pageEvents = 5
+const pageEvents = 8
 
 export function HistoryView() {
   const { q = '', before, change: chosen } = place.value.query
@@ -192,18 +192,11 @@ function RowChange({ event, hasHead }: { readonly event: ShownEvent; readonly ha
   const { subject, noun, detail } = summarizeEvent(event)
   const kind = kindOfTable(event.entity)
   const link = kind && event.new && href(pathOf(kind, event.new))
-  return (
+  const isUpdate = event.operation === 'update'
+  const fields = (
     <>
-      {hasHead && (
-        <h3>
-          {link ? <a href={link}>{subject}</a> : subject}{' '}
-          <span class="soft">
-            {noun}, {event.operation === 'update' ? 'changed' : detail}
-          </span>
-        </h3>
-      )}
       <DiffTable differences={differencesOf(event.old, event.new, event.changed)} />
-      {link && !hasHead && (
+      {link && (
         <p class="acts">
           <a class="button" href={link}>
             Open the {noun}
@@ -211,6 +204,19 @@ function RowChange({ event, hasHead }: { readonly event: ShownEvent; readonly ha
         </p>
       )}
     </>
+  )
+  if (!hasHead) return fields
+  // A created or deleted row has all its fields, which would push the other rows out of sight.
+  return (
+    <details class="changed" open={isUpdate}>
+      <summary>
+        <b>{subject}</b>{' '}
+        <span class="soft">
+          {noun}, {isUpdate ? 'changed' : detail}
+        </span>
+      </summary>
+      {fields}
+    </details>
   )
 }
 

@@ -9,8 +9,13 @@ import { authorOf, summarizeBriefly } from '../words/change-summary.ts'
 import { nodeName } from '../words/node-name.ts'
 import { duration, momentOf, percent, whole } from '../words/numbers.ts'
 
-/** @param changes  newest first */
-export function Timeline({ changes }: { readonly changes: readonly Change[] }) {
+interface TimelineProps {
+  /** Newest first. */
+  readonly changes: readonly Change[]
+  readonly isKnown: boolean
+}
+
+export function Timeline({ changes, isKnown }: TimelineProps) {
   const columns = useColumnCount()
   const until = Number(place.value.query.until ?? Number.POSITIVE_INFINITY)
   const from = Math.max(
@@ -44,7 +49,9 @@ export function Timeline({ changes }: { readonly changes: readonly Change[] }) {
             {shown.map((change) => (
               <ChangeHead key={change.position} change={change} isNewest={change === changes[0]} />
             ))}
-            {shown.length === 0 && <th scope="col">No change is known</th>}
+            {shown.length === 0 && (
+              <th scope="col">{isKnown ? 'No change yet' : 'The changes cannot be read'}</th>
+            )}
             {['changes behind', 'open requests', 'errors, 5\u00a0min'].map((title) => (
               <th key={title} scope="col" class="n wide c-n">
                 {title.replace(' ', '\n')}

@@ -112,7 +112,8 @@ function Health({ upstream, targets, nodes }: HealthProps) {
   if (targets.length === 0)
     return <Reading sentence={`${name} has no target`}>Requests for it get 503 until it has one.</Reading>
   const out = targets.filter(isOut)
-  const count = `${name}: ${targets.filter(takesRequests).length} of ${counted(targets.length, 'target')} take requests`
+  const taking = targets.filter(takesRequests).length
+  const count = `${name}: ${taking} of ${counted(targets.length, 'target')} ${taking === 1 ? 'takes' : 'take'} requests`
   const [first] = out
   if (!first) {
     const isChecked = limitsOf(upstream, 'active').length + limitsOf(upstream, 'passive').length > 0
