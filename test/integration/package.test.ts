@@ -1,6 +1,6 @@
 // The package as npm makes it from a checkout, for a dependency on git as well as for `npm pack`.
 import { execFile } from 'node:child_process'
-import { cp, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -10,7 +10,7 @@ import { root } from '../support/sources.ts'
 const run = promisify(execFile)
 
 describe('npm package', () => {
-  it('contains a program that starts, also if npm builds it from git', async () => {
+  it('contains the page and a program that starts, also if npm builds it from git', async () => {
     const dir = await mkdtemp(join(tmpdir(), 'troop-package-'))
     try {
       const [checkout, installed] = [join(dir, 'checkout'), join(dir, 'installed')]
@@ -25,6 +25,8 @@ describe('npm package', () => {
       await run('tar', ['xf', join(dir, 'troop-0.2.0.tgz'), '-C', installed, '--strip-components=1'])
       const { stdout } = await run(process.execPath, [join(installed, 'dist', 'src', 'bin.js'), 'version'])
       expect(stdout).to.equal('troop version: 0.2.0\n')
+      const { packageFile } = await import(join(installed, 'dist', 'src', 'base', 'version.js'))
+      expect(await readdir(packageFile('dist/page/'))).to.include.members(['page.js', 'page.css'])
     } finally {
       await rm(dir, { recursive: true, force: true })
     }
