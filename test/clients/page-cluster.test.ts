@@ -79,6 +79,16 @@ describe('page of a cluster', () => {
     await page.getByRole('columnheader', { name: /newcomer/ }).waitFor({ state: 'detached' })
   })
 
+  it('follows changes without the event stream', async () => {
+    const page = await cluster.visit(`${cluster.nodes[0].gatewayAdmin}/#/consumers`)
+    await page.route('**/cluster/events*', (route) => route.abort())
+    await signIn(page, tokens.editor)
+    await link(page, 'newcomer').waitFor()
+    await page.getByText('3 of 3 nodes agree').waitFor()
+    await cluster.ask('POST /consumers', { username: 'polled' })
+    await link(page, 'polled').waitFor()
+  })
+
   it('turns a killed node red, names it after a write, and removes it on request', async () => {
     const killed = cluster.nodes[2]
     const page = await cluster.open('/cluster')
@@ -206,6 +216,12 @@ describe('page of a cluster', () => {
       await link(page, 'History').click()
       await cluster.ask('POST /consumers', { username: 'streamed' })
       await reads(page, 'deploy created streamed')
+
+      const asked: string[] = []
+      page.on('request', (request) => asked.push(new URL(request.url()).pathname))
+      await page.goto(`${nginx.url}/tools/troop#/routes/..\\..\\elsewhere`)
+      await reads(page, 'The route does not exist')
+      expect(asked).to.not.include('/tools/elsewhere')
 
       const refused = await cluster.open('/routes/web', tokens.editor, `${nginx.url}/other/`)
       await field(refused, 'Tags').fill('refused')

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import type { Page } from 'playwright-core'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
+import { until } from '../support/log.ts'
 import { button, field, inspect, link, PageCluster, reads, row, tokens } from '../support/page.ts'
 import { requireProgram } from '../support/program.ts'
 
@@ -72,6 +73,7 @@ describe('forms of the page', () => {
       cluster.open('/routes/shared', tokens.deploy, `${cluster.nodes[1].gatewayAdmin}/`),
     ])
     await field(one, 'Hosts').fill('one.test, two.test')
+    for (const undone of ['mine', '']) await field(one, 'Tags').fill(undone)
     await field(other, 'Tags').fill('other')
     await save(other)
     await button(one, 'Save on 3 nodes').click()
@@ -90,6 +92,51 @@ describe('forms of the page', () => {
     // A form in which nothing is typed follows.
     await button(other, 'Edit again').click()
     await other.waitForFunction(() => document.querySelector('textarea').value === 'one.test\ntwo.test')
+  })
+
+  it('write no plugin if its route was changed by someone else', async () => {
+    const page = await cluster.open('/routes/orders')
+    await field(page, 'Hosts').fill('orders.test')
+    await page.getByText('1. rate-limiting').click()
+    await field(page, 'Minute').fill('1')
+    await cluster.ask('PATCH /routes/orders', { tags: ['other'] })
+    await button(page, 'Save on 3 nodes').click()
+    await page.getByRole('heading', { name: /Not saved/ }).waitFor()
+    expect((await stored('/routes/orders/plugins')).data[0].config.minute).to.not.equal(1)
+  })
+
+  it('refuse to empty a key, and change and delete one whose time runs down', async () => {
+    await cluster.ask('POST /consumers', { username: 'guest' })
+    const { id } = (await cluster.ask('POST /consumers/guest/key-auth', { ttl: 3600 })).body
+    const path = `/consumers/guest/key-auth/${id}`
+    const page = await cluster.open(path)
+    const key = await field(page, 'Key').inputValue()
+    await field(page, 'Key').fill('')
+    await page.getByText('This cannot be empty').waitFor()
+    await field(page, 'Key').fill(`${key}-new`)
+    const { ttl } = await stored(path)
+    await until(async () => (await stored(path)).ttl < ttl)
+    await save(page)
+    await button(page, 'Edit again').click()
+    await button(page, 'Delete this key').click()
+    await button(page, /^Delete$/).click()
+    await page.getByText('is deleted').waitFor()
+    await cluster.ask('DELETE /consumers/guest')
+  })
+
+  it('show the plugins of a service among many of its consumers', async () => {
+    const consumers = Array.from({ length: 101 }, (_, i) => ({ username: `many-${i}` }))
+    const limits = consumers.map(({ username }) => ({
+      name: 'rate-limiting',
+      consumer: username,
+      config: { day: 1 },
+    }))
+    const services = [
+      { name: 'many', host: 'many.test', plugins: [...limits, { name: 'request-transformer' }] },
+    ]
+    await cluster.apply({ consumers, services })
+    await (await cluster.open('/services/many')).getByText('1. request-transformer').waitFor()
+    for (const { username } of consumers) await cluster.ask(`DELETE /consumers/${username}`)
   })
 
   it('create a service and a route to it, and name what is missing, taken or unknown', async () => {

@@ -153,6 +153,7 @@ describe('views of the page', () => {
     await field(page, 'As the consumer').fill('nobody')
     await page.keyboard.press('Enter')
     await page.getByRole('alert').getByText('there is no consumer nobody').waitFor()
+    await reads(page, 'This request cannot be explained')
   })
 
   it('show every change with author, time and fields, and hold new ones back under the pointer', async () => {
@@ -237,6 +238,7 @@ describe('views of the page', () => {
       await page.goto(page.url().replace(/#.*/, '#/file'))
       await reads(page, 'Which file')
       await find(page).fill(String(text))
+      expect(page.url()).to.not.include('key-of-acme')
       await page.keyboard.press('Enter')
       await reads(page, sentence)
     }

@@ -68,6 +68,7 @@ export class Draft {
       if (!entry || ('text' in entry && entry.text === formatValue(field, before))) continue
       try {
         const value = 'text' in entry ? parseText(field, entry.text) : entry.value
+        if (value === null && before !== null && field.auto) throw new TextInvalid('This cannot be empty')
         if (!isSame(value, before)) changed.set(field.path, value)
       } catch (error) {
         if (!(error instanceof TextInvalid)) throw error
@@ -141,6 +142,10 @@ export class Draft {
   }
 
   acceptConflict(): void {
+    // What was typed and undone would count as a change of the newer version.
+    const { changed, errors } = this.#parsed.value
+    const entries = Object.entries(this.entries.value).filter(([path]) => changed.has(path) || path in errors)
+    this.entries.value = Object.fromEntries(entries)
     this.stored.value = this.conflict.value ?? this.stored.value
     this.conflict.value = undefined
   }
@@ -153,6 +158,14 @@ export class Draft {
     if (this.isChanged || this.stored.peek() !== before || version.tag === before.tag) return
     this.discard()
     this.stored.value = version
+  }
+
+  /** Resolves to true, and sets `conflict`, if someone else has changed the row. @throws {RequestFailed} */
+  async isOutdated(): Promise<boolean> {
+    const before = this.stored.peek()
+    const version = before && versionOf(await request('GET', this.path))
+    if (version?.tag !== before?.tag) this.conflict.value = version
+    return version?.tag !== before?.tag
   }
 
   /** Lets the Admin API check the row. Resolves to false if it has errors. @throws {RequestFailed} */

@@ -64,6 +64,8 @@ export class Editor {
     // Plugins first: a route that takes more requests has its new authentication by then.
     const drafts = this.pending.toReversed()
     if ((await Promise.all(drafts.map((draft) => draft.check(true)))).includes(false)) return undefined
+    if (drafts.length > 1 && (await Promise.all(drafts.map((draft) => draft.isOutdated()))).includes(true))
+      return undefined
     let headers: Headers | undefined
     for (const draft of drafts) {
       const isNew = !draft.stored.peek()

@@ -42,7 +42,10 @@ export function Form({ editor, onSaved, children }: FormProps) {
   const changes = editor.drafts.reduce((sum, draft) => sum + editor.differencesOf(draft).length, 0)
   const wrong = editor.drafts.flatMap(wrongFields)
   const conflicting = editor.drafts.find((draft) => draft.conflict.value)
-  const savedSoFar = editor.savedSoFar.value
+  const savedSoFar = editor.savedSoFar.value.map(({ label }) => label)
+  const savedNote = !isBusy && savedSoFar.length > 0 && (
+    <p class="warn">! Saved already: {listed(savedSoFar)}.</p>
+  )
   return (
     <form ref={form} data-saves noValidate onSubmit={submit}>
       <section class="form" aria-label="Fields">
@@ -52,13 +55,13 @@ export function Form({ editor, onSaved, children }: FormProps) {
       </section>
       <div class={editor.isChanged || error ? 'save' : 'save idle'}>
         {conflicting ? (
-          <Conflict editor={editor} draft={conflicting} onSave={save} />
+          <Conflict editor={editor} draft={conflicting} onSave={save}>
+            {savedNote}
+          </Conflict>
         ) : (
           <>
             <div role="status">
-              {!isBusy && savedSoFar.length > 0 && (
-                <p class="warn">! Saved already: {listed(savedSoFar.map(({ label }) => label))}.</p>
-              )}
+              {savedNote}
               <b>{changes === 0 ? 'No changes' : counted(changes, 'change')}.</b>{' '}
               {wrong.length > 0 && (
                 <button type="button" class="plain fail" onClick={focusError}>
@@ -109,10 +112,11 @@ interface ConflictProps {
   readonly editor: Editor
   readonly draft: Draft
   readonly onSave: () => void
+  readonly children: ComponentChildren
 }
 
 /** Shows both changes. Saving then writes the changed fields alone, so the other change stays in all others. */
-function Conflict({ editor, draft, onSave }: ConflictProps) {
+function Conflict({ editor, draft, onSave, children }: ConflictProps) {
   const [before, theirs] = [draft.stored.value?.row ?? null, draft.conflict.value?.row ?? {}]
   const event = useLoad(() => readLastChange(theirs), [theirs]).data?.event
   const author = (event && authorOf(event)) ?? 'someone'
@@ -134,6 +138,7 @@ function Conflict({ editor, draft, onSave }: ConflictProps) {
         <h3>Your change</h3>
         <DiffTable differences={editor.differencesOf(draft)} />
       </section>
+      {children}
       <p class="acts">
         <button type="button" class="first" onClick={saveOnTop}>
           Save mine on top

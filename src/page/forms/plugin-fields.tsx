@@ -23,19 +23,19 @@ export interface PluginChoices {
 export async function readPluginChoices(kind: Kind, row: Row): Promise<PluginChoices> {
   const none = { search: '', route: 'null', service: 'null', consumer: 'null' }
   const service = valueAt(row, 'service.id')
-  const [names, mine, ...inherited] = await Promise.all([
+  const [names, mine, naming, ...inherited] = await Promise.all([
     readPlugins(),
+    read<RowList>('/plugins', { ...none, [kind.noun]: String(row.id) }),
     read<RowList>(`${pathOf(kind, row)}/plugins`, { search: '' }),
     read<RowList>('/plugins', none),
     ...(service ? [read<RowList>('/plugins', { ...none, service: String(service) })] : []),
   ])
-  const isOwn = (plugin: Row) =>
-    [plugin.route, plugin.service, plugin.consumer].filter((id) => id).length === 1
-  const own = (await inRunOrder(mine.data.filter(isOwn))).map(async (row) => ({
+  const own = (await inRunOrder(mine.data)).map(async (row) => ({
     row,
     summary: await summaryOf(row),
   }))
-  const others = [...mine.data.filter((plugin) => !isOwn(plugin)), ...inherited.flatMap(({ data }) => data)]
+  const isOwn = ({ id }: Row) => mine.data.some((plugin) => plugin.id === id)
+  const others = [...naming.data.filter((plugin) => !isOwn(plugin)), ...inherited.flatMap(({ data }) => data)]
   return { own: await Promise.all(own), others: await inRunOrder(others), names: Object.keys(names).sort() }
 }
 

@@ -68,6 +68,8 @@ export async function readFields({ entity, owner }: Kind, plugin?: string): Prom
 
 function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
   if (field.eq === null || 'deprecation' in field) return []
+  // Kong's way to write `auto` for one field.
+  if (field.default === '<random>') return flatten(path, { ...field, default: null, auto: true }, help)
   const description = field.description ?? help
   if (field.type !== 'record') return [{ ...field, path, ...(description && { description }) }]
   return membersOf(field).flatMap(([name, inner]) => {

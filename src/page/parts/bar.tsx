@@ -1,5 +1,5 @@
 // The bar above all views, and the notices about what does not answer.
-import { useRef } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { kindOfPath, listedKinds, upstreams } from '../kinds.ts'
 import { denial } from '../state/admin-client.ts'
 import {
@@ -14,6 +14,8 @@ import {
 } from '../state/cluster.ts'
 import { focusRow } from '../state/keyboard.ts'
 import { go, href, hrefWith, place } from '../state/place.ts'
+import { rememberHeaders } from '../state/typed-headers.ts'
+import { parseRequest } from '../words/curl.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, capitalized, secondOf } from '../words/numbers.ts'
 import { Time } from './reading.tsx'
@@ -59,10 +61,23 @@ function SearchField() {
   const list = path.slice(1)
   const scope = list === 'history' ? 'Changes' : kindOfPath(list) && capitalized(list)
   const isSearching = path === '/search'
+  /** A curl command has credentials, so the URL gets `q` in its place. */
+  const [command, setCommand] = useState<{ readonly text: string; readonly q: string }>()
+  const shown = command && command.q === query.q ? command.text : query.q
   const search = (text: string) => {
-    if (scope) go(hrefWith({ q: text || null, before: null, change: null }), 'replace')
+    setCommand(undefined)
+    if (/^\s*(explain\s+|\$ )?curl\s+(-|\S*[:/])/i.test(text)) searchCommand(text)
+    else if (scope) go(hrefWith({ q: text || null, before: null, change: null }), 'replace')
     else if (isSearching) go(href('/search', { q: text }), 'replace')
     else widen(text)
+  }
+  const searchCommand = (text: string) => {
+    const pasted = parseRequest(text.replace(/^\s*explain\s+/i, ''))
+    const q = pasted ? `${pasted.method} ${pasted.url}` : 'curl'
+    if (pasted) rememberHeaders(pasted)
+    setCommand({ text, q })
+    if (isSearching) go(href('/search', { q }), 'replace')
+    else widen(q)
   }
   const widen = (text: string) => {
     origin.current = hrefWith({})
@@ -95,7 +110,7 @@ function SearchField() {
           placeholder={
             scope ? (list === 'history' ? 'name, or by:author' : 'name, or tag:shop') : 'Find or do anything'
           }
-          value={scope || isSearching ? (query.q ?? '') : ''}
+          value={scope || isSearching ? (shown ?? '') : ''}
           onInput={(event) => search(event.currentTarget.value)}
           onKeyDown={onKeyDown}
         />

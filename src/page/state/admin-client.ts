@@ -77,6 +77,9 @@ export async function request<Body>(
 
 /** Resolves once the head of a successful response has arrived. @throws {RequestFailed} */
 export async function open(method: string, path: string, options: RequestOptions): Promise<Response> {
+  // Paths come from links. With `..`, the token would go to another program behind the same reverse proxy.
+  if (!new URL(adminUrl + path).href.startsWith(`${adminUrl}/`))
+    throw new RequestFailed(404, { message: 'Not found' })
   const sent = token.peek()
   const headers = {
     Accept: 'application/json',

@@ -14,6 +14,9 @@ import { amount, listed, momentOf, percent } from '../words/numbers.ts'
 export interface LiveData {
   readonly traffic?: ReadonlyMap<string, RouteTraffic>
   readonly highestRate?: number
+  /** Of all requests. */
+  readonly rate?: number
+  readonly unanswered?: readonly string[]
   readonly health?: ReadonlyMap<string, UpstreamSummary>
 }
 

@@ -90,12 +90,14 @@ function RowView(props: EditProps) {
     setOpened(editor)
     if (opened) await Promise.allSettled(editor.drafts.map((draft) => draft.refresh()))
     const row = editor.main.stored.peek()?.row
-    const [choices, change] = await Promise.all([
-      row && [routes, services, consumers].includes(kind) ? readPluginChoices(kind, row) : undefined,
-      row && readLastChange(row),
-    ])
-    return { editor, choices, change }
+    // Begins to read the names that the view needs.
+    for (const [field, other] of Object.entries(referencedKinds)) nameOf(other, row?.[field])
+    const hasPlugins = row && [routes, services, consumers].includes(kind)
+    return { editor, choices: hasPlugins ? await readPluginChoices(kind, row) : undefined }
   }, [revision.value])
+  // This searches the log, so the form does not wait for it.
+  const version = opened?.main.stored.value
+  const change = useLoad(async () => version && readLastChange(version.row), [version?.tag]).data
   useEffect(() => () => opened?.suspend(url), [opened])
   useEffect(() => {
     if (!saved) return
@@ -104,7 +106,7 @@ function RowView(props: EditProps) {
   }, [saved])
   if (!data) return <Pending error={error} what={`The ${kind.noun}`} />
 
-  const { editor, choices, change } = data
+  const { editor, choices } = data
   const row = editor.main.stored.value?.row
   if (saved && row) return <SavedView {...{ kind, row, saved }} onEdit={() => setSaved(undefined)} />
   const remove = async () =>
@@ -114,15 +116,17 @@ function RowView(props: EditProps) {
       <Reading sentence={row ? kind.nameOf(row) : `New ${editor.main.plugin ?? kind.noun}`}>
         {row ? <Relations kind={kind} row={row} /> : 'Nothing changes until it is saved.'}{' '}
         {error?.status === 404 && <b class="fail">× It has been deleted meanwhile. </b>}
-        {change && (
-          <>
-            Last changed{' '}
-            <a href={href('/history', { q: String(row?.id) })}>
-              <Time at={change.event.at} format={momentOf} />
-            </a>{' '}
-            by {authorOf(change.event) ?? 'someone'}.
-          </>
-        )}
+        <span class="line" hidden={!row}>
+          {change && (
+            <>
+              Last changed{' '}
+              <a href={href('/history', { q: String(row?.id) })}>
+                <Time at={change.event.at} format={momentOf} />
+              </a>{' '}
+              by {authorOf(change.event) ?? 'someone'}.
+            </>
+          )}
+        </span>
       </Reading>
       <Form editor={editor} onSaved={setSaved}>
         {choices && <PluginFields editor={editor} choices={choices} />}
@@ -156,7 +160,7 @@ function Relations({ kind, row }: { readonly kind: Kind; readonly row: Row }) {
       {links.map(({ other, id, name }, i) => (
         <span key={id}>
           {i === 0 ? (kind.owner ? ' of' : ' for') : ' and'} the {other.noun}{' '}
-          <a href={href(`/${other.path}/${id}`)}>{name || id}</a>
+          <a href={href(`/${other.path}/${id}`)}>{name || id?.slice(0, 8)}</a>
         </span>
       ))}
       {kind === plugins && links.length === 0 && ' for all requests'}.{' '}

@@ -1,5 +1,4 @@
 // What would happen to a request. Nothing is sent.
-import { signal } from '@preact/signals'
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { RequestExplanation } from '../../base/request-explanation.ts'
 import { Failure, Reading } from '../parts/reading.tsx'
@@ -8,26 +7,21 @@ import { RequestFailed, request } from '../state/admin-client.ts'
 import { ownNode, revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { go, href, place } from '../state/place.ts'
-import { type PastedRequest, parseRequest, withScheme } from '../words/curl.ts'
+import { headersFor, rememberHeaders } from '../state/typed-headers.ts'
+import { parseRequest, withScheme } from '../words/curl.ts'
 import { Explanation } from './explanation.tsx'
 
 const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
 
-/** Headers hold credentials, so they stay out of the URL. They count for the request that they were typed for. */
-const typedHeaders = signal({ url: '', headers: '' })
-
-export function rememberHeaders({ url, headers }: PastedRequest): void {
-  typedHeaders.value = { url, headers }
-}
-
 export function ExplainView() {
   const { method = 'GET', url = '', consumer = '', from = '' } = place.value.query
-  const headers = typedHeaders.value.url === url ? typedHeaders.value.headers : ''
-  const question = { method, url, headers, consumer, from }
-  const { data, error } = useLoad(
-    async () => (url === '' ? undefined : ask(question)),
-    [...Object.values(question), revision.value],
+  const question = { method, url, headers: headersFor(url), consumer, from }
+  const key = JSON.stringify(question)
+  const { data: last, error } = useLoad(
+    async () => (url === '' ? undefined : { key, method, told: await ask(question) }),
+    [key, revision.value],
   )
+  const data = error && last?.key !== key ? undefined : last
   return (
     <>
       <Question given={question} />
@@ -38,7 +32,7 @@ export function ExplainView() {
         </Reading>
       )}
       {error && !data && <Reading title="Explain" sentence="This request cannot be explained" />}
-      {data && url !== '' && <Explanation told={data} method={method} />}
+      {data && url !== '' && <Explanation told={data.told} method={data.method} />}
       {(url === '' || data || error) && <Refusals />}
     </>
   )

@@ -1,5 +1,10 @@
 // The list of routes, or of another entity.
-import { errorShareMax, type RouteTrafficList, type UpstreamList } from '../../base/cluster-activity.ts'
+import {
+  errorShareMax,
+  type RouteTrafficList,
+  type Traffic,
+  type UpstreamList,
+} from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
 import { type Kind, listedKinds, pathOf, routes, upstreams } from '../kinds.ts'
 import { Failure, Pending, Reading } from '../parts/reading.tsx'
@@ -9,6 +14,7 @@ import { revision } from '../state/cluster.ts'
 import { live, useHeld, useLoad } from '../state/loading.ts'
 import { href, hrefWith, place } from '../state/place.ts'
 import { filterTerm } from '../words/filter.ts'
+import { nodeName } from '../words/node-name.ts'
 import { amount, capitalized, counted, listed, whole } from '../words/numbers.ts'
 import { type Column, columnsOf, detailOf, explainLinkOf, type LiveData } from './columns.tsx'
 import { pageRows, type RowWindow, readWindow } from './list-rows.ts'
@@ -107,10 +113,18 @@ export function ListView({ kind }: { readonly kind: Kind }) {
 
 async function readLiveData(kind: Kind): Promise<LiveData> {
   const byId = <One extends { id: string }>(all: readonly One[]) => new Map(all.map((one) => [one.id, one]))
-  if (kind === upstreams) return { health: byId((await read<UpstreamList>('/cluster/upstreams')).data) }
+  if (kind === upstreams) {
+    const { data, unanswered } = await read<UpstreamList>('/cluster/upstreams')
+    return { health: byId(data), unanswered }
+  }
   if (kind !== routes) return {}
-  const { data } = await read<RouteTrafficList>('/cluster/traffic/routes')
+  const [{ data, unanswered }, { recent }] = await Promise.all([
+    read<RouteTrafficList>('/cluster/traffic/routes'),
+    read<Traffic>('/cluster/traffic'),
+  ])
   return {
+    unanswered,
+    rate: recent.requests_per_s,
     traffic: byId(data),
     highestRate: data.reduce((most, route) => Math.max(most, route.requests_per_s), 0),
   }
@@ -136,7 +150,7 @@ interface ListReadingProps {
 function ListReading({ kind, rows: { total, filter }, all, live }: ListReadingProps) {
   const loud = loudRoutes(live).length
   const impaired = [...(live.health?.values() ?? [])].filter(({ unhealthy }) => unhealthy.length > 0)
-  const rate = [...(live.traffic?.values() ?? [])].reduce((sum, route) => sum + route.requests_per_s, 0)
+  const { rate = 0, unanswered = [] } = live
   const isFiltered = filter.words !== '' || Object.keys(filter.named).length > 0
   const sentence =
     loud > 0
@@ -151,10 +165,11 @@ function ListReading({ kind, rows: { total, filter }, all, live }: ListReadingPr
         : `${purposes[kind.entity]} `}
       {kind === routes && (
         <>
-          All routes together take <b>{amount(rate)} requests per s</b>.
+          The gateway gets <b>{amount(rate)} requests per s</b>.
         </>
       )}
       {impaired.length > 0 && <b>See {listed(impaired.map(({ name }) => name))}.</b>}
+      {unanswered.length > 0 && ` The numbers of ${listed(unanswered.map(nodeName))} are missing.`}
     </Reading>
   )
 }

@@ -23,7 +23,6 @@ import { parseRequest } from '../words/curl.ts'
 import { nodeName } from '../words/node-name.ts'
 import { momentOf, secondOf } from '../words/numbers.ts'
 import { detailOf, explainLinkOf } from './columns.tsx'
-import { rememberHeaders } from './explain.tsx'
 
 export interface Result {
   /** A noun, or the verb of a command. */
@@ -50,7 +49,6 @@ const verbs = ['add', 'explain', 'drain', 'remove']
 export async function findResults(text: string): Promise<Results> {
   const pasted = parseRequest(text.replace(/^\s*explain\s+/i, ''))
   if (pasted) {
-    rememberHeaders(pasted)
     const { method, url } = pasted
     return {
       words: [],

@@ -54,7 +54,10 @@ function FirstService({ onSaved }: { readonly onSaved: (delivery: Delivery) => v
   const name = nameFor(url)
   const serve = async () => {
     if (address.trim() === '') throw new RequestFailed(400, { message: 'Type the address of the service' })
-    service.current ??= (await request<Row>('POST', '/services', { body: { name, url } })).body
+    const [method, path] = service.current
+      ? ['PUT', `/services/${service.current.id}`]
+      : ['POST', '/services']
+    service.current = (await request<Row>(method, path, { body: { name, url } })).body
     const { headers } = await request('POST', `/services/${service.current.id}/routes`, {
       body: { name, paths: ['/'] },
     })
