@@ -25,8 +25,7 @@ export function checkIfMatch(ctx: RouterContext, shown: Row | null): void {
 }
 
 /** Sends a row, or 304 if the client has it. */
-export function sendTagged(ctx: RouterContext, shown: Row): void {
-  const tag = entityTag(shown)
+export function sendTagged(ctx: RouterContext, shown: Row, tag = entityTag(shown)): void {
   ctx.set('ETag', tag)
   if (matchesIfNoneMatch(ctx, tag)) ctx.status = 304
   else send(ctx, 200, shown)

@@ -100,7 +100,8 @@ export class EntityApi {
 
   async read(ctx: RouterContext, locate: Locate<Item>): Promise<void> {
     const { place, key } = await locate(this.#reader, ctx.params)
-    sendTagged(ctx, (await this.#reader.find(place, key)) ?? refuse(notFound(place, key, true)))
+    const row = (await this.#reader.find(place, key)) ?? refuse(notFound(place, key, true))
+    sendTagged(ctx, row, entityTag(taggedPart(row)))
   }
 
   create(ctx: RouterContext, entity: Entity, locate: Locate): Promise<void> {
@@ -143,7 +144,9 @@ export class EntityApi {
     let shown: Row | null = null
     const run = () =>
       store.write(actorOf(ctx), async (rows) => {
-        const writer = new EntityWriter(rows, this.#options, (current) => checkIfMatch(ctx, current))
+        const writer = new EntityWriter(rows, this.#options, (current) =>
+          checkIfMatch(ctx, current && taggedPart(current)),
+        )
         shown = await work(writer, ctx.params, body)
       })
     // Another PUT may have made the row since this one looked for it.
@@ -156,9 +159,14 @@ export class EntityApi {
       ctx.status = status
       return
     }
-    ctx.set('ETag', entityTag(shown))
+    ctx.set('ETag', entityTag(taggedPart(shown)))
     send(ctx, status, shown)
   }
+}
+
+/** A `ttl` runs down, so a tag of it would not match a second later. */
+function taggedPart(row: Row): Row {
+  return row.ttl ? { ...row, ttl: true } : row
 }
 
 /** Whether another row has the id or a unique value. */

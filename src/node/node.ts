@@ -615,6 +615,7 @@ class Node implements RunningNode {
       activity: new ClusterActivity({
         cluster: this.#agent.cluster,
         transactions: (request) => readTransactions(this.#database, request),
+        upstreams: () => this.#activity?.upstreams() ?? [],
         clock,
       }),
       rowSearch: new PostgresRowSearch(this.#database),

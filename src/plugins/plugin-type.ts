@@ -82,6 +82,7 @@ function fieldOf(field: Field): SchemaField {
     ...(help !== undefined && { description: help }),
     ...(usual !== undefined && !isComputed && { default: usual }),
     ...(required && !isComputed && { required }),
+    ...((field.secret || field.redact) && { encrypted: true }),
   }
 }
 

@@ -54,7 +54,8 @@ function hasWord({ columns, related }: SearchRequest, word: string): RawBuilder<
   // Columns have the collation "C", in which `lower` knows ASCII alone.
   const contains = (text: RawBuilder<unknown>) =>
     sql`strpos(lower(${text} collate "default"), lower(${word})) > 0`
-  const own = sql`concat_ws(' ', ${sql.join(columns.map((column) => sql.ref(`entity.${column}`)))})`
+  const values = columns.map((column) => sql.ref(`entity.${column}`))
+  const own = values.length > 0 ? sql`concat_ws(' ', ${sql.join(values)})` : sql`''`
   const others = related.map(
     ({ own, entity, other, column }) => sql`${sql.ref(`entity.${own}`)} in (
       select ${sql.ref(`other.${other}`)} from ${sql.table(entity.name)} other

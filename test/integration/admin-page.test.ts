@@ -5,6 +5,7 @@ import { buffer } from 'node:stream/consumers'
 import { gunzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { pluginTypes } from '../../src/node/plugins.ts'
+import { definePlugin } from '../../src/plugins/plugin.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { type GatewayAdmin, startGatewayAdmin } from '../support/gateway-admin.ts'
 
@@ -59,6 +60,13 @@ describe('page of the Admin API', () => {
       expect(policy).to.include(`${element}-src 'sha256-${hash('sha256', text, 'base64')}'`)
     }
     expect(policy).to.include.members(["default-src 'none'", "connect-src 'self'", "frame-ancestors 'none'"])
+  })
+
+  it('is told which fields of a custom plugin are secret', () => {
+    const config = { token: { type: 'string', secret: true }, greeting: { type: 'string' } } as const
+    const own = pluginTypes([definePlugin({ name: 'own', priority: 1, config, phases: {} })])
+    const fields = own.find(({ name }) => name === 'own')?.fields.config?.fields
+    expect([fields?.token?.encrypted, fields?.greeting?.encrypted]).to.deep.equal([true, undefined])
   })
 
   it('has a help text for each field of its forms', async () => {

@@ -81,6 +81,8 @@ describe('search in lists', () => {
     ['/upstreams?search=192.0.2.7', ['pool']],
     ['/consumers?search=%C3%84RGER', ['Ärger']],
     ['/key-auths?search=hidden', []],
+    ['/oauth2_tokens?search=any', []],
+    ['/sessions?search=any', []],
   ] as const) {
     it(`finds ${found.length} rows for ${path}`, async () => expect(await names(path)).to.deep.equal(found))
   }

@@ -46,6 +46,18 @@ describe('activity of a cluster', () => {
     expect(unanswered).to.deep.equal([])
   })
 
+  it('masks values of transformers and secrets within URLs', async () => {
+    for (const [name, config] of [
+      ['response-transformer', { add: { json: ['token:hidden'] }, rename: { json: ['old:shown'] } }],
+      ['request-transformer', { replace: { uri: '/shown?key=hidden' } }],
+      ['redirect', { location: 'https://user:hidden@shown.test/?key=hidden' }],
+    ] as const) {
+      await post(two, '/plugins', { name, config, enabled: false })
+      const { event } = (await read('/cluster/changes?size=1')).data[0]
+      expect(JSON.stringify(event.new)).to.include('shown').and.not.include('hidden')
+    }
+  })
+
   it('counts the requests of all nodes and workers, in all and by route', async () => {
     group.upstream.answer = ({ url = '' }, response) =>
       response.writeHead(url.includes('fail') ? 503 : 200).end()

@@ -26,6 +26,8 @@ import type { RecentCounts } from './traffic-samples.ts'
 export interface ClusterActivityDeps {
   readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'ask'>
   readonly transactions: (request: TransactionRequest) => Promise<TransactionPage>
+  /** Those of this node. */
+  readonly upstreams: () => ActivityReply<'upstreams'>
   readonly clock: Clock
 }
 
@@ -120,7 +122,7 @@ export class ClusterActivity implements ActivityView {
       replies.flatMap(([, upstreams]) => upstreams),
       ({ id }) => id,
     )
-    const data = (replies[0]?.[1] ?? []).map((upstream) => {
+    const data = this.#deps.upstreams().map((upstream) => {
       const unhealthy = new Set(views.get(upstream.id)?.flatMap(({ unhealthy }) => unhealthy))
       return { ...upstream, unhealthy: [...unhealthy] }
     })

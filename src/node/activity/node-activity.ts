@@ -105,7 +105,8 @@ export class NodeActivity {
       case 'arrivals':
         return this.#deps.arrivals()
       case 'upstreams':
-        return this.#upstreams()
+        // All of 10,000 upstreams would exceed a frame.
+        return this.upstreams().filter(({ unhealthy }) => unhealthy.length > 0)
       case 'targets':
         return this.#deps.upstreams.find(id ?? '')?.addressReports ?? []
     }
@@ -114,7 +115,7 @@ export class NodeActivity {
     return method === 'traffic' ? this.#samples.read(id) : this.#samples.readRoutes()
   }
 
-  #upstreams(): ActivityReply<'upstreams'> {
+  upstreams(): ActivityReply<'upstreams'> {
     return [...this.#deps.upstreams.upstreams].map(({ id, name, state, addressReports }) => {
       const unhealthy = addressReports.filter(({ isHealthy }) => !isHealthy).map(({ target }) => target)
       return { id, name, targets: state.targets, unhealthy: [...new Set(unhealthy)] }

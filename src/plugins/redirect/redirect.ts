@@ -1,4 +1,5 @@
 // Sends clients to another URL.
+import { maskUrl } from '../../entities/masks.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { record, required, text } from '../../gateway/fields.ts'
 import { memoize } from '../memoize.ts'
@@ -17,7 +18,7 @@ export const redirect = definePlugin({
       ...forHttp,
       config: record({
         status_code: responseStatus(301),
-        location: text({ ...required, format: url }),
+        location: text({ ...required, format: url, redact: maskUrl }),
         keep_incoming_path: { type: 'boolean', default: false },
       }),
     },

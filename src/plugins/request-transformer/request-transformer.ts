@@ -1,6 +1,7 @@
 // Changes method, path, headers, query string and body of requests. Values can be templates, such as `$(headers.host)`.
 import { describeError } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
+import { maskUrl } from '../../entities/masks.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { record, text } from '../../gateway/fields.ts'
 import { LuaPattern } from '../../gateway/lua-pattern.ts'
@@ -29,7 +30,7 @@ export const requestTransformer = definePlugin({
         http_method: text({ match: new LuaPattern('^%u+$'), format: method }),
         remove: record({ headers: headerNames, querystring: names, body: names }),
         rename: record({ headers: headerRenames, querystring: pairs(), body: pairs() }),
-        replace: record({ uri: text({ format: path }), ...values }),
+        replace: record({ uri: text({ format: path, redact: maskUrl }), ...values }),
         add: record(values),
         append: record(values),
       }),

@@ -6,7 +6,14 @@ import { headerValue } from '../identity.ts'
 import { memoize } from '../memoize.ts'
 import { definePlugin } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'
-import { headerNames, headerPairs, headerRenames, memberPairs, names } from '../transforming/edit-schema.ts'
+import {
+  headerNames,
+  headerPairs,
+  headerRenames,
+  memberPairs,
+  memberRenames,
+  names,
+} from '../transforming/edit-schema.ts'
 import { editsOf, headerEditsOf, mapValues, type Pair, pairOf } from '../transforming/edits.ts'
 import type { Scalar } from '../transforming/json-members.ts'
 import { transformResponses } from './response-edits.ts'
@@ -31,7 +38,7 @@ export const responseTransformer = definePlugin({
       ...forHttp,
       config: record({
         remove: record({ headers: headerNames, json: names }),
-        rename: record({ headers: headerRenames, json: memberPairs }),
+        rename: record({ headers: headerRenames, json: memberRenames }),
         replace: values,
         add: values,
         append: values,

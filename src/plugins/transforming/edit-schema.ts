@@ -18,7 +18,10 @@ export const names = list(text(), optional)
 export const headerNames = list(text({ format: (pair) => headerName(pairOf(pair)[0]) }), optional)
 
 /** `name:value` for members of JSON objects. */
-export const memberPairs = list(text({ match: withColon }), optional)
+export const memberPairs = list(text({ match: withColon }), withValues)
+
+/** `old:new` for members of JSON objects. */
+export const memberRenames = list(text({ match: withColon }), optional)
 
 /** `name:value`. @param check  of the value */
 export function pairs(check?: Format) {

@@ -16,10 +16,11 @@ describe('parseEventQuery', () => {
   const nothing = { entity: undefined, operation: undefined }
 
   it('selects the first hundred events by default', () => {
-    expect(parse({})).to.deep.equal({ since: undefined, size: 100, filter: nothing })
+    expect(parse({})).to.deep.equal({ since: undefined, size: 100, filter: nothing, members: false })
     expect(parse({ since: '0', size: 1000, entity: 'nodes', operation: 'delete' })).to.deep.equal({
       since: 0,
       size: 1000,
+      members: false,
       filter: { entity: 'nodes', operation: 'delete' },
     })
     expect(parse({ size: '0' }).size).to.equal(0)
