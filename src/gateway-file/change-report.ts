@@ -3,6 +3,7 @@ import type { ReportedChange } from '../base/configuration-change.ts'
 import { isObject, type Json, type Row } from '../base/json.ts'
 import type { Entity, Field } from '../gateway/schema.ts'
 import { fieldsOf, isSameValue, withoutDefaults } from './comparison.ts'
+import { withoutRandomValues } from './entry.ts'
 import type { Change, Plan } from './plan.ts'
 
 type Difference = readonly [path: string, old: Json, next: Json]
@@ -13,11 +14,11 @@ const mask = '******'
 const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']
 
 export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {
-  const { action, kind, label, before, after } = change
-  const row = (after ?? before) as Row
+  const { action, kind, label, before, after, entry } = change
+  const row = (entry && after && !before ? withoutRandomValues(entry, after) : (after ?? before)) as Row
   const name = row[entity.key ?? entity.keyWithin ?? 'name'] ?? null
   const isSecret = entity.secrets?.includes(entity.key ?? '')
-  const differences = action === 'delete' ? [] : differencesOf(change, entity, nameOf)
+  const differences = action === 'delete' ? [] : differencesOf({ ...change, after: row }, entity, nameOf)
   return {
     ...{ action, entity: kind, id: row.id as string, label },
     name: kind === 'plugins' ? (row.name as string) : isSecret ? null : (name as string | null),

@@ -1,5 +1,5 @@
 // An entity of a file.
-import type { JsonObject } from '../base/json.ts'
+import type { JsonObject, Row } from '../base/json.ts'
 import type { Entity } from '../gateway/schema.ts'
 import type { Header } from './header.ts'
 import type { Member } from './places.ts'
@@ -43,6 +43,17 @@ export function labelOf({ entity, fields, references }: Labelled): string {
   const subject = isNamed ? `${kind} ${name}` : kind
   if (parents.length === 0 || (isNamed && entity.fields[key]?.unique)) return subject
   return `${subject} ${entity.name === 'plugins' ? 'on' : 'of'} ${parents.join(' and ')}`
+}
+
+/** Leaves out keys and secrets that were generated for a new row: each plan has others, so people must not copy them. */
+export function withoutRandomValues({ entity, fields }: Entry, row: Row): Row {
+  const generated = Object.keys(row).filter((name) => {
+    const field = entity.fields[name]
+    return field?.auto && !field.timestamp && !field.uuid && fields[name] == null
+  })
+  return generated.length === 0
+    ? row
+    : { ...row, ...Object.fromEntries(generated.map((name) => [name, null])) }
 }
 
 export function describeOutside({ kind, value }: Outside): string {

@@ -7,7 +7,7 @@ import { chooseShape } from '../gateway/gateway.ts'
 import type { Entity, Field, Fields } from '../gateway/schema.ts'
 import { gatewayTables } from '../gateway/stored.ts'
 import { differingFields } from './comparison.ts'
-import { describeOutside, type Entry, labelOf } from './entry.ts'
+import { describeOutside, type Entry, labelOf, withoutRandomValues } from './entry.ts'
 import { keyOf, kinds, Matching, type StoredRows, uniqueKeys } from './matching.ts'
 import { findUnservedPlugins } from './protocols.ts'
 import { RowLabels } from './row-labels.ts'
@@ -153,7 +153,7 @@ class Planner {
     const { stored: before, id } = this.#matching.of(entry)
     if (!before || this.#createdBefore.has(`${kind} ${before.id}`)) this.#created.push(`${kind} ${id}`)
     if (!before) {
-      const label = this.#after.of(kind, after)
+      const label = this.#after.of(kind, withoutRandomValues(entry, after))
       this.#changes.push({ action: 'create', kind, label, after, fields: [], entry })
       return
     }

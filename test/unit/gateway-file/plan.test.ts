@@ -4,6 +4,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { Json, JsonObject, Row } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { GatewayModel } from '../../../src/gateway/gateway.ts'
+import { reportChange } from '../../../src/gateway-file/change-report.ts'
 import type { Entry } from '../../../src/gateway-file/entry.ts'
 import { keyOf, kinds, type StoredRows, uniqueKeys } from '../../../src/gateway-file/matching.ts'
 import { type Plan, planChanges, type Scope } from '../../../src/gateway-file/plan.ts'
@@ -126,5 +127,22 @@ describe('plan', () => {
     const row = change?.after as Row
     expect((row.config as JsonObject).secret).match(/^[0-9a-f]{32}$/)
     expect(planChanges({ ...options, stored: new Map([['plugins', [row]]]) }).changes).deep.equal([])
+  })
+
+  it('report no generated key, since the next plan has another', () => {
+    const entity = entities.get('jwt_secrets') as Entry['entity']
+    const [consumer] = entriesOf({ consumers: [{ fields: { username: 'bob' } }] }) as [Entry]
+    const secrets = [{}, { key: 'given' }].map((fields) => ({
+      ...consumer,
+      ...{ entity, fields, references: new Map([['consumer', consumer]]) },
+    }))
+    const { changes, nameOf } = plan([consumer, ...secrets], new Map())
+    for (const change of changes.slice(1)) {
+      const key = String(change.after?.key)
+      expect(JSON.stringify(reportChange(change, entity, nameOf)).includes(key), key).to.equal(
+        key === 'given',
+      )
+    }
+    expect(changes).to.have.length(3)
   })
 })
