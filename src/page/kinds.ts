@@ -86,8 +86,8 @@ export const groups = credential('acls', 'acls', 'group', named('group'))
 
 export const credentials: readonly Kind[] = [
   credential('keyauth_credentials', 'key-auth', 'key', ({ key }) => keyName(String(key))),
-  credential('basicauth_credentials', 'basic-auth', 'login', named('username')),
-  credential('jwt_secrets', 'jwt', 'JWT secret', named('key')),
+  credential('basicauth_credentials', 'basic-auth', 'basic-auth login', named('username')),
+  credential('jwt_secrets', 'jwt', 'JWT secret', ({ key }) => `issuer ${key}`),
   credential('hmacauth_credentials', 'hmac-auth', 'HMAC secret', named('username')),
   credential('oauth2_credentials', 'oauth2', 'OAuth application', named('name')),
   groups,

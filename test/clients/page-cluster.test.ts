@@ -2,9 +2,10 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import type { Page } from 'playwright-core'
 import { Nginx } from '../support/nginx.ts'
 import type { NodeProcess } from '../support/node-process.ts'
-import { button, field, inspect, link, PageCluster, reads, row, signIn, tokens } from '../support/page.ts'
+import { button, field, inspect, link, PageCluster, reads, signIn, tokens } from '../support/page.ts'
 import { type TestServer, testServer } from '../support/postgres.ts'
 import { requireProgram } from '../support/program.ts'
 
@@ -29,6 +30,8 @@ describe('page of a cluster', () => {
 
   /** The page calls nodes of one machine by its name and their port. */
   const portOf = (node: NodeProcess) => node.clusterAddress.replace(/^.*:/, ':')
+  const lineOf = (page: Page, node: NodeProcess) =>
+    page.getByRole('row').filter({ has: page.getByRole('rowheader', { name: portOf(node) }) })
 
   it('shows the commands for a first service, which work in a terminal', async function () {
     requireProgram(this, 'curl')
@@ -67,9 +70,9 @@ describe('page of a cluster', () => {
     const page = await cluster.open('/cluster')
     await reads(page, '3 of 3 nodes agree')
     await cluster.ask('POST /consumers', { username: 'newcomer' }, cluster.nodes[1])
-    await page.getByRole('columnheader', { name: /newcomer created .*deploy/ }).waitFor()
+    await page.getByRole('columnheader', { name: /newcomer new consumer .*deploy/ }).waitFor()
     for (const node of cluster.nodes) {
-      const line = row(page, portOf(node))
+      const line = lineOf(page, node)
       await line.locator('td.new').getByText(/\d/).waitFor()
       expect(await line.innerText()).to.match(/127\.0\.0\.1 · 0\.2\.0 · up \d+/)
       expect(await line.locator('td.new.writer').count()).to.equal(node === cluster.nodes[1] ? 1 : 0)
@@ -106,13 +109,28 @@ describe('page of a cluster', () => {
     await reads(other, new RegExp(`On 2 of 3 nodes in .*${portOf(killed)} does not have it`))
     await inspect(other, 'saved-lagging')
     await cluster.ask('POST /consumers', { username: 'later' })
-    await row(page, portOf(killed)).getByText('Has none of these 2 changes').waitFor()
+    await lineOf(page, killed).getByText('Has none of these 2 changes').waitFor()
     await inspect(page, 'cluster-failed')
 
     await button(page, /^Remove /).click()
     await inspect(page, 'cluster-removing')
     await button(page, /^Remove$/).click()
     await reads(page, '2 of 2 nodes agree')
+  })
+
+  it('counts what a failed node lacks, and claims no time for it after its restart', async () => {
+    const page = await cluster.open('/cluster')
+    await reads(page, '3 of 3 nodes agree')
+    await page.route('**/cluster', (route) => route.abort())
+    await cluster.ask('POST /consumers', { username: 'had' }, cluster.nodes[1])
+    cluster.nodes[2].signal('SIGKILL')
+    await reads(page, 'has failed')
+    const { headers } = await cluster.ask('POST /consumers', { username: 'missed' })
+    await page.unrouteAll()
+    await page.getByText('It fetches the 1 change by itself').waitFor()
+    await cluster.group.revive()
+    await page.goto(page.url().replace(/#.*/, `#/history?change=${headers.get('x-troop-position')}`))
+    await page.getByRole('heading', { name: /^On 3 of 3 nodes, 2 of them in \d/ }).waitFor()
   })
 
   it('turns a hung node red, and back when it continues', async () => {

@@ -233,6 +233,8 @@ describe('views of the page', () => {
       ['curl http://a.test/v1/orders -H "apikey: key-of-acme"', 'orders gets it'],
       [cluster.nodes[2].clusterAddress, '3 of 3 nodes agree'],
       ['add service billing', 'New service'],
+      ['by:editor', /^editor /],
+      ['tag:shop', /route/],
       ['no such thing', 'Nothing matches'],
     ] as const) {
       await page.goto(page.url().replace(/#.*/, '#/file'))

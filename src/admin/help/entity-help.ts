@@ -114,7 +114,8 @@ export const entityHelp: Readonly<Record<string, Help>> = {
   },
   oauth2_credentials: {
     name: 'of the application',
-    'client_id client_secret': 'random if not set',
+    client_id: 'public name of the application; random if not set',
+    client_secret: 'its password; random if not set',
     hash_secret: 'store the secret as a hash',
     client_type: 'a `public` one cannot keep a secret',
     redirect_uris: 'where users may be sent after they have agreed',

@@ -36,6 +36,17 @@ export function slowestMs({ nodes }: Change): number | undefined {
   return times.length > 0 ? Math.max(...times) : undefined
 }
 
+/** Returns the nodes that have the change, but not its time: they started later, or keep only newer ones. */
+export function untimedNodes(change: Change): readonly MemberDetails[] {
+  return nodes.value.filter((node) => hasChange(node, change) && !(node.name in change.nodes))
+}
+
+/** A failed node may have acknowledged changes to other nodes since it last reported to this one. */
+export function lagOf({ name, applied, lag }: MemberDetails, changes: readonly Change[]): number | null {
+  const newest = changes.find((change) => name in change.nodes)?.position ?? 0
+  return lag === null || applied === null ? lag : Math.max(0, lag - Math.max(0, newest - applied))
+}
+
 /** Chooses the lines of a large cluster: those with trouble, then the slowest. `rest` sums up the others. */
 export function chooseLines(change: Change | undefined, troubled: readonly MemberDetails[]) {
   const all = nodes.value

@@ -61,7 +61,7 @@ export function Delivered({
         {children} as <a href={href('/history', { change: position })}>change {position}</a>.{' '}
         {lagging.length > 0 &&
           `${names} ${isOne ? 'gets it as soon as it answers' : 'get it as soon as they answer'}.`}
-        {applied === of && 'Every request meets it from now on.'}
+        {applied === of && 'It holds for every request from now on.'}
       </Reading>
       {change && (
         <section aria-label="When each node had it">

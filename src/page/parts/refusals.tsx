@@ -27,7 +27,7 @@ export function Refusals({ route }: { readonly route?: string }) {
       <Failure error={error} />
       {data && shown.length === 0 && <p class="soft">None.</p>}
       {shown.length > 0 && (
-        <table class="list fixed" {...events}>
+        <table class="list fixed refusals" {...events}>
           <thead>
             <tr>
               <th scope="col" class="c-time">

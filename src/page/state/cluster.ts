@@ -45,7 +45,7 @@ function isLate({ status, answers, applied }: MemberDetails): boolean {
 }
 
 /** The newest position that the stream has brought. */
-let streamed = 0
+const streamed = signal(0)
 
 const members = new Repeater(async () => {
   const list = await read<MemberList>('/cluster').catch(() => undefined)
@@ -53,7 +53,7 @@ const members = new Repeater(async () => {
     batch(() => {
       previousHead.value = Math.min(cluster.peek()?.head ?? 0, list.head)
       // The stream may be broken without a sign, or refused.
-      if (list.head > Math.max(streamed, cluster.peek()?.head ?? list.head)) revision.value++
+      if (list.head > Math.max(streamed.peek(), cluster.peek()?.head ?? list.head)) revision.value++
       cluster.value = list
     })
   return denial.peek() ? undefined : pollMs
@@ -103,7 +103,7 @@ function watchEvents(onEnd: () => void): Repeater {
     await readEvents('/cluster/events?members=true', ending.signal, (name, data) => {
       if (name === 'member') return setMember(data as MemberState)
       const event = data as ShownEvent
-      streamed = name === 'change' ? event.position : 0
+      streamed.value = name === 'change' ? event.position : 0
       if (name !== 'change') clearNames()
       else if (event.position - event.first < eventsMax) updateName(event)
       else ending.abort()

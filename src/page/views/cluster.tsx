@@ -1,6 +1,6 @@
 // Whether the nodes agree, and what to do if not.
 import type { ChangeList, MemberDetails, Traffic } from '../../base/cluster-activity.ts'
-import { isOnItsWay } from '../parts/arrivals.tsx'
+import { isOnItsWay, lagOf } from '../parts/arrivals.tsx'
 import { EndButton } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'
 import { Bones, Failure, Reading, Section, Time } from '../parts/reading.tsx'
@@ -39,7 +39,9 @@ export function ClusterView() {
   return (
     <>
       <Agreement />
-      {failed[0] && <Remedy key={failed[0].name} node={failed[0]} />}
+      {failed[0] && (
+        <Remedy key={failed[0].name} node={failed[0]} lag={lagOf(failed[0], changes.data?.data ?? [])} />
+      )}
       <Failure error={changes.error} />
       <Timeline changes={changes.data?.data ?? []} isKnown={changes.data !== undefined} />
       <Section title="Traffic, last hour" note={notes.filter((note) => note).join('; ')}>
@@ -85,8 +87,15 @@ function Agreement() {
   )
 }
 
-function Remedy({ node: { name, address, lag } }: { readonly node: MemberDetails }) {
+function Remedy({
+  node: { name, address },
+  lag,
+}: {
+  readonly node: MemberDetails
+  readonly lag: number | null
+}) {
   const host = address.replace(/:\d+$/, '')
+  const isLocal = host.startsWith('127.')
   const remove = async () => {
     await request('DELETE', `/cluster/nodes/${encodeURIComponent(name)}`)
     reloadViews()
@@ -96,13 +105,19 @@ function Remedy({ node: { name, address, lag } }: { readonly node: MemberDetails
       <li>
         <b>1. Keep clients away</b>
         <p>
-          A load balancer that asks <code>/ready</code> has done so. From any other, take {host} out.
+          A load balancer that asks <code>/ready</code> has done so. From any other, take{' '}
+          {isLocal ? 'it' : host} out.
         </p>
       </li>
       <li>
         <b>2. Start it</b>
         <p>
-          <code>{host.startsWith('127.') ? '' : `ssh ${host} `}troop restart</code>
+          <code>{isLocal ? '' : `ssh ${host} `}troop restart</code>
+          {isLocal && (
+            <>
+              , or <kbd>r</kbd> in <code>npm start</code>
+            </>
+          )}
           <br />
           It fetches {lag ? `the ${counted(lag, 'change')}` : 'all changes'} by itself.
         </p>

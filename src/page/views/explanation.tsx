@@ -75,8 +75,7 @@ function Advice({ told }: Told) {
   return (
     <>
       {got &&
-        Number(got) !== told.status &&
-        `The real request got ${got} from ${by ?? 'Troop'}; its headers and query were not kept. `}
+        `The real request got ${got} from ${by ?? 'Troop'}. Its headers and query were not kept, so the reason may differ. `}
       {group && told.consumer && (
         <a href={href(`/consumers/${told.consumer.id}/acls/new`, { group })}>
           Add {nameIn(told.consumer)} to {group}

@@ -52,6 +52,7 @@ function changeCells({ action, label, fields }: ReportedChange) {
     <>
       <th scope="row" class={action === 'delete' ? 'fail' : undefined}>
         {label}
+        {/^plugin \S+$/.test(label) && ' for all requests'}
       </th>
       <td>
         {Object.entries(fields).map(([path, { old, new: next }]) => {

@@ -203,7 +203,7 @@ function OptionFields({ options, variables, onChange }: OptionProps) {
         <span class="label">Options</span>
         <div class="picks">
           {flag('prune', 'Delete everything that the files lack')}
-          {flag('skip_unknown', 'Leave out what Troop does not have')}
+          {flag('skip_unknown', 'Leave out what Troop does not have, even plugins that protect routes')}
         </div>
       </div>
       <div class="row">

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { Change, ChangeList, ShownEvent } from '../../base/cluster-activity.ts'
 import { kindOfTable, pathOf } from '../kinds.ts'
-import { Arrivals, hasChange, isLate, isOnItsWay, slowestMs } from '../parts/arrivals.tsx'
+import { Arrivals, hasChange, isLate, isOnItsWay, slowestMs, untimedNodes } from '../parts/arrivals.tsx'
 import { readChange } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
@@ -133,6 +133,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
   const [start = first, end = position] = [shown[0]?.position, shown.at(-1)?.position]
   const { sentence, noun } = summarize(change)
   const ms = slowestMs(change)
+  const timed = untimedNodes(change).length > 0 ? `, ${Object.keys(change.nodes).length} of them` : ''
   const heading = (
     <>
       {sentence} <br />
@@ -178,7 +179,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
         <div>
           <div class="head">
             <h2>
-              On {reachOf(change)} nodes{ms !== undefined && ` in ${duration(ms)}`}
+              On {reachOf(change)} nodes{ms !== undefined && `${timed} in ${duration(ms)}`}
             </h2>
           </div>
           <Arrivals change={change} changes={changes} />
@@ -245,9 +246,10 @@ function HistoryHead() {
 
 function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isChosen: boolean }) {
   const { subject, noun, detail } = summarize(change)
-  const ms = slowestMs(change)
+  const ms = untimedNodes(change).length > 0 ? undefined : slowestMs(change)
   const isLacked = nodes.value.some((node) => node.status === 'failed' && !hasChange(node, change))
-  const wasLate = Object.entries(change.nodes).some(([node, ms]) => isLate(node, ms, changes))
+  const wasLate =
+    ms !== undefined && Object.entries(change.nodes).some(([node, ms]) => isLate(node, ms, changes))
   return (
     <tr aria-current={isChosen ? 'true' : undefined}>
       <td class={isChosen ? undefined : 'soft'}>
@@ -267,7 +269,7 @@ function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isCh
       </td>
       <td class={`n wide ${ms === undefined ? 'soft' : wasLate ? 'warn' : ''}`}>
         {wasLate && '! '}
-        {ms === undefined ? 'none' : duration(ms)}
+        {ms === undefined ? 'unknown' : duration(ms)}
       </td>
     </tr>
   )

@@ -20,8 +20,9 @@ import { nodes } from '../state/cluster.ts'
 import { href } from '../state/place.ts'
 import { authorOf, summarize } from '../words/change-summary.ts'
 import { parseRequest } from '../words/curl.ts'
+import { parseFilter } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
-import { momentOf, secondOf } from '../words/numbers.ts'
+import { capitalized, momentOf, secondOf } from '../words/numbers.ts'
 import { detailOf, explainLinkOf } from './columns.tsx'
 
 export interface Result {
@@ -44,6 +45,13 @@ interface FoundRow {
 }
 
 const rowsOfKind = 5
+/** The views that understand a filter, by its name. */
+const filteredViews: Readonly<Record<string, readonly string[]>> = {
+  tag: listedKinds.map(({ path }) => path),
+  service: [routes.path, plugins.path],
+  errors: [routes.path],
+  by: ['history'],
+}
 const verbs = ['add', 'explain', 'drain', 'remove']
 
 export async function findResults(text: string): Promise<Results> {
@@ -56,6 +64,14 @@ export async function findResults(text: string): Promise<Results> {
       commands: [result('explain', href('/explain', { method, url }), `${method} ${url}`)],
     }
   }
+  const { named } = parseFilter(text, Object.keys(filteredViews))
+  const [views] = Object.keys(named).map((name) => filteredViews[name])
+  if (views)
+    return {
+      words: [],
+      found: views.map((view) => result('list', href(`/${view}`, { q: text }), capitalized(view), text)),
+      commands: [],
+    }
   const typed = text
     .toLowerCase()
     .split(/\s+/)

@@ -4,6 +4,7 @@ import { Bones, Failure, Section } from '../parts/reading.tsx'
 import { focusRow, focusSearch } from '../state/keyboard.ts'
 import { useLoad } from '../state/loading.ts'
 import { go, hrefWith, place } from '../state/place.ts'
+import { counted } from '../words/numbers.ts'
 import { findResults, type Result } from './search-results.ts'
 
 export function SearchView() {
@@ -37,7 +38,7 @@ export function SearchView() {
     <>
       <div role="status" class={first || !data ? 'hidden' : 'reading'}>
         <h1>
-          {first || !data ? `${found.length + commands.length} results` : `Nothing matches “${data.q}”`}
+          {first || !data ? counted(found.length + commands.length, 'result') : `Nothing matches “${data.q}”`}
         </h1>
       </div>
       <Failure error={error} />

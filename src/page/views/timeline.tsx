@@ -1,7 +1,7 @@
 // The last changes on each node: a row for each node, a column for each change, the newest at the right.
 import { useEffect, useState } from 'preact/hooks'
 import type { Change, MemberDetails } from '../../base/cluster-activity.ts'
-import { chooseLines, hasChange, Mark } from '../parts/arrivals.tsx'
+import { chooseLines, hasChange, lagOf, Mark } from '../parts/arrivals.tsx'
 import { Section, Time } from '../parts/reading.tsx'
 import { failedNodes, lateNodes } from '../state/cluster.ts'
 import { href, hrefWith, place } from '../state/place.ts'
@@ -116,7 +116,8 @@ interface NodeLineProps {
 }
 
 function NodeLine({ node, shown, changes }: NodeLineProps) {
-  const { name, status, lag, open_requests: open } = node
+  const { name, status, open_requests: open } = node
+  const lag = lagOf(node, changes)
   const isFailed = status === 'failed'
   const drawn = isFailed
     ? shown.slice(0, shown.findLastIndex((change) => hasChange(node, change)) + 1)

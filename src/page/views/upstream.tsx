@@ -121,7 +121,7 @@ function Health({ upstream, targets, nodes }: HealthProps) {
       <Reading title={name} sentence={count}>
         {isChecked
           ? 'No node finds a target unhealthy.'
-          : 'Their health is not checked, so one that fails keeps getting requests.'}
+          : 'No number of failures is set that takes a target out, so one that fails keeps getting requests.'}
       </Reading>
     )
   }
@@ -271,7 +271,9 @@ function Checks({ upstream, users }: { readonly upstream: Row; readonly users: r
     Request:
       interval > 0 ? `${type === 'tcp' ? 'A connection' : `GET ${http_path}`} every ${interval} s` : 'none',
     'Out after': limits.join('; ') || 'never',
-    'Back after': successes ? counted(successes, 'good check') : 'a verdict by hand',
+    ...(limits.length > 0 && {
+      'Back after': successes ? counted(successes, 'good check') : 'a verdict by hand',
+    }),
     'Used by':
       users.length === 0 ? (
         <a href={href('/services/new', { host: String(upstream.name) })}>no service yet: add one</a>

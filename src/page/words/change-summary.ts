@@ -34,11 +34,11 @@ export function summarize({ event, first, position }: Change): ChangeSummary {
 export function summarizeBriefly(change: Change): Pick<ChangeSummary, 'subject' | 'detail'> {
   const { entity, operation, old, new: next } = change.event
   const [summary, kind, row] = [summarize(change), kindOfTable(entity), next ?? old ?? {}]
-  const scope = kind && change.first === change.position ? ownersOf(kind, row) : ''
-  if (scope === '') return summary
-  const part = kind === plugins ? String(row.name) : summary.noun
+  const scope = kind ? ownersOf(kind, row) : ''
+  if (!kind || change.first < change.position) return summary
+  const part = kind === plugins && scope ? String(row.name) : summary.noun
   const details: Readonly<Record<string, string>> = { create: `new ${part}`, delete: `${part} deleted` }
-  return { subject: scope, detail: details[operation] ?? summary.detail }
+  return { subject: scope || summary.subject, detail: details[operation] ?? summary.detail }
 }
 
 export function summarizeEvent(event: ShownEvent): ChangeSummary {

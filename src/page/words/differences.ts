@@ -16,14 +16,21 @@ export const mask = '******'
 /** The gateway sets them. */
 const implied = ['id', 'created_at', 'updated_at']
 
-const spellings: Readonly<Record<string, string>> = { snis: 'server names', cert: 'certificate' }
+const spellings: Readonly<Record<string, string>> = {
+  snis: 'server names',
+  cert: 'certificate',
+  active: 'health check',
+  passive: 'passive check',
+}
 
 /** @param path  with dots between records */
 export function labelOf(path: string): string {
   const names = path.replace(/^(config|healthchecks)\./, '').split('.')
-  const text = names.map((name) => spellings[name] ?? name.replaceAll('_', ' ')).join(', ')
+  const text = names
+    .map((name) => spellings[name] ?? name.replaceAll('_', ' ').replace('uris', 'URIs'))
+    .join(', ')
   return capitalized(
-    text.replace(/\b(tls|https?|tcp|udp|ssl|ldap|uris?|sni|srv|ttl|id|ca|rsa|dn)\b/g, (word) =>
+    text.replace(/\b(tls|https?|tcp|udp|ssl|ldap|uri|sni|srv|ttl|id|ca|rsa|dn)\b/g, (word) =>
       word.toUpperCase(),
     ),
   )

@@ -1,5 +1,5 @@
-// Matches requests to routes, beside an older model. Its match keeps the request unless a route is more exact, so that a new
-// route can't take requests past the plugins that they ran before.
+// Matches requests to routes, by route-index.ts. An API of Kong 0.8 that also matches keeps the request unless the route is
+// more exact, so that a new route can't take requests past the API's plugins.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { andThen } from '../../plugins/plugin.ts'
