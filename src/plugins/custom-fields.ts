@@ -1,9 +1,9 @@
 // The field `custom_fields_by_lua`: changes of the log record. Lua does not run, but the expressions that most people write
 // are constants and getters.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import { Fault } from '../gateway/fault.ts'
 import { text } from '../gateway/fields.ts'
-import { memoize } from './memoize.ts'
 import type { LogRecord } from './plugin.ts'
 import { recordMember } from './record-member.ts'
 

@@ -1,8 +1,8 @@
 // Passes the identity of the caller to later plugins and to the upstream.
 import type { Row } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import type { Lookup, View } from '../catalog/catalog.ts'
 import { consumer as consumerEntity } from '../entities/consumer.ts'
-import { memoize } from './memoize.ts'
 import { PerRequest } from './per-request.ts'
 import { andThen, type PluginHeaders, type PluginRequest, type Refusal } from './plugin.ts'
 

@@ -1,9 +1,9 @@
 // Limits per calendar period: configuration fields and their rules.
 import { type Period, periods } from '../base/calendar.ts'
 import type { JsonObject } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import type { Fields } from '../entities/define.ts'
 import { Fault } from '../gateway/fault.ts'
-import { memoize } from './memoize.ts'
 import type { Limits } from './plugin.ts'
 
 export const limitFields: Fields = Object.fromEntries(

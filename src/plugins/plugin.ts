@@ -26,6 +26,8 @@ export interface Plugin {
   readonly authenticates?: string
   /** True if `access`, called with `tools.explain`, changes nothing but the request. `troop explain` then calls it. */
   readonly foresees?: boolean
+  /** True if `log` only adds to the record for other plugins. Without these, no record is made. */
+  readonly addsToRecord?: boolean
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
   /** A valid configuration, if the defaults alone are not one. */

@@ -2,8 +2,8 @@
 import { isPort, parseHost } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import type { Field, Fields, FieldVerdict } from '../entities/define.ts'
-import { memoize } from './memoize.ts'
 import type { LogRecord, Phases, PluginHost } from './plugin.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 

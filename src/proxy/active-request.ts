@@ -463,7 +463,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   #runLogPhase(endedAt: number): void {
     const request = this.#request
     const steps = this.#steps.filter(hasLogPhase)
-    if (!request || steps.length === 0) return
+    if (!request || steps.every(({ plugin }) => plugin.addsToRecord)) return
     const record = this.#wording.logRecord({
       request,
       bodyBytes: request.bodyBytes(this.#exchange?.bodyBytes ?? 0),

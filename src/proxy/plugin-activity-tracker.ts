@@ -37,9 +37,9 @@ export const pluginActivityBytes = textsAt + 3 * textMax
 export class PluginActivityTracker {
   readonly #numbers: Int32Array
   readonly #bytes: Buffer
-  /** The texts written last. */
-  readonly #written: Record<keyof typeof texts, string> = { plugin: '', api: '', request: '' }
-  /** The subject of these texts. */
+  /** The texts written last, and their subject. */
+  #plugin = ''
+  #api = ''
   #of: object | undefined
 
   /**
@@ -121,7 +121,7 @@ export class PluginActivityTracker {
 
   /** Plugins can have changed the request in any way. */
   #enterRequest(plugin: string, phase: Phase, request: PluginRequest): void {
-    if (request === this.#of && plugin === this.#written.plugin) this.#recordPhase(phase)
+    if (request === this.#of && plugin === this.#plugin) this.#recordPhase(phase)
     else this.#enter(plugin, phase, ofRequest(request))
   }
 
@@ -130,11 +130,14 @@ export class PluginActivityTracker {
   }
 
   #enter(plugin: string, phase: Phase, { of, api, method, target }: Subject): void {
-    this.#write('plugin', plugin)
+    if (plugin !== this.#plugin) this.#numbers[numbers.plugin] = this.#write(texts.plugin, 0, plugin)
     if (of !== this.#of) {
-      this.#write('api', String(api?.id ?? ''))
-      this.#write('request', method === undefined ? '' : `${method} ${pathOf(target)}`)
+      const id = String(api?.id ?? '')
+      if (id !== this.#api) this.#numbers[numbers.api] = this.#write(texts.api, 0, id)
+      this.#api = id
+      this.#numbers[numbers.request] = method === undefined ? 0 : this.#writeRequest(method, target)
     }
+    this.#plugin = plugin
     this.#of = of
     this.#recordPhase(phase)
   }
@@ -144,10 +147,17 @@ export class PluginActivityTracker {
     this.#numbers[numbers.inside] = 1
   }
 
-  #write(text: keyof typeof texts, value: string): void {
-    if (value === this.#written[text]) return
-    this.#written[text] = value
-    this.#numbers[numbers[text]] = this.#bytes.write(value, texts[text], textMax, 'latin1')
+  #writeRequest(method: string, target: string | undefined): number {
+    const length = this.#write(texts.request, 0, method)
+    return this.#write(texts.request, this.#write(texts.request, length, ' '), pathOf(target))
+  }
+
+  /** Appends to the text at `at`, and returns its new length. For short values, a loop is quicker than `Buffer.write`. */
+  #write(at: number, length: number, value: string): number {
+    const bytes = this.#bytes
+    const added = Math.min(value.length, textMax - length)
+    for (let i = 0; i < added; i++) bytes[at + length + i] = value.charCodeAt(i)
+    return length + added
   }
 
   #read(text: keyof typeof texts): string | undefined {

@@ -1,6 +1,6 @@
 // Decides by `User-Agent`, for both models.
 import QuickLRU from 'quick-lru'
-import { memoize } from '../memoize.ts'
+import { memoize } from '../../base/memoize.ts'
 import { compilePattern, type Pattern } from '../pattern.ts'
 import { type Phases, Refusal } from '../plugin.ts'
 import { knownBots } from './known-bots.ts'

@@ -13,6 +13,7 @@ export const correlationId = definePlugin({
   // Runs before authentication, so that refused requests have an ID, too.
   priority: 100_001,
   foresees: true,
+  addsToRecord: true,
   schema: {
     fields: {
       ...forHttp,

@@ -1,10 +1,10 @@
 // Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
 import { describeError } from '../../base/errors.ts'
+import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { flag, list, record, text } from '../../gateway/fields.ts'
 import { faultOfRegex } from '../../gateway/regex.ts'
 import type { Format } from '../../gateway/schema.ts'
-import { memoize } from '../memoize.ts'
 import { compilePattern } from '../pattern.ts'
 import { definePlugin, type PluginHeaders, type PluginRequest } from '../plugin.ts'
 import { fieldName, forHttp, notForConsumers } from '../schema-fields.ts'

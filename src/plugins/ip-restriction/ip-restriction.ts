@@ -1,10 +1,10 @@
 // Allows or refuses requests by client address.
 import { AddressList } from '../../base/address-list.ts'
 import type { Json } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { list, record, text } from '../../gateway/fields.ts'
 import { ipRange } from '../../gateway/formats.ts'
-import { memoize } from '../memoize.ts'
 import { definePlugin, Refusal } from '../plugin.ts'
 import { forAllProtocols } from '../schema-fields.ts'
 

@@ -1,12 +1,12 @@
 // Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
 import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { flag, number, record, set, text, when } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, Denial } from '../authenticator.ts'
 import { callerTokens } from '../identity.ts'
-import { memoize } from '../memoize.ts'
 import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
 import { queryValues } from '../query.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'

@@ -1,5 +1,5 @@
 import type { Row } from '../../base/json.ts'
-import { memoize } from '../memoize.ts'
+import { memoize } from '../../base/memoize.ts'
 import { isAlgorithm, publicKeyKind, unusable, type Verify, verifier } from './algorithms.ts'
 import { pemOf } from './public-key.ts'
 

@@ -1,12 +1,12 @@
 // Authenticates requests by user name and password against an LDAP directory. They have no consumer.
 import type { JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { flag, integer, record, required, text, when } from '../../gateway/fields.ts'
 import type { Format } from '../../gateway/schema.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { findCredential } from '../authorization.ts'
 import { isFieldName } from '../header-field.ts'
-import { memoize } from '../memoize.ts'
 import { andThen, definePlugin } from '../plugin.ts'
 import { connectionTimeFields, host } from '../receiver-fields.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'

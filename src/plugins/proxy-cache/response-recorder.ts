@@ -1,6 +1,7 @@
 // Stores the upstream's response, if the configuration and its headers allow it.
+
+import { memoize } from '../../base/memoize.ts'
 import type { SharedCache } from '../../base/shared-cache.ts'
-import { memoize } from '../memoize.ts'
 import type { PluginHeaders, PluginRequest, ResponseObserver } from '../plugin.ts'
 import { lifetimeOf } from './cache-control.ts'
 import { type CachedHead, encodeResponse } from './cached-response.ts'

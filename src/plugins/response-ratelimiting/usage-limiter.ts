@@ -1,8 +1,8 @@
 // Limits what responses use up, by the usage that the upstream reports in them, for both models.
 import { type Period, type PerPeriod, periods } from '../../base/calendar.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import { limitsOf } from '../limits.ts'
-import { memoize } from '../memoize.ts'
 import { PerRequest } from '../per-request.ts'
 import type { AccessTools, Ask, Counting, Limits, Phases, PluginHeaders, PluginRequest } from '../plugin.ts'
 import { Refusal } from '../plugin.ts'

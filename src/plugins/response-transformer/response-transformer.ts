@@ -1,9 +1,9 @@
 // Changes headers and JSON bodies of responses.
 import type { JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../gateway/fault.ts'
 import { list, record, required, text } from '../../gateway/fields.ts'
 import { headerValue } from '../identity.ts'
-import { memoize } from '../memoize.ts'
 import { definePlugin } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'
 import {

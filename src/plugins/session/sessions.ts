@@ -1,10 +1,10 @@
 // Follows sessions through requests: finds callers by their cookies, and gives cookies to callers that authenticated
 // otherwise.
 import type { Row } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { identifyConsumer, setIdentityHeader } from '../identity.ts'
-import { memoize } from '../memoize.ts'
 import { PerRequest } from '../per-request.ts'
 import type {
   AccessTools,

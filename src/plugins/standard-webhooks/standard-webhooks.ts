@@ -1,8 +1,8 @@
 // Accepts only webhooks that are signed with the secret (https://www.standardwebhooks.com).
 import { createSecretKey } from 'node:crypto'
+import { memoize } from '../../base/memoize.ts'
 import { record, required, text } from '../../gateway/fields.ts'
 import { hmacVerifier } from '../mac.ts'
-import { memoize } from '../memoize.ts'
 import { definePlugin, Refusal } from '../plugin.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
 

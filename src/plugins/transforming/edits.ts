@@ -1,8 +1,8 @@
 // Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add, append.
 import type { JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import { isFieldName, isFieldValue } from '../header-field.ts'
 import { headerValue } from '../identity.ts'
-import { memoize } from '../memoize.ts'
 import type { PluginHeaders } from '../plugin.ts'
 
 export interface Editable<Value = string> {

@@ -1,10 +1,15 @@
 // The record of one request to a service, in the form of Kong 3.9.
 import { TLSSocket } from 'node:tls'
 import type { JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import { loggedRow, loggedSubject, workspace } from '../../gateway/logged-row.ts'
 import { statusOf } from '../errors.ts'
 import { type CompletedRequest, recordParts } from '../log-record.ts'
 import type { IncomingRequest } from '../request.ts'
+
+/** Records get copies, which plugins may change. */
+const subjectOf = memoize(loggedSubject)
+const rowOf = memoize(loggedRow)
 
 export function routeLogRecord(completed: CompletedRequest): JsonObject {
   const { route, service, consumer, credential, id, clientAddress, incoming, path, query } = completed.request
@@ -23,9 +28,9 @@ export function routeLogRecord(completed: CompletedRequest): JsonObject {
     ...(service && { upstream_uri: query === undefined ? path : `${path}?${query}` }),
     upstream_status: statusesOf(completed).join(', '),
     tries: triesOf(completed),
-    ...(route && { route: loggedSubject(route) }),
-    ...(service && { service: loggedSubject(service) }),
-    ...(consumer && { consumer: loggedRow(consumer) }),
+    ...(route && { route: { ...subjectOf(route) } }),
+    ...(service && { service: { ...subjectOf(service) } }),
+    ...(consumer && { consumer: { ...rowOf(consumer) } }),
     ...(credential && { authenticated_entity: { id: credential.id ?? null } }),
     client_ip: clientAddress,
     started_at: incoming.receivedAt,
@@ -49,8 +54,12 @@ function triesOf({ exchange, request, startedAt, sentAt = startedAt }: Completed
     const startMs = request.incoming.receivedAt + begunAt - startedAt
     begunAt = failure?.at ?? begunAt
     return {
-      ...{ ip: address, port, balancer_latency: 0, balancer_start: Math.floor(startMs) },
-      ...{ balancer_latency_ns: 0, balancer_start_ns: Math.floor(startMs * 1e6) },
+      ip: address,
+      port,
+      balancer_latency: 0,
+      balancer_start: Math.floor(startMs),
+      balancer_latency_ns: 0,
+      balancer_start_ns: Math.floor(startMs * 1e6),
       ...(failure && { state: 'failed', code: statusOf(failure.error) }),
     }
   })
@@ -58,6 +67,7 @@ function triesOf({ exchange, request, startedAt, sentAt = startedAt }: Completed
 
 function withoutCredentials(headers: JsonObject): JsonObject {
   const secret = ['authorization', 'proxy-authorization'].filter((name) => name in headers)
+  if (secret.length === 0) return headers
   return { ...headers, ...Object.fromEntries(secret.map((name) => [name, 'REDACTED'])) }
 }
 
