@@ -56,28 +56,38 @@ export abstract class ApplyingCommand extends TroopCommand {
     flags: ApplyOptions,
   ): Promise<void> {
     const request = { ...files, timeout_ms: flags.timeout }
-    const plan = await ask(admin, '/config/plan', request, 'Planning')
-    const changes = plan.create + plan.update + plan.delete
-    if (plan.outcome === 'refused') return this.#end(plan, subject, flags.json)
-    if (!flags.json) {
-      printFaults(this.printer, plan.warnings)
-      if (changes > 0) this.printLines([...planLines(plan, this.output.paint), '', sumLine(plan)])
-    }
-    if (flags['dry-run']) {
-      if (flags['exit-code'] && changes > 0) process.exitCode = exitCodes.differs
-      if (flags.json) this.printJson(plan)
-      else if (changes === 0) this.output.plain(`Nothing to change. ${asIn(plan, subject)}.`)
-      return
-    }
-    const act = this.asksAbout.findLast((act) => plan[act] > 0)
-    if (act && !flags.yes) {
-      const refusal = await agreementTo(plan, act, !flags.json && !process.env.CI)
-      if (refusal) return this.#end({ ...plan, outcome: 'refused', errors: [refusal] }, subject, flags.json)
-    }
+    // The node plans again when it applies, which takes seconds for a large file. So it is asked for a plan only if
+    // someone decides by it.
+    const plan =
+      flags.yes && !flags['dry-run'] ? undefined : await ask(admin, '/config/plan', request, 'Planning')
+    if (plan && !(await this.#review(plan, subject, flags))) return
     const startedAt = systemClock.monotonic()
-    const planned_at = flags['planned-at'] ?? (plan.position as number)
+    const planned_at = flags['planned-at'] ?? plan?.position
     const report = await ask(admin, '/config/apply', { ...request, planned_at }, 'Applying')
+    if (!plan && !flags.json) this.#printPlan(report)
     this.#end(report, subject, flags.json, Math.round(systemClock.monotonic() - startedAt))
+  }
+
+  /** Shows a plan, and returns whether to apply it. If not, the command's output is complete. */
+  async #review(plan: ConfigurationReport, subject: string, flags: ApplyOptions): Promise<boolean> {
+    if (!flags.json) this.#printPlan(plan)
+    if (plan.outcome === 'refused') this.#end(plan, subject, flags.json)
+    else if (flags['dry-run']) {
+      if (flags['exit-code'] && changesIn(plan) > 0) process.exitCode = exitCodes.differs
+      if (flags.json) this.printJson(plan)
+      else if (changesIn(plan) === 0) this.output.plain(`Nothing to change. ${asIn(plan, subject)}.`)
+    } else {
+      const act = this.asksAbout.findLast((act) => plan[act] > 0)
+      const refusal = act && (await agreementTo(plan, act, !flags.json && !process.env.CI))
+      if (!refusal) return true
+      this.#end({ ...plan, outcome: 'refused', errors: [refusal] }, subject, flags.json)
+    }
+    return false
+  }
+
+  #printPlan(plan: ConfigurationReport): void {
+    printFaults(this.printer, plan.warnings)
+    if (changesIn(plan) > 0) this.printLines([...planLines(plan, this.output.paint), '', sumLine(plan)])
   }
 
   #end(report: ConfigurationReport, subject: string, isJson: boolean, tookMs = 0): void {
@@ -125,6 +135,10 @@ async function ask(
   }
 }
 
+function changesIn(plan: ConfigurationReport): number {
+  return plan.create + plan.update + plan.delete
+}
+
 /** `417 entities are as in kong.yml` */
 function asIn({ keep }: ConfigurationReport, subject: string): string {
   return `${keep} ${keep === 1 ? 'entity is' : 'entities are'} as in ${subject}`
@@ -137,7 +151,7 @@ async function agreementTo(
   mayAsk: boolean,
 ): Promise<ReportedError | undefined> {
   const count = plan[act]
-  const isAll = plan.create + plan.update + plan.delete === count
+  const isAll = changesIn(plan) === count
   const question = isAll
     ? `${act.replace(/^./, (first) => first.toUpperCase())} ${count}?`
     : `Apply all, and ${act} ${count}?`

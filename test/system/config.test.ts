@@ -2,6 +2,8 @@
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { refusal } from '../../src/admin/configuration.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
 import { CommandLine, type Ran } from '../support/command-line.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
@@ -86,6 +88,20 @@ On 1 of 1 nodes in 9 ms.
       code: 0,
       stdout: `${plan}On 1 of 1 nodes in 9 ms.\n`,
     })
+  })
+
+  it('are sent once with --yes, since nobody needs the plan before', async () => {
+    const admin = await new Upstream().start()
+    const paths: string[] = []
+    admin.answer = (request, response) => {
+      paths.push(String(request.url))
+      response.writeHead(200, { 'content-type': 'application/json' })
+      response.end(
+        JSON.stringify({ ...refusal([]), outcome: 'unchanged', position: 1, applied: 1, nodes: 1 }),
+      )
+    }
+    const { code } = await apply(second, '--yes', '--admin', admin.url).finally(() => admin.stop())
+    expect([code, paths.filter((one) => one.startsWith('/config'))]).to.deep.equal([0, ['/config/apply']])
   })
 
   it('are refused with all errors', async () => {
