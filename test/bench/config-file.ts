@@ -3,16 +3,19 @@
 import { readFile } from 'node:fs/promises'
 import { loadavg } from 'node:os'
 import { systemClock } from '../../src/base/clock.ts'
-import { Upstream } from '../../src/testing/upstream.ts'
 import { inMs, markdownTable, quantile } from '../support/measure.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { durable, testServer } from '../support/postgres.ts'
+import { findProgram } from '../support/program.ts'
 import type { BenchOptions } from './bench.ts'
+import { startUpstream } from './proxy/answering.ts'
 import { askAtRate } from './proxy/rate.ts'
 
 /** Besides the services, each has two routes and two plugins. */
 const entitiesOfService = 5
 const requestsPerS = 200
+/** Between the other writes. They take their processor time from the apply. */
+const writePauseMs = 100
 
 const head = [
   ...['change', 'entities', 's', 'requests p99 ms before', 'meanwhile', 'longest'],
@@ -20,14 +23,17 @@ const head = [
 ]
 
 export async function bench({ toy, report = () => {} }: BenchOptions): Promise<string> {
+  const nginx = findProgram('nginx')
+  if (!nginx) return 'needs nginx: nothing was measured'
   const services = toy ? 10 : 4000
   await using releases = new AsyncDisposableStack()
-  const server = await testServer(durable)
+  // The default of Postgres. Tests have less.
+  const server = await testServer({ ...durable, shared_buffers: '128MB' })
   releases.defer(() => server.remove())
   const database = await server.database()
-  const upstream = await new Upstream().start()
+  // In a process of its own: this one stands still while it reads the report of an apply.
+  const upstream = await startUpstream(nginx)
   releases.defer(() => upstream.stop())
-  upstream.answer = (_, response) => response.writeHead(200, { 'content-length': 2 }).end('ok')
   const { host, port, user, password, database: name } = database
   // With the usual time limits.
   const node = await NodeProcess.start(database, { postgres: { host, port, user, password, database: name } })
@@ -37,7 +43,9 @@ export async function bench({ toy, report = () => {} }: BenchOptions): Promise<s
     `services: [{ name: asked, url: "${upstream.url}", routes: [{ name: asked, paths: [/asked] }] }]`,
   )
 
-  const before = quantile((await ask(node, toy ? 0.2 : 5)).tookMs, 0.99)
+  // The first requests wait for the compiler.
+  await ask(node, toy ? 0.1 : 5)
+  const before = quantile((await ask(node, toy ? 0.2 : 10)).tookMs, 0.99)
   const rows: string[][] = []
   for (const [change, text] of [
     ['create', fileOf(services, 80)],
@@ -88,7 +96,7 @@ async function measure(node: NodeProcess, text: string, seconds: number): Promis
 
 function ask(node: NodeProcess, seconds: number) {
   const port = Number(new URL(node.proxy).port)
-  return askAtRate({ port, path: '/asked', headers: {}, requestsPerS, seconds, connections: 20 })
+  return askAtRate({ port, path: '/asked/128b', headers: {}, requestsPerS, seconds, connections: 20 })
 }
 
 async function apply(node: NodeProcess, text: string, options: object = {}): Promise<void> {
@@ -106,8 +114,9 @@ async function writeUntil(node: NodeProcess, end: { readonly isOver: boolean }):
     const { status, text } = await node.askGateway('PATCH', '/services/asked', { retries })
     if (status === 503) refused++
     else if (status !== 200) throw new Error(`${status} ${text}`)
-    longest = Math.max(longest, systemClock.monotonic() - startMs)
-    await systemClock.sleep(20)
+    // A write during the pause could have waited that much longer.
+    longest = Math.max(longest, systemClock.monotonic() - startMs + writePauseMs)
+    await systemClock.sleep(writePauseMs)
   }
   return refused === 0 ? inMs(longest) : `${inMs(longest)}, ${refused} refused`
 }
