@@ -87,7 +87,7 @@ export class GatewayConfiguration {
 
   async plan(request: ConfigurationRequest): Promise<ConfigurationReport> {
     const made = await this.#plan(request)
-    return Array.isArray(made) ? refusal(made) : this.#report(made, 'planned')
+    return Array.isArray(made) ? refusal(made) : this.#report(made)
   }
 
   /** @param files  only for `start --apply`, which keeps a record of what it created */
@@ -100,6 +100,8 @@ export class GatewayConfiguration {
     })
     const since = request.planned_at ?? made.position
     const { store, apis } = this.#options
+    // Not after the commit: the nodes need the processor then, and other writes wait for them.
+    const planned = this.#report(made)
     let tokens = 0
     try {
       const written = await store.write(
@@ -112,9 +114,12 @@ export class GatewayConfiguration {
         },
         { timeoutMs: statementLimitMs },
       )
-      const report = this.#report(made, changes.length + tokens > 0 ? 'saved' : 'unchanged')
+      const outcome = changes.length + tokens > 0 ? 'saved' : 'unchanged'
       // There can be millions of tokens, and a plan does not need them.
-      return { report: { ...report, position: written.stamp.position }, written: { ...written, rows: [] } }
+      return {
+        report: { ...planned, outcome, position: written.stamp.position },
+        written: { ...written, rows: [] },
+      }
     } catch (error) {
       const reason = this.#explain(error, writes)
       if (reason) return { report: refusal([reason]) }
@@ -125,7 +130,7 @@ export class GatewayConfiguration {
         message,
         hint: 'apply it again: that writes only what is missing',
       })
-      return { report: { ...this.#report(made, 'unknown'), position: null, errors: [unknown] } }
+      return { report: { ...planned, outcome: 'unknown', position: null, errors: [unknown] } }
     }
   }
 
@@ -197,11 +202,11 @@ export class GatewayConfiguration {
     return { stored, position: stamp.position }
   }
 
-  #report(plan: MadePlan, outcome: string): ConfigurationReport {
+  #report(plan: MadePlan): ConfigurationReport {
     const { entities } = this.#options.model
     const count = (action: string) => plan.changes.filter((change) => change.action === action).length
     return {
-      ...{ outcome, position: plan.position, applied: null, nodes: null, lagging: [] },
+      ...{ outcome: 'planned', position: plan.position, applied: null, nodes: null, lagging: [] },
       ...{ create: count('create'), update: count('update'), delete: count('delete'), keep: plan.kept },
       changes: plan.changes.flatMap((change) => {
         const entity = entities.get(change.kind)

@@ -31,6 +31,14 @@ export function mapObject(
   return mapped
 }
 
+/**
+ * Returns an object with these members, all null, as a template for rows. V8 makes a hash table of an object that gets
+ * more than 12 members one by one. Copies of a template stay compact, and are several times faster to read and to copy.
+ */
+export function blankObject(names: readonly string[]): JsonObject {
+  return Object.fromEntries(names.map((name) => [name, null]))
+}
+
 /** Like an assignment, but `__proto__` becomes a member, too. */
 export function setMember(object: Record<string, Json>, name: string, value: Json): void {
   if (name !== '__proto__') object[name] = value

@@ -15,9 +15,11 @@ export function differingFields(entity: Entity, before: Row, after: Row): readon
 export function isSameValue(field: Field | undefined, one: Json = null, other: Json = null): boolean {
   if (one === other) return true
   if (isObject(one) && isObject(other)) {
-    const inner = (name: string) => field?.values ?? field?.fields?.[name]
-    const names = [...Object.keys(one), ...Object.keys(other).filter((name) => !Object.hasOwn(one, name))]
-    return names.every((name) => isSameValue(inner(name), ownValue(one, name), ownValue(other, name)))
+    const isSameAt = (name: string) =>
+      isSameValue(field?.values ?? field?.fields?.[name], ownValue(one, name), ownValue(other, name))
+    for (const name in one) if (!isSameAt(name)) return false
+    for (const name in other) if (!Object.hasOwn(one, name) && !isSameAt(name)) return false
+    return true
   }
   if (!Array.isArray(one) || !Array.isArray(other) || one.length !== other.length) return false
   if (one.every((element, at) => isSameValue(field?.elements, element, other[at]))) return true

@@ -24,6 +24,8 @@ export class Completion {
   readonly #report: Report
   /** By kind, field and value. */
   readonly #known = new Map<string, Entry>()
+  /** Completed fields by input. Large files have the same plugin on many routes, and it is checked once. */
+  readonly #plugins = new Map<string, JsonObject>()
 
   constructor(model: GatewayModel, report: Report, entries: readonly Entry[]) {
     this.#model = model
@@ -49,6 +51,12 @@ export class Completion {
     const given = adapters[entity.name]?.(texts, shape.fields) ?? texts
     const { ttl, ...rest } = tags.length === 0 ? given : withTags(given, tags)
     const input: JsonObject = entity.expires || ttl === undefined ? rest : { ...rest, ttl }
+    const key = entity.name === 'plugins' ? JSON.stringify(input) : undefined
+    const known = key && this.#plugins.get(key)
+    if (known) {
+      entry.fields = known
+      return
+    }
     const prepared = await this.#model.prepare(entity, { input })
     const faults =
       prepared.kind === 'valid'
@@ -57,6 +65,7 @@ export class Completion {
     if (prepared.kind !== 'valid' || faults) return this.#refuse(entry, faults as RecordFaults, shape.fields)
     const row = withoutGenerated(shape.fields, prepared.row, input)
     entry.fields = entity.expires && ttl ? { ...row, ttl } : row
+    if (key) this.#plugins.set(key, row)
   }
 
   #refuse(entry: Entry, faults: RecordFaults, fields: Fields): void {

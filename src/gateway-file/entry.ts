@@ -1,5 +1,6 @@
 // An entity of a file.
 import type { JsonObject, Row } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import type { Entity } from '../gateway/schema.ts'
 import type { Header } from './header.ts'
 import type { Member } from './places.ts'
@@ -31,11 +32,13 @@ export interface Labelled {
   readonly references: ReadonlyMap<string, Labelled | Outside>
 }
 
+const singularOf = memoize(({ name }: Entity) => name.replace(/s$/, '').replaceAll('_', ' '))
+
 /** As people call it: `route orders-write`, `plugin cors on service orders`. Keys are secrets. */
 export function labelOf({ entity, fields, references }: Labelled): string {
   const key = entity.name === 'plugins' ? 'name' : (entity.key ?? entity.keyWithin ?? 'id')
   const name = entity.secrets?.includes(key) ? undefined : fields[key]
-  const kind = entity.name.replace(/s$/, '').replaceAll('_', ' ')
+  const kind = singularOf(entity)
   const parents = [...references.values()].map((other) =>
     'entity' in other ? labelOf(other) : describeOutside(other),
   )
@@ -45,12 +48,14 @@ export function labelOf({ entity, fields, references }: Labelled): string {
   return `${subject} ${entity.name === 'plugins' ? 'on' : 'of'} ${parents.join(' and ')}`
 }
 
+/** Returns the fields for which the gateway generates a key or a secret. */
+export const randomFields = memoize(({ fields }: Entity) =>
+  Object.keys(fields).filter((name) => fields[name]?.auto && !fields[name].timestamp && !fields[name].uuid),
+)
+
 /** Leaves out keys and secrets that were generated for a new row: each plan has others, so people must not copy them. */
 export function withoutRandomValues({ entity, fields }: Entry, row: Row): Row {
-  const generated = Object.keys(row).filter((name) => {
-    const field = entity.fields[name]
-    return field?.auto && !field.timestamp && !field.uuid && fields[name] == null
-  })
+  const generated = randomFields(entity).filter((name) => name in row && fields[name] == null)
   return generated.length === 0
     ? row
     : { ...row, ...Object.fromEntries(generated.map((name) => [name, null])) }
@@ -60,17 +65,9 @@ export function describeOutside({ kind, value }: Outside): string {
   return `${kind.replace(/s$/, '')} ${value}`
 }
 
-type ForeignFields = readonly (readonly [field: string, kind: string])[]
-
-const knownForeignFields = new WeakMap<Entity, ForeignFields>()
-
-/** Returns the fields that refer to one row of another entity. Cached, since each entry of a file needs them. */
-export function foreignFields(entity: Entity): ForeignFields {
-  const found =
-    knownForeignFields.get(entity) ??
-    Object.entries(entity.fields).flatMap(([name, { reference }]) =>
-      reference === undefined ? [] : [[name, reference] as const],
-    )
-  knownForeignFields.set(entity, found)
-  return found
-}
+/** Returns the fields that refer to one row of another entity, each with the name of that entity. */
+export const foreignFields = memoize(({ fields }: Entity) =>
+  Object.entries(fields).flatMap(([name, { reference }]) =>
+    reference === undefined ? [] : [[name, reference] as const],
+  ),
+)

@@ -18,12 +18,14 @@ export interface Member {
   readonly file: TextFile
   readonly offset: number
   /** The text of a value that is none, for fields that hold texts: `0123`, `1.10`, `on`. */
-  readonly written?: string
+  readonly written?: string | undefined
   /** Whether part of it comes from the environment, and may be a secret. */
   readonly isFilled?: boolean
 }
 
 type Members = ReadonlyMap<string | number, Member>
+
+const noMembers: Members = new Map()
 
 /** Beside the maps and lists, so that these are plain values. */
 const membersByContainer = new WeakMap<object, Members>()
@@ -38,12 +40,14 @@ export function mapOf(members: Members): JsonObject {
 
 export function listOf(members: readonly Member[]): readonly Json[] {
   const list = members.map(({ value }) => value)
-  membersByContainer.set(list, new Map(members.entries()))
+  const byIndex = new Map<number, Member>()
+  for (const member of members) byIndex.set(byIndex.size, member)
+  membersByContainer.set(list, byIndex)
   return list
 }
 
 export function membersOf(container: Json): Members {
-  return (typeof container === 'object' && container && membersByContainer.get(container)) || new Map()
+  return (typeof container === 'object' && container && membersByContainer.get(container)) || noMembers
 }
 
 /** Adds the members of `base` that `own` lacks, also in nested maps if `isDeep`. */

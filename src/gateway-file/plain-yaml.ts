@@ -1,6 +1,6 @@
 // Reads the YAML that programs write and most people too, JSON included, in a tenth of the library's time: that takes
 // seconds for a large file. The library reads all other files, and finds the errors.
-import { isMap, type Node, Pair, Scalar, YAMLMap, YAMLSeq } from 'yaml'
+import { type Pair, type ScalarNode, type SyntaxNode, scalarAt } from './syntax.ts'
 
 /** Thrown where the library has to decide: at tags, anchors, texts over several lines, errors and so on. */
 class OtherSyntax extends Error {}
@@ -12,7 +12,8 @@ const lineEnd = / *(?: #[^\n]*)?(?:\n|$)/y
 const emptyLines = /(?: *(?:#[^\n]*)?\n)*/y
 const indentation = / */y
 const documentMark = /(?:---|\.\.\.)(?:[ \n]|$)/y
-const literalStart = /\|(-?)\n(?= *[^ \n])/y
+const keyEnd = /:(?=[ \n])/y
+const literalStart = /\|-?\n(?= *[^ \n])/y
 const escaped = /"(?:[^"\\\p{Cc}]|\\(?:["\\/bfnrt]|u[\da-fA-F]{4}))*"/uy
 const quoted = /'(?:[^'\p{Cc}]|'')*'/uy
 
@@ -27,7 +28,7 @@ function plainText(others: string): RegExp {
 }
 
 /** @returns  undefined if only the library can tell */
-export function parsePlainYaml(text: string): Node | undefined {
+export function parsePlainYaml(text: string): SyntaxNode | undefined {
   try {
     return new PlainParser(text).parse()
   } catch (error) {
@@ -47,71 +48,71 @@ class PlainParser {
     this.#text = text
   }
 
-  parse(): Node {
+  parse(): SyntaxNode {
     if (this.#text.startsWith('---\n')) this.#at = 4
     this.#beginLine()
     const isFlow = this.#isNext('{') || this.#isNext('[')
     const root = isFlow ? this.#flow(/[ \n]*/y) : this.#block()
     if (isFlow) this.#endLine()
-    if (this.#column >= 0 || !isMap(root)) throw new OtherSyntax()
+    if (this.#column >= 0 || root.kind !== 'map') throw new OtherSyntax()
     return root
   }
 
-  #block(): Node {
+  #block(): SyntaxNode {
     if (++this.#levels > levelsMax) throw new OtherSyntax()
     const column = this.#column
-    const start = this.#at
     const node = this.#isItem() ? this.#list(column) : (this.#map(column) ?? this.#inline())
     this.#levels--
-    return place(node, start)
+    return node
   }
 
-  #list(column: number): Node {
-    const list = new YAMLSeq()
+  #list(column: number): SyntaxNode {
+    const offset = this.#at
+    const items: SyntaxNode[] = []
     while (this.#column === column && this.#isItem()) {
       this.#at++
-      const blanks = this.#take(indentation).length
+      const blanks = this.#blanks()
       if (this.#text[this.#at] === '\n') throw new OtherSyntax()
       this.#column += 1 + blanks
-      list.items.push(this.#block())
+      items.push(this.#block())
       if (this.#column > column) throw new OtherSyntax()
     }
-    return list
+    return { kind: 'list', offset, items }
   }
 
-  #map(column: number): Node | undefined {
-    const map = new YAMLMap()
+  #map(column: number): SyntaxNode | undefined {
+    const offset = this.#at
+    const pairs: Pair[] = []
     while (this.#column === column) {
       const start = this.#at
       const key = this.#isItem() ? undefined : this.#scalar(plain)
-      if (!key || !/^:[ \n]/.test(this.#text.slice(this.#at, this.#at + 2))) {
+      if (!key || !this.#skip(keyEnd)) {
         // A text, or an error.
         this.#at = start
-        if (map.items.length === 0) return undefined
+        if (pairs.length === 0) return undefined
         throw new OtherSyntax()
       }
-      this.#at++
-      map.items.push(new Pair(key, this.#valueIn(column)))
+      pairs.push([key, this.#valueIn(column)])
       if (this.#column > column) throw new OtherSyntax()
     }
-    return map
+    return { kind: 'map', offset, pairs }
   }
 
-  #valueIn(column: number): Node {
-    this.#take(indentation)
+  #valueIn(column: number): SyntaxNode {
+    this.#blanks()
     const start = this.#at
-    const [literal, chomp] = this.#match(literalStart) ?? []
-    if (literal !== undefined) return place(this.#literal(column, chomp === '-'), start)
-    if (!this.#match(lineEnd)) return this.#inline()
+    const header = this.#take(literalStart)
+    if (header !== undefined) return scalarAt(start, this.#literal(column, header.includes('-')), false)
+    if (!this.#skip(lineEnd)) return this.#inline()
     this.#beginLine()
     const isWithin = this.#column > column || (this.#column === column && this.#isItem())
-    return isWithin ? this.#block() : place(scalarOf('', 'PLAIN'), start)
+    return isWithin ? this.#block() : scalarAt(start, '', true)
   }
 
   /** The lines that are indented by more than `column`. */
-  #literal(column: number, isStripped: boolean): Scalar {
+  #literal(column: number, isStripped: boolean): string {
     const start = this.#at
-    const indent = this.#take(indentation)
+    const indent = ' '.repeat(this.#blanks())
     if (indent.length <= column) throw new OtherSyntax()
     const lines: string[] = []
     this.#at = start
@@ -122,11 +123,11 @@ class PlainParser {
     }
     this.#beginLine()
     if (this.#column > column || lines.at(-1)?.trim() === '') throw new OtherSyntax()
-    return scalarOf(lines.join('\n') + (isStripped ? '' : '\n'), 'BLOCK_LITERAL')
+    return lines.join('\n') + (isStripped ? '' : '\n')
   }
 
   /** A value that ends with its line. */
-  #inline(): Node {
+  #inline(): SyntaxNode {
     const node = this.#isNext('{') || this.#isNext('[') ? this.#flow(indentation) : this.#scalar(plain)
     if (!node) throw new OtherSyntax()
     this.#endLine()
@@ -134,7 +135,7 @@ class PlainParser {
   }
 
   /** @param blanks  what may stand between the parts */
-  #flow(blanks: RegExp): Node {
+  #flow(blanks: RegExp): SyntaxNode {
     const start = this.#at
     const isMap = this.#isNext('{')
     if (!isMap && !this.#isNext('[')) {
@@ -143,41 +144,43 @@ class PlainParser {
       return scalar
     }
     if (++this.#levels > levelsMax) throw new OtherSyntax()
-    const items: (Node | Pair)[] = []
+    const items: (SyntaxNode | Pair)[] = []
     const end = isMap ? '}' : ']'
     this.#at++
-    this.#take(blanks)
+    this.#skip(blanks)
     while (!this.#isNext(end)) {
       if (items.length > 0) this.#expect(',', blanks)
       items.push(isMap ? this.#pair(blanks) : this.#flow(blanks))
-      this.#take(blanks)
+      this.#skip(blanks)
     }
     this.#at++
     this.#levels--
-    return place(Object.assign(isMap ? new YAMLMap() : new YAMLSeq(), { items }), start)
+    return isMap
+      ? { kind: 'map', offset: start, pairs: items as Pair[] }
+      : { kind: 'list', offset: start, items: items as SyntaxNode[] }
   }
 
   #pair(blanks: RegExp): Pair {
     const key = this.#scalar(plainInFlow)
-    const isQuoted = key?.type !== 'PLAIN'
     this.#expect(':', blanks)
-    if (!key || (!isQuoted && this.#text[this.#at - 1] !== ' ')) throw new OtherSyntax()
-    return new Pair(key, this.#flow(blanks))
+    if (!key || (key.isPlain && this.#text[this.#at - 1] !== ' ')) throw new OtherSyntax()
+    return [key, this.#flow(blanks)]
   }
 
-  #scalar(unquoted: RegExp): Scalar | undefined {
+  #scalar(unquoted: RegExp): ScalarNode | undefined {
     const start = this.#at
     if (this.#isNext('"')) {
-      const [text] = this.#match(escaped) ?? []
-      return text === undefined ? undefined : place(scalarOf(JSON.parse(text), 'QUOTE_DOUBLE'), start)
+      const text = this.#take(escaped)
+      return text === undefined ? undefined : scalarAt(start, JSON.parse(text), false)
     }
     if (this.#isNext("'")) {
-      const [text] = this.#match(quoted) ?? []
-      const value = text?.slice(1, -1).replaceAll("''", "'")
-      return value === undefined ? undefined : place(scalarOf(value, 'QUOTE_SINGLE'), start)
+      const text = this.#take(quoted)?.slice(1, -1).replaceAll("''", "'")
+      return text === undefined ? undefined : scalarAt(start, text, false)
     }
-    const [text] = this.#match(unquoted) ?? []
-    return text === undefined ? undefined : place(scalarOf(text.replace(/ +$/, ''), 'PLAIN'), start)
+    const text = this.#take(unquoted)
+    return text === undefined
+      ? undefined
+      : scalarAt(start, text.endsWith(' ') ? text.replace(/ +$/, '') : text, true)
   }
 
   #isItem(): boolean {
@@ -191,40 +194,37 @@ class PlainParser {
   #expect(character: string, blanks: RegExp): void {
     if (!this.#isNext(character)) throw new OtherSyntax()
     this.#at++
-    this.#take(blanks)
+    this.#skip(blanks)
   }
 
   #endLine(): void {
-    if (!this.#match(lineEnd)) throw new OtherSyntax()
+    if (!this.#skip(lineEnd)) throw new OtherSyntax()
     this.#beginLine()
   }
 
   #beginLine(): void {
-    this.#take(emptyLines)
-    this.#column = this.#take(indentation).length
+    this.#skip(emptyLines)
+    this.#column = this.#blanks()
     if (this.#at === this.#text.length) this.#column = -1
-    else if (this.#column === 0 && this.#match(documentMark)) throw new OtherSyntax()
+    else if (this.#column === 0 && this.#skip(documentMark)) throw new OtherSyntax()
   }
 
-  #take(pattern: RegExp): string {
-    return this.#match(pattern)?.[0] ?? ''
+  /** Skips blanks, and returns their number. */
+  #blanks(): number {
+    const start = this.#at
+    while (this.#isNext(' ')) this.#at++
+    return this.#at - start
   }
 
-  #match(pattern: RegExp): RegExpExecArray | null {
+  #take(pattern: RegExp): string | undefined {
+    const start = this.#at
+    return this.#skip(pattern) ? this.#text.slice(start, this.#at) : undefined
+  }
+
+  #skip(pattern: RegExp): boolean {
     pattern.lastIndex = this.#at
-    const match = pattern.exec(this.#text)
-    if (match) this.#at = pattern.lastIndex
-    return match
+    const isFound = pattern.test(this.#text)
+    if (isFound) this.#at = pattern.lastIndex
+    return isFound
   }
-}
-
-function scalarOf(value: string, type: Scalar.Type): Scalar {
-  const scalar = new Scalar(value)
-  scalar.type = type
-  return scalar
-}
-
-function place<T extends Node>(node: T, offset: number): T {
-  node.range ??= [offset, offset, offset]
-  return node
 }

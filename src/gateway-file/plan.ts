@@ -1,13 +1,19 @@
 // Compares the entries of a file with the stored rows: what has to be written so that the gateway is as the file says, and
 // what prevents it. Nothing here writes.
-import { isObject, type Json, type Row } from '../base/json.ts'
+import { blankObject, isObject, type Json, type Row } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import type { Random } from '../base/random.ts'
-import { RecordFaults } from '../gateway/fault.ts'
-import { chooseShape } from '../gateway/gateway.ts'
 import type { Entity, Field, Fields } from '../gateway/schema.ts'
 import { gatewayTables } from '../gateway/stored.ts'
-import { differingFields } from './comparison.ts'
-import { describeOutside, type Entry, labelOf, withoutRandomValues } from './entry.ts'
+import { differingFields, fieldsOf } from './comparison.ts'
+import {
+  describeOutside,
+  type Entry,
+  foreignFields,
+  labelOf,
+  randomFields,
+  withoutRandomValues,
+} from './entry.ts'
 import { keyOf, kinds, Matching, type StoredRows, uniqueKeys } from './matching.ts'
 import { findUnservedPlugins } from './protocols.ts'
 import { RowLabels } from './row-labels.ts'
@@ -185,18 +191,14 @@ class Planner {
     const { stored, id } = this.#matching.of(entry)
     const now = Math.floor(this.#options.nowMs / 1000)
     const live = stored && !this.#isExpired(stored) ? stored : undefined
-    const row: Record<string, Json> = {}
-    const shape = chooseShape(entity, fields, undefined)
+    const row = { ...blankRow(entity) }
     const generate = () => this.#options.random.hex(16)
-    for (const column of Object.keys(gatewayTables[entity.name as keyof typeof gatewayTables].fields)) {
-      const field = entity.fields[column]
-      if (field?.type === 'foreign') row[column] = this.#reference(entry, column)
-      else if (field?.auto && !field.timestamp && !field.uuid)
-        row[column] = fields[column] ?? stored?.[column] ?? generate()
-      else row[column] = fields[column] ?? null
-      const inner = shape instanceof RecordFaults ? undefined : shape.fields[column]?.fields
-      if (inner) row[column] = withGenerated(inner, row[column] ?? null, stored?.[column] ?? null, generate)
-    }
+    for (const column in row) row[column] = fields[column] ?? null
+    for (const [column] of foreignFields(entity)) row[column] = this.#reference(entry, column)
+    for (const column of randomFields(entity))
+      if (column in row) row[column] ??= stored?.[column] ?? generate()
+    for (const [column, inner] of generatingRecords(fieldsOf(entity, fields)))
+      row[column] = withGenerated(inner, row[column] ?? null, stored?.[column] ?? null, generate)
     row.id = id
     row.created_at = fields.created_at ?? live?.created_at ?? now
     if ('updated_at' in row) row.updated_at = stored?.updated_at ?? now
@@ -329,6 +331,19 @@ function expiryOf(createdAt: number, ttl: Json | undefined, stored: Json | undef
 function hasAll({ tags }: Row, wanted: readonly string[]): boolean {
   return wanted.every((tag) => ((tags ?? []) as readonly string[]).includes(tag))
 }
+
+const blankRow = memoize(({ name }: Entity) =>
+  blankObject(Object.keys(gatewayTables[name as keyof typeof gatewayTables].fields)),
+)
+
+/** Returns the records that have generated values at some depth, each with its fields. */
+const generatingRecords = memoize((fields: Fields): readonly (readonly [name: string, fields: Fields])[] =>
+  Object.entries(fields).flatMap(([name, { fields: inner = {} }]) =>
+    Object.values(inner).some(({ auto }) => auto) || generatingRecords(inner).length > 0
+      ? [[name, inner] as const]
+      : [],
+  ),
+)
 
 /** Adds the values that the gateway makes within records, such as secrets of plugins: those that are stored, else new ones. */
 function withGenerated(fields: Fields, record: Json, stored: Json, generate: () => string): Json {

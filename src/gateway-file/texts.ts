@@ -37,5 +37,6 @@ const words: ReadonlyMap<string, Json> = new Map<string, Json>([
 export function parsePlain(text: string): Json {
   const word = text.length > 5 ? undefined : words.get(text.toLowerCase())
   if (word !== undefined) return word
-  return /^[-+]?(?:0|[1-9]\d*)(?:\.\d*)?(?:e[-+]?\d+)?$/i.test(text) ? Number(text) : text
+  const isNumber = /^[-+]?(?:0|[1-9]\d*)(?:\.\d*)?(?:e[-+]?\d+)?$/i.test(text)
+  return isNumber && Number.isFinite(Number(text)) ? Number(text) : text
 }

@@ -1,25 +1,21 @@
 // Reads the text of a file, YAML or JSON, into values with their places. The YAML library's own conversion loses places,
 // and refuses harmless files: those with a key or an anchor that is used often.
-import {
-  Composer,
-  type CST,
-  isAlias,
-  isMap,
-  isScalar,
-  isSeq,
-  LineCounter,
-  type Node,
-  Parser,
-  type Scalar,
-  type YAMLMap,
-} from 'yaml'
-import { isObject, type JsonObject } from '../base/json.ts'
+import { Composer, type CST, isScalar, LineCounter, Parser } from 'yaml'
+import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { decodeText } from '../base/text.ts'
 import { FileInvalid, NotFilled } from './errors.ts'
 import type { Placeholders } from './placeholders.ts'
 import { listOf, type Member, mapOf, merge, placeOf, type TextFile } from './places.ts'
 import { parsePlainYaml } from './plain-yaml.ts'
 import type { Report } from './report.ts'
+import {
+  fromLibrary,
+  type ListNode,
+  type MapNode,
+  type ScalarNode,
+  type SyntaxNode,
+  scalarAt,
+} from './syntax.ts'
 import { parsePlain } from './texts.ts'
 
 export interface InputFile {
@@ -46,9 +42,8 @@ export function readValues({ name, bytes }: InputFile, placeholders: Placeholder
   const text = decodeText(bytes)
   if (text === undefined) throw new FileInvalid(`${name} is neither UTF-8 nor UTF-16`, { file: name })
   const file: TextFile = { name, lines: new LineCounter() }
-  const [root = null, second] = parse(placeholders.mark(text.replace(/\r\n?/g, '\n')), file)
-  if (second)
-    report.add({ file, offset: second.range?.[0] ?? 0 }, 'a second document begins here, and one is read')
+  const [root = scalarAt(0, '', true), second] = parse(placeholders.mark(text.replace(/\r\n?/g, '\n')), file)
+  if (second) report.add({ file, offset: second.offset }, 'a second document begins here, and one is read')
   return new ValueReader(file, placeholders, report).read(root)
 }
 
@@ -66,7 +61,7 @@ const causes: readonly (readonly [RegExp, string])[] = [
 ]
 
 /** @returns  the documents with content */
-function parse(text: string, file: TextFile): Node[] {
+function parse(text: string, file: TextFile): SyntaxNode[] {
   const fail = (offset: number, message: string, hint?: string): never => {
     throw new FileInvalid(message, placeOf({ file, offset }), hint)
   }
@@ -92,9 +87,10 @@ function parse(text: string, file: TextFile): Node[] {
     }
   }
   return documents
-    .map(({ contents }) => contents as Node | null)
+    .map(({ contents }) => contents)
     .filter((root) => root !== null)
     .filter((root) => !isScalar(root) || root.source)
+    .map(fromLibrary)
 }
 
 /** Level by level, since the stack may not suffice. */
@@ -113,8 +109,6 @@ function innerTokens(token: CST.Token): CST.Token[] {
   return token.items.flatMap(({ key, value }) => [key, value].filter((inner) => !!inner))
 }
 
-type Value = Pick<Member, 'value' | 'written' | 'isFilled'>
-
 class ValueReader {
   readonly #file: TextFile
   readonly #placeholders: Placeholders
@@ -130,42 +124,40 @@ class ValueReader {
   }
 
   /** @param offset  of the key, for values of a map */
-  read(node: Node | null, offset = node?.range?.[0] ?? 0): Member {
-    const at = { file: this.#file, offset }
-    if (isAlias(node)) {
-      const anchor = this.#anchors.get(node.source)
-      const text = `*${node.source}`
+  read(node: SyntaxNode, offset = node.offset): Member {
+    const file = this.#file
+    if (node.kind === 'alias') {
+      const anchor = this.#anchors.get(node.name)
+      const text = `*${node.name}`
       if (!anchor) this.#refuse(offset, `${text} has no anchor before it`, quoteStars)
       this.#count(anchor?.size ?? 1, offset)
-      return { value: text, ...anchor?.member, ...at }
+      return { value: text, ...anchor?.member, file, offset }
     }
     const before = this.#size
     this.#count(1, offset)
-    const member = { ...this.#valueOf(node), ...at }
-    if (node && 'anchor' in node && node.anchor)
-      this.#anchors.set(node.anchor, { member, size: this.#size - before })
+    const member =
+      node.kind === 'scalar'
+        ? this.#readScalar(node, offset)
+        : { value: this.#readCollection(node), file, offset }
+    if (node.anchor) this.#anchors.set(node.anchor, { member, size: this.#size - before })
     return member
   }
 
-  #valueOf(node: Node | null): Value {
-    if (isMap(node)) return { value: this.#readMap(node) }
-    if (isSeq(node)) return { value: listOf(node.items.map((item) => this.read(item as Node))) }
-    return isScalar(node) ? this.#readScalar(node) : { value: null }
+  #readCollection(node: ListNode | MapNode): Json {
+    return node.kind === 'map' ? this.#readMap(node) : listOf(node.items.map((item) => this.read(item)))
   }
 
-  #readMap({ items }: YAMLMap): JsonObject {
+  #readMap({ pairs }: MapNode): JsonObject {
     const members = new Map<string, Member>()
     const merged: JsonObject[] = []
-    for (const pair of items) {
-      const key = pair.key as Node | null
-      const offset = key?.range?.[0] ?? 0
-      const member = this.read(pair.value as Node | null, offset)
-      if (!isScalar(key))
+    for (const [key, value] of pairs) {
+      const { offset } = key
+      const member = this.read(value, offset)
+      if (key.kind !== 'scalar')
         this.#refuse(offset, 'a key must be a text', 'put a value that begins with { in quotes')
-      else if (key.value === '<<' && key.type === 'PLAIN')
-        merged.push(...[member.value].flat().filter(isObject))
+      else if (key.text === '<<' && key.isPlain) merged.push(...[member.value].flat().filter(isObject))
       else {
-        const name = this.#fill(key, offset)
+        const name = this.#fill(key)
         const earlier = members.get(name)
         if (earlier)
           this.#refuse(offset, `${name} is already in line ${placeOf(earlier).line}`, 'join the two')
@@ -176,20 +168,18 @@ class ValueReader {
     return merged.reduce((own, base) => merge(own, base), mapOf(members))
   }
 
-  #readScalar(node: Scalar): Value {
-    const text = this.#fill(node, node.range?.[0] ?? 0)
-    const value = node.type === 'PLAIN' && !node.tag ? parsePlain(text) : text
-    if (/^\$(?:[A-Z_]\w*|\{[A-Z_]\w*\})$/.test(String(node.value)))
-      this.#report.addFault(new NotFilled(text, placeOf({ file: this.#file, offset: node.range?.[0] ?? 0 })))
-    return {
-      value,
-      ...(typeof value !== 'string' && { written: text }),
-      ...(text !== node.value && { isFilled: true }),
-    }
+  #readScalar(node: ScalarNode, offset: number): Member {
+    const file = this.#file
+    const text = this.#fill(node)
+    const value = node.isPlain ? parsePlain(text) : text
+    if (/^\$(?:[A-Z_]\w*|\{[A-Z_]\w*\})$/.test(node.text))
+      this.#report.addFault(new NotFilled(text, placeOf({ file, offset: node.offset })))
+    const written = typeof value === 'string' ? undefined : text
+    return { value, file, offset, written, isFilled: text !== node.text }
   }
 
-  #fill({ value }: Scalar, offset: number): string {
-    const text = this.#placeholders.fill(String(value), (...reason) => this.#refuse(offset, ...reason))
+  #fill({ text: marked, offset }: ScalarNode): string {
+    const text = this.#placeholders.fill(marked, (...reason) => this.#refuse(offset, ...reason))
     // Postgres refuses them.
     if (text.includes('\0') || !text.isWellFormed())
       this.#refuse(offset, 'the text has a character that cannot be stored: NUL or half a surrogate pair')

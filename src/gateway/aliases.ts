@@ -1,6 +1,7 @@
 // Former names of fields: accepted in place of the present ones, and shown beside them. Rows have the present ones alone.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import { Fault, type RecordFaults } from './fault.ts'
 import type { Field, Fields } from './schema.ts'
 
@@ -38,12 +39,12 @@ export function showAliases(fields: Fields, row: Row): Row {
   }))
 }
 
-function aliasesOf({ shorthand_fields = {} }: Field): [alias: string, path: readonly string[]][] {
-  return Object.entries(shorthand_fields).flatMap(([alias, { deprecation }]) => {
+const aliasesOf = memoize(({ shorthand_fields = {} }: Field) =>
+  Object.entries(shorthand_fields).flatMap(([alias, { deprecation }]) => {
     const path = deprecation?.replaced_with?.[0]?.path
-    return path ? [[alias, path]] : []
-  })
-}
+    return path ? [[alias, path] as const] : []
+  }),
+)
 
 /** Most entities have no records, and are returned as they are. */
 function changeRecords(

@@ -54,7 +54,8 @@ const isScalar: Readonly<
 > = {
   string: (value) => typeof value === 'string',
   boolean: (value) => typeof value === 'boolean',
-  number: (value) => typeof value === 'number',
+  // `1e999` is read as Infinity, which JSON writes as null.
+  number: (value) => Number.isFinite(value),
   // Larger ones are not exact in JSON, and soon do not fit into a column.
   integer: (value) => Number.isInteger(value) && Math.abs(value as number) <= 2 ** 53,
 }

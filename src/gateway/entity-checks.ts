@@ -101,6 +101,7 @@ function isEmpty(value: Json): boolean {
 
 /** @param path  dots between records; null where one of them is missing */
 function valueAt(row: Row, path: string): Json {
+  if (!path.includes('.')) return row[path] ?? null
   const value = path
     .split('.')
     .reduce<Json | undefined>((inner, name) => (isObject(inner) ? inner[name] : undefined), row)

@@ -120,6 +120,7 @@ const reserved = "!#$%&'()*+,/:;=?@[]"
 
 /** Decodes what needs no encoding and removes dot segments (RFC 3986, 6.2.2). */
 export function normalizePath(value: string): string {
+  if (/^\/[\w/-]*$/.test(value)) return value
   const bytes = Buffer.from(
     Buffer.from(value)
       .toString('latin1')

@@ -1,5 +1,14 @@
 // What makes a whole row of an input: form text converted, defaults filled in, or the old row changed.
-import { isObject, type Json, type JsonObject, mapObject, type Row, setMember } from '../base/json.ts'
+import {
+  blankObject,
+  isObject,
+  type Json,
+  type JsonObject,
+  mapObject,
+  type Row,
+  setMember,
+} from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import type { Field, Fields } from './schema.ts'
 
 /** Converts the texts of a form; what cannot be converted stays a text, which the checks refuse. */
@@ -52,10 +61,12 @@ export function mergeRow(fields: Fields, old: Row, input: JsonObject): JsonObjec
 /** Makes the value of an `auto` field. */
 export type Generate = (field: Field) => Json
 
+const blankRow = memoize((fields: Fields) => blankObject(Object.keys(fields)))
+
 /** All fields, absent ones by their defaults or as null, records within records included. Unknown names stay. */
 export function fillRow(fields: Fields, input: JsonObject, generate: Generate): Row {
   // Loops and assignments: imports make many thousand rows.
-  const row: Record<string, Json> = {}
+  const row = { ...blankRow(fields) }
   for (const name in fields) {
     const field = fields[name] as Field
     const given = Object.hasOwn(input, name) ? input[name] : undefined

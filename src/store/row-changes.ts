@@ -77,11 +77,13 @@ export async function writeEach(transaction: StoreTransaction, changes: readonly
 /** The ids of other rows that rows begin to refer to, by table. */
 function newReferences(changes: readonly RowChange[]): ReadonlyMap<string, ReadonlySet<string>> {
   const tables = new Map<string, Set<string>>()
-  for (const { entity, before, after } of changes) {
+  for (const [entity, rows] of Map.groupBy(changes, ({ entity }) => entity)) {
     for (const [column, { references }] of Object.entries(entity.fields)) {
-      const id = after?.[column] ?? null
-      if (references === undefined || id === null || id === before?.[column]) continue
-      tables.set(references, (tables.get(references) ?? new Set()).add(id as string))
+      if (references === undefined) continue
+      const ids = tables.get(references) ?? new Set()
+      tables.set(references, ids)
+      for (const { before, after } of rows)
+        if (after?.[column] && after[column] !== before?.[column]) ids.add(after[column] as string)
     }
   }
   return tables

@@ -259,6 +259,14 @@ upstreams:
     ])
   })
 
+  it('are found in each of several plugins that look alike', async () => {
+    const on = (name: string, hour: string) =>
+      `- { name: ${name}, host: a.test, plugins: [{ name: rate-limiting, config: { minute: 5, hour: ${hour} } }] }\n`
+    const services = [on('a', 'null'), on('b', '1e999'), on('c', 'null'), on('d', '-1'), on('e', '-1')]
+    const { errors } = await read(`${v3}services:\n${services.join('')}`)
+    expect(errors.map((error) => error.toJSON().line)).to.deep.equal([4, 6, 7])
+  })
+
   it('name what occurs twice with both lines, and no secrets', async () => {
     expect(
       await errorsOf(`${v3}consumers:

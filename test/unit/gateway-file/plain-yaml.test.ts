@@ -1,7 +1,8 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { Composer, isMap, isScalar, isSeq, Parser } from 'yaml'
+import { Composer, Parser } from 'yaml'
 import { parsePlainYaml } from '../../../src/gateway-file/plain-yaml.ts'
+import { fromLibrary } from '../../../src/gateway-file/syntax.ts'
 
 const texts = [
   `---
@@ -64,17 +65,12 @@ function readByLibrary(text: string): unknown {
   ]
   expect(documents.flatMap(({ errors }) => errors)).to.deep.equal([])
   expect(documents).to.have.length(1)
-  return treeOf(documents[0]?.contents)
+  return treeOf(fromLibrary(documents[0]?.contents))
 }
 
-/** What values.ts takes from a node. */
-function treeOf(node: unknown): unknown {
-  if (isMap(node))
-    return [node.range?.[0], ...node.items.flatMap(({ key, value }) => [treeOf(key), treeOf(value)])]
-  if (isSeq(node)) return [node.range?.[0], node.items.map(treeOf)]
-  if (!isScalar(node)) return node
-  const { value, type, tag, range } = node
-  return { value, isPlain: type === 'PLAIN' && !tag, at: value === '' ? undefined : range?.[0] }
+/** Without unset anchors, and without the offsets of empty values, which no message uses. */
+function treeOf(root: unknown): unknown {
+  return JSON.parse(JSON.stringify(root, (_, node) => (node?.text === '' ? { ...node, offset: 0 } : node)))
 }
 
 describe('parsePlainYaml', () => {

@@ -6,6 +6,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { GatewayModel } from '../../../src/gateway/gateway.ts'
 import { reportChange } from '../../../src/gateway-file/change-report.ts'
 import type { Entry } from '../../../src/gateway-file/entry.ts'
+import { readGateway } from '../../../src/gateway-file/gateway-file.ts'
 import { keyOf, kinds, type StoredRows, uniqueKeys } from '../../../src/gateway-file/matching.ts'
 import { type Plan, planChanges, type Scope } from '../../../src/gateway-file/plan.ts'
 import { pluginTypes } from '../../../src/node/plugins.ts'
@@ -127,6 +128,23 @@ describe('plan', () => {
     const row = change?.after as Row
     expect((row.config as JsonObject).secret).match(/^[0-9a-f]{32}$/)
     expect(planChanges({ ...options, stored: new Map([['plugins', [row]]]) }).changes).deep.equal([])
+  })
+
+  it('gives equal plugins different secrets', async () => {
+    const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
+    const services = ['a', 'b'].map((name) => ({ name, host: 'a.test', plugins: [{ name: 'session' }] }))
+    const bytes = Buffer.from(JSON.stringify({ _format_version: '3.0', services }))
+    const { entries } = await readGateway([{ name: 'kong.json', bytes }], { model, environment: {} })
+    const { changes } = planChanges({
+      ...model,
+      entries,
+      stored: new Map(),
+      scope: {},
+      nowMs: 1e12,
+      random: systemRandom,
+    })
+    const secrets = changes.flatMap(({ after }) => (after?.config as JsonObject | undefined)?.secret ?? [])
+    expect(new Set(secrets).size).to.equal(2)
   })
 
   it('report no generated key, since the next plan has another', () => {

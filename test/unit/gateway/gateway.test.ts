@@ -396,6 +396,13 @@ describe('the gateway model', () => {
       expect(await faultsOf('POST /certificates', inVault)).to.equal(null)
     })
 
+    it('refuse a number that JSON cannot write', () => {
+      const faults = checkRecord({ fields: { limit: { type: 'number' } } }, JSON.parse('{"limit": 1e999}'), {
+        isUpdate: false,
+      })
+      expect(faults?.at('limit')).to.deep.equal(new Fault('type', 'number'))
+    })
+
     it('refuse an authority whose time is over', () => {
       const faultsAt = (nowMs: number) =>
         checkRecord(caCertificates, { cert: rootCertificate }, { isUpdate: false, nowMs })?.whole
