@@ -76,7 +76,7 @@ describe('oauth2 for a route', () => {
   const seen = ({ body }: RawResponse) => (JSON.parse(body) as Seen).headers
 
   it('accepts a code with a challenge from its owner alone', async () => {
-    expect(await exchange({ code: await newCode(challenge) })).equal('invalid_request')
+    expect(await exchange({ code: await newCode(challenge) })).equal('invalid_grant')
     expect(await exchange({ code: await newCode(challenge), code_verifier: 'w'.repeat(43) })).equal(
       'invalid_grant',
     )
@@ -84,6 +84,22 @@ describe('oauth2 for a route', () => {
     const code = await newCode(challenge)
     expect(await exchange({ code, code_verifier: verifier })).equal(200)
     expect(await exchange({ code, code_verifier: verifier })).equal('invalid_grant')
+  })
+
+  it('responds with invalid_grant to a used code or refresh token, and invalid_request to none', async () => {
+    const code = await newCode()
+    const [, { refresh_token }] = await token({ ...app, grant_type: 'authorization_code', code })
+    expect([await exchange({ code }), await exchange({})]).deep.equal(['invalid_grant', 'invalid_request'])
+    const renewal = { grant_type: 'refresh_token', refresh_token: String(refresh_token) }
+    expect([await exchange(renewal), await exchange(renewal)]).deep.equal([200, 'invalid_grant'])
+    expect(await exchange({ grant_type: 'refresh_token' })).equal('invalid_request')
+  })
+
+  it('separates the parameters of a challenge by commas', async () => {
+    configure({ realm: 'shop' })
+    expect((await use('wrong')).headers['www-authenticate']).equal(
+      'Bearer realm="shop", error="invalid_token", error_description="The access token is invalid or has expired"',
+    )
   })
 
   it('demands a challenge of all clients with pkce strict, and of none with none', async () => {

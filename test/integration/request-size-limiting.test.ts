@@ -379,6 +379,11 @@ describe('request-size-limiting for a route', () => {
     }
   })
 
+  it('responds with 413 to a client that expects 100 Continue, too', async () => {
+    await setup.add('request-size-limiting', { allowed_payload_size: 5, size_unit: 'bytes' })
+    expect((await send('123456', 'Expect', '100-continue')).status).equal(413)
+  })
+
   it('asks for a length with require_content_length, unless the body comes in chunks', async () => {
     await setup.add('request-size-limiting', { require_content_length: true })
     const without = await ask(gateway.port, '/', { headers: ['Host', 'test'] })

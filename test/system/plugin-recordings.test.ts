@@ -30,7 +30,7 @@ const sections: Readonly<Record<string, readonly string[]>> = {
   'bot-detection': [],
   redirect: [],
   'standard-webhooks': ['in the future'],
-  'request-size-limiting': [],
+  'request-size-limiting': ['over, 100-continue'],
   'request-transformer': [
     'json',
     'template of a removed header, in the query only',
@@ -51,7 +51,13 @@ const sections: Readonly<Record<string, readonly string[]>> = {
   // There are metrics of Troop's own.
   prometheus: ['series'],
   session: [],
-  oauth2: ['code, other registered uri', 'refresh, other client'],
+  oauth2: [
+    ...['code, other registered uri', 'refresh, other client'],
+    // invalid_grant
+    ...['code again', 'code unknown', 'code of another client', 'refresh again', 'refresh unknown'],
+    // Commas in the challenge.
+    ...['get token', 'get authorize', 'resource, wrong', 'old token after refresh'],
+  ],
   logs: ['datadog, refused', 'bad lua', 'zipkin on ziplog', 'zipkin 1', 'zipkin 2', 'zipkin 3'],
   // Kong does not look at the protocols of a route that the request names.
   combined: ['bad protocols of the route, by name'],

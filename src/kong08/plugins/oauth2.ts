@@ -98,6 +98,7 @@ const model: OAuthModel = {
   usesFragment: false,
   hasPkce: false,
   readBody: readForm,
+  grantError: 'invalid_request',
   wrongProvisionKey: fault('invalid_provision_key', 'Invalid Kong provision_key'),
   wrongRedirect: () =>
     fault(

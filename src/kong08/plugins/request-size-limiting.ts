@@ -1,8 +1,11 @@
 // request-size-limiting as in Kong 0.8: the limit is in MiB alone.
 import { definePlugin } from '../../plugins/plugin.ts'
-import { limitBody } from '../../plugins/request-size-limiting/request-size-limiting.ts'
+import { limitBody, sizeRefusal } from '../../plugins/request-size-limiting/request-size-limiting.ts'
 
 const bytesPerMebibyte = 1024 * 1024
+
+/** Kong answers 417 to clients that wait for permission to send the body. */
+const expectationFailed = sizeRefusal(417)
 
 export const requestSizeLimiting = definePlugin({
   name: 'request-size-limiting',
@@ -12,6 +15,10 @@ export const requestSizeLimiting = definePlugin({
     allowed_payload_size: { type: 'number', default: 128, help: 'largest body in MiB; may be a fraction' },
   },
   phases: {
-    access: (request, config) => limitBody(request, Number(config.allowed_payload_size) * bytesPerMebibyte),
+    access(request, config) {
+      // Any `Expect` is `100-continue`: the gateway refuses other values (RFC 9110, 10.1.1).
+      const refusal = request.incoming.headers.has('expect') ? expectationFailed : undefined
+      return limitBody(request, Number(config.allowed_payload_size) * bytesPerMebibyte, refusal)
+    },
   },
 })

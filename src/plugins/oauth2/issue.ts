@@ -51,14 +51,14 @@ const byCode: GrantType = async (ask, client) => {
   if (fault) return fault
   const given = { code, ...(redirect_uri !== undefined && { redirect_uri }), ...provenChallenge(ask) }
   const token = await ask.grants.tokenForCode(ask, client, given)
-  return token ?? (ask.parameters.values.code_verifier === undefined ? faults.code : faults.verifier)
+  return token ?? { ...faults.code, error: ask.model.grantError }
 }
 
 const byRefreshToken: GrantType = async (ask, client) => {
   const { refresh_token } = ask.parameters.values
   if (refresh_token === undefined) return faults.refreshToken
   const token = await ask.grants.renewed(ask, client, refresh_token)
-  if (!token) return faults.refreshToken
+  if (!token) return { ...faults.refreshToken, error: ask.model.grantError }
   if (!ask.model.hasPkce || areOffered(ask, token.scope)) return token
   await ask.grants.revoke(token)
   return faults.lostScope

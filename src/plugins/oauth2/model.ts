@@ -18,6 +18,8 @@ export interface OAuthModel extends ParameterRules {
   refreshSeconds(config: JsonObject): number
   /** True if tokens of the implicit grant are sent in the fragment, which servers do not see (RFC 6749, 4.2.2). */
   readonly usesFragment: boolean
+  /** The error for a code or refresh token that is not valid. Clients log in again on `invalid_grant` (RFC 6749, 5.2). */
+  readonly grantError: 'invalid_grant' | 'invalid_request'
   readonly wrongProvisionKey: OAuthError
   /** The error for a `redirect_uri` that is not registered, at the token endpoint; undefined if it is ignored. */
   wrongRedirect(grantType: string | undefined): OAuthError | undefined

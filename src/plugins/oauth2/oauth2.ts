@@ -118,6 +118,7 @@ const model: OAuthModel = {
     const read = bodyReader(request)
     return read?.(await request.readBody(bytesMax))
   },
+  grantError: 'invalid_grant',
   wrongProvisionKey: fault('invalid_provision_key', 'Invalid provision_key'),
   wrongRedirect: (grantType) => (grantType === 'client_credentials' ? undefined : faults.redirectUri),
 }
@@ -171,6 +172,7 @@ function denial(description: string): Denial {
   return new Denial({ ...body }, parametersOf(body))
 }
 
+/** With the comma of RFC 9110, 11.3. Kong leaves it out, and parsers then find no `error`. */
 function parametersOf({ error, error_description }: { error: string; error_description: string }): string {
-  return `error="${error}" error_description="${error_description}"`
+  return `error="${error}", error_description="${error_description}"`
 }

@@ -24,7 +24,6 @@ export const faults = {
     'Invalid redirect_uri that does not match with any redirect_uri created with the application',
   ),
   code: fault('invalid_request', 'Invalid code'),
-  verifier: fault('invalid_grant', 'Invalid code'),
   publicSecret: fault('invalid_request', 'client_secret is disallowed for public clients'),
   lostScope: fault('invalid_scope', 'Scope mismatch'),
   refreshToken: fault('invalid_request', 'Invalid refresh_token'),

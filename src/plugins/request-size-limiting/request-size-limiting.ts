@@ -36,20 +36,15 @@ export const requestSizeLimiting = definePlugin({
 })
 
 /** Bodies without `Content-Length` are counted as they stream through. @throws {Refusal} */
-export function limitBody(request: PluginRequest, bytesMax: number): undefined {
-  // Any `Expect` is `100-continue`: the gateway refuses other values (RFC 9110, 10.1.1).
-  const refusal = request.incoming.headers.has('expect') ? expectationFailed : tooLarge
+export function limitBody(request: PluginRequest, bytesMax: number, refusal = tooLarge): undefined {
   if (Number(request.headers.get('content-length') ?? 0) > bytesMax) throw refusal
   const { bodyLimit } = request
   if (!bodyLimit || bytesMax < bodyLimit.bytesMax) request.bodyLimit = { bytesMax, answer: refusal.answer }
 }
 
-const message = 'Request size limit exceeded'
+/** It closes the connection, which the unread rest of the body makes useless. */
+export function sizeRefusal(status: number): Refusal {
+  return new Refusal(status, 'Request size limit exceeded', { Connection: 'close' })
+}
 
-/** The unread rest of the body makes the connection useless. */
-const closing = { Connection: 'close' }
-
-const tooLarge = new Refusal(413, message, closing)
-
-/** Kong answers 417 to clients that wait for permission to send the body. */
-const expectationFailed = new Refusal(417, message, closing)
+const tooLarge = sizeRefusal(413)
