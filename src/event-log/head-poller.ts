@@ -27,6 +27,8 @@ const awayMs = 250
 export class HeadPoller {
   readonly #deps: HeadPollerDeps
   readonly #stopping = new AbortController()
+  /** Ends the pause that follows the current read. */
+  #pause = new AbortController()
   #reachability: Reachability
   #away = false
 
@@ -37,6 +39,11 @@ export class HeadPoller {
 
   start(): void {
     void this.#run()
+  }
+
+  /** Reads at once, or right after a running read. */
+  readNow(): void {
+    this.#pause.abort()
   }
 
   /** Records a successful read by other code. */
@@ -57,14 +64,19 @@ export class HeadPoller {
   /** The result of a running read is ignored. */
   stop(): void {
     this.#stopping.abort()
+    this.#pause.abort()
   }
 
   async #run(): Promise<void> {
     const { clock, intervalMs } = this.#deps
     const { signal } = this.#stopping
     while (!signal.aborted) {
+      this.#pause = new AbortController()
       await this.#readHead(signal)
-      await clock.sleep(this.#reachability.reachable ? intervalMs : Math.min(intervalMs, awayMs), signal)
+      await clock.sleep(
+        this.#reachability.reachable ? intervalMs : Math.min(intervalMs, awayMs),
+        this.#pause.signal,
+      )
     }
   }
 

@@ -124,6 +124,8 @@ export class Agent {
         this.#pull.markReachable()
         this.catalog.loadCommonRows()
         this.cluster.onLoaded(stamp, reason)
+        // Until its next heartbeat, this node may be unable to acknowledge writes.
+        this.#pull.readNow()
         this.events.onReload(stamp)
         return stamp
       },
