@@ -7,6 +7,7 @@ import * as freshness from './0004_freshness.ts'
 import * as globalPlugins from './0005_global_plugins.ts'
 import * as appliedFile from './applied-file.ts'
 import * as bulkChanges from './bulk-changes.ts'
+import * as bulkSpeed from './bulk-speed.ts'
 import * as credentials from './credentials.ts'
 import * as datastoreIdentity from './datastore-identity.ts'
 import * as gateway from './gateway.ts'
@@ -39,4 +40,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0004_upstreams': upstreams,
   '0005_applied_file': appliedFile,
   '0006_credentials': credentials,
+  '0007_bulk_speed': bulkSpeed,
 }

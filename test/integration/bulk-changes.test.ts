@@ -1,4 +1,4 @@
-// Events of transactions that write many rows (migrations/bulk-changes.ts).
+// Events of transactions that write many rows (migrations/bulk-changes.ts, bulk-speed.ts).
 import { expect } from 'chai'
 import pg from 'pg'
 import { gatewayTables } from '../../src/gateway/stored.ts'
@@ -59,6 +59,19 @@ describe('events of bulk writes', () => {
     expect(bulk.map(({ length }) => length)).to.deep.equal([24, 22])
     for (const at of [0, 1]) expect(bulk[at]).to.have.deep.members(single[at] as object[])
     expect(await test.query('select from gateway_changes')).to.deep.equal([])
+  })
+
+  it('print all types of columns as jsonb does', async () => {
+    const make = [
+      `insert into gateway_upstreams (id, created_at, updated_at, name, slots, healthchecks, use_srv_name)
+       values (${first}, 1, 1, 'u', 10, '{"active": {}}', true)`,
+      `insert into gateway_targets (id, created_at, updated_at, upstream, target, weight, tags)
+       values (${second}, 1798237810.125, 2, ${first}, e'%s\\n\\\\ \\u0001', 1, '[{"bb": 1.50, "c": null}]')`,
+    ]
+    const remove = 'delete from gateway_upstreams'
+    const single = [await write('off', ...make), await write('off', remove)]
+    const bulk = [await write('on', ...make), await write('on', remove)]
+    for (const at of [0, 1]) expect(bulk[at]).to.have.deep.members(single[at] as object[])
   })
 
   it('name both rows if an id changes', async () => {
