@@ -65,10 +65,7 @@ export interface SnapshotSource {
   filter(): SharedFilter | undefined
 }
 
-/**
- * Copying this many rows to a worker and adding them to its router takes the worker a few milliseconds. With a tenth as
- * many, a large table takes five times as long.
- */
+/** A worker parses this many rows in half a millisecond. With a tenth as many, a large table takes five times as long. */
 const chunkRowsDefault = 200
 
 /** Chunks sent per tick, a quarter of a millisecond each. With fewer, a node with many workers starts slowly. */

@@ -43,9 +43,9 @@ export class ProjectedTables {
     for (const row of rows) table.set(idOf(row), row)
   }
 
-  /** @param keep  returns the row to keep: this one, or an equal one that is in use already */
-  unpack(packed: PackedRows, keep = (row: Row) => row): void {
-    this.add(packed.entity, unpackRows(packed, this.#share).map(keep))
+  /** Returns rows that share values with those of these tables, and adds none. */
+  unpack(packed: PackedRows): Row[] {
+    return unpackRows(packed, this.#share)
   }
 
   /** Returns the row before the patch and after it; null stands for none. */

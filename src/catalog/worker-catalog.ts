@@ -15,12 +15,12 @@ import {
 import type { Entity, Lookup } from '../entities/define.ts'
 import { applyOperation, type CachedValue } from './apply.ts'
 import { CacheInspector } from './cache-inspector.ts'
-import type { Catalog, Projection, ProjectionBuilder, View } from './catalog.ts'
+import type { Catalog, Projection, View } from './catalog.ts'
 import type { CatalogSnapshot, Changes } from './change-broadcaster.ts'
 import { LookupUnavailable } from './errors.ts'
 import { KeyFilter } from './key-filter.ts'
 import { findableKey, type Query } from './keys.ts'
-import type { PackedRows } from './packed-rows.ts'
+import { PendingLoad } from './pending-load.ts'
 import { PositionWaiters } from './position-waiters.ts'
 import { type Patch, ProjectedTables } from './projected-tables.ts'
 import { type CatalogMessage, type Reply, type WorkerEnd, WorkerLink } from './worker-link.ts'
@@ -36,16 +36,6 @@ export interface WorkerCatalogOptions {
   readonly counters?: Float64Array | undefined
   /** Bounds the requests that wait for lookups. Default 10,000. */
   readonly waitersMax?: number
-}
-
-/** The rows of the next snapshot. */
-interface PendingLoad {
-  /** Not in the tables yet. */
-  readonly received: PackedRows[]
-  /** Resolves when all rows that were received by then are in the tables. */
-  built: Promise<unknown>
-  readonly tables: ProjectedTables
-  readonly builders: ReadonlyMap<string, ProjectionBuilder>
 }
 
 /** A new object after every change: a view that still has the current one need not compare what it returned. */
@@ -187,7 +177,8 @@ export class WorkerCatalog implements Catalog {
         this.#loading = this.#beginLoading(message.isChange)
         break
       case 'rows':
-        this.#addRows(message)
+        if (this.#state.epoch === 0) this.#loading.addAtOnce(message)
+        else this.#loading.addInSlices(message)
         break
       case 'build':
         void this.#loading.built.then(() => this.#reply(message.id, []))
@@ -238,25 +229,11 @@ export class WorkerCatalog implements Catalog {
   #beginLoading(isChange = false): PendingLoad {
     const rebuilt = isChange ? [] : [...this.#projections]
     const builders = rebuilt.map(([entity, one]) => [entity, one.rebuild()] as const)
-    return {
-      ...{ received: [], built: Promise.resolve() },
-      ...{ tables: new ProjectedTables(), builders: new Map(builders) },
-    }
-  }
-
-  /** Rows of a later snapshot wait for their turn of the event loop, so that requests are served between them. */
-  #addRows(rows: PackedRows): void {
-    const loading = this.#loading
-    loading.received.push(rows)
-    if (this.#state.epoch === 0) buildNext(loading)
-    else loading.built = loading.built.then(() => this.#clock.sleep(0)).then(() => buildNext(loading))
+    return new PendingLoad(new Map(builders), this.#clock)
   }
 
   #endLoading({ position, patches }: CatalogSnapshot): void {
-    // Rows are left only if the main thread did not wait for this worker.
-    while (this.#loading.received.length > 0) buildNext(this.#loading)
-    this.#tables = this.#loading.tables
-    for (const builder of this.#loading.builders.values()) builder.commit()
+    this.#tables = this.#loading.finish()
     this.#loading = this.#beginLoading()
     for (const patch of patches) this.#patch(patch)
     this.#filter = undefined
@@ -277,9 +254,7 @@ export class WorkerCatalog implements Catalog {
   }
 
   #addReceived(): void {
-    const { received, tables } = this.#loading
-    while (received.length > 0) buildNext(this.#loading)
-    for (const { entity, rows } of tables)
+    for (const { entity, rows } of this.#loading.finish())
       for (const row of rows) this.#projections.get(entity)?.patch(this.#tables.replace(entity, row), row)
     this.#loading = this.#beginLoading()
   }
@@ -288,12 +263,6 @@ export class WorkerCatalog implements Catalog {
     const { old, next } = this.#tables.patch(patch)
     this.#projections.get(patch.entity)?.patch(old, next)
   }
-}
-
-function buildNext({ received, tables, builders }: PendingLoad): void {
-  const rows = received.shift()
-  const builder = rows && builders.get(rows.entity)
-  if (rows) tables.unpack(rows, builder && ((row) => builder.add(row)))
 }
 
 /** The part of a worker's catalog that its views use. */

@@ -12,7 +12,7 @@ describe('ProjectedTables', () => {
     // What a single row of a part has stays as it is.
     for (const first of [1, 5]) {
       const part = [make(first, 'a'), make(first + 1, 'b'), make(first + 2, 'b'), make(first + 3, 'a')]
-      for (const packed of packRows('routes', part)) tables.unpack(packed)
+      for (const packed of packRows('routes', part)) tables.add(packed.entity, tables.unpack(packed))
     }
     const { next } = tables.patch({ entity: 'routes', id: uuid(8), row: structuredClone(make(8, 'b')) })
     const rows = [...tables.rows('routes').values()] as Row[]
