@@ -1,4 +1,4 @@
-// What requests ask of the configuration. Its results are small whatever the gateway has, so a thread of its own can have
+// What requests ask of the configuration. Its results are small whatever the gateway has, so a process of its own can have
 // made them: changes stay JSON text.
 import type {
   ConfigurationReport,
@@ -34,10 +34,10 @@ export interface ConfigurationService {
   errorFields(text: string, errors: readonly ReportedError[]): Promise<JsonObject>
 }
 
-/** Runs one request in a thread that ends with it. */
+/** Runs one request in a process that ends with it. */
 export type RunApart = <T>(ask: (service: ConfigurationService) => Promise<T>) => Promise<T>
 
-/** Beyond either, the main thread would stand still for more than 50 ms. Below, starting a thread takes longer. */
+/** Beyond either, the main thread would stand still for more than 50 ms. Below, starting a process takes longer. */
 const charactersMax = 40_000
 const rowsMax = 2000
 
@@ -46,7 +46,7 @@ export interface ServiceOptions extends ConfigurationOptions {
   readonly runApart?: RunApart | undefined
 }
 
-/** Returns a function that runs requests in this thread, or in one of their own if they are large. */
+/** Returns a function that runs requests in this thread, or in a process of their own if they are large. */
 export function createRun(options: ServiceOptions) {
   const { store, runApart } = options
   const service = serviceOf(new GatewayConfiguration(options))

@@ -1,5 +1,5 @@
-// The thread of configuration-thread.ts. It has a connection of its own to the datastore.
-import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+// The process of configuration-processes.ts. It has a connection of its own to the datastore.
+import { flushCompileCache } from 'node:module'
 import { GatewayConfiguration } from '../admin/configuration.ts'
 import { type ConfigurationService, serviceOf } from '../admin/configuration-service.ts'
 import { systemClock as clock } from '../base/clock.ts'
@@ -12,13 +12,12 @@ import { copyTokens } from '../kong08/conversion/tokens.ts'
 import { shippedPlugins } from '../kong08/plugins/plugins.ts'
 import { loadPlugins } from '../plugins/plugins.ts'
 import { PostgresStore } from '../store/postgres-store.ts'
-import type { ConfigurationSetup } from './configuration-thread.ts'
+import type { ChildMethods, ConfigurationSetup } from './configuration-processes.ts'
 import { pluginTypes } from './plugins.ts'
-import { ThreadRpc } from './thread-rpc.ts'
+import { portOf, ThreadRpc } from './thread-rpc.ts'
 
-const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts } = workerData as ConfigurationSetup
-
-async function open(): Promise<ConfigurationService> {
+async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
+  const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts } = setup
   const plugins = await loadPlugins(shippedPlugins, customPlugins, pluginDir, pluginVersions)
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
   const store = new PostgresStore(new Database({ ...database, poolSize: 1 }, { logger: silentLogger }))
@@ -27,12 +26,22 @@ async function open(): Promise<ConfigurationService> {
   return serviceOf(new GatewayConfiguration(options))
 }
 
-const service = open()
-const methods: ConfigurationService = {
+// A process that is killed writes none, and that of the node is for other flags. It saves a second in a checkout.
+flushCompileCache()
+
+const { promise: service, resolve } = Promise.withResolvers<ConfigurationService>()
+const methods: ChildMethods = {
+  open: (setup) => resolve(open(setup)),
   plan: async (...args) => (await service).plan(...args),
   apply: async (...args) => (await service).apply(...args),
   export: async (...args) => (await service).export(...args),
   exportApis: async () => (await service).exportApis(),
   errorFields: async (...args) => (await service).errorFields(...args),
 }
-new ThreadRpc(parentPort as MessagePort, methods, ({ message }) => new Error(message))
+new ThreadRpc(portOf(process), methods, ({ message }) => new Error(message))
+
+// Terminals and systemd signal all processes of a node. The node decides whether this one may finish.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT', 'SIGHUP', 'SIGUSR1']) process.on(signal, () => {})
+// The node may have ended already, while the modules were loading.
+if (!process.connected) process.exit()
+process.on('disconnect', () => process.exit())

@@ -1,6 +1,6 @@
-// Starts a thread for a request about a large configuration, which takes seconds of computing. The main thread answers other
-// nodes meanwhile, and the memory is gone with the thread.
-import { Worker } from 'node:worker_threads'
+// Starts a process for a request about a large configuration, which takes seconds of computing. The node serves meanwhile,
+// and the memory is gone with the process. A thread would share the node's flags, so V8 would use all cores for its garbage.
+import { type ChildProcess, fork } from 'node:child_process'
 import type { ConfigurationService, RunApart } from '../admin/configuration-service.ts'
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import { TroopError } from '../base/errors.ts'
@@ -9,7 +9,7 @@ import { OutcomeUnknown } from '../database/errors.ts'
 import type { Timeouts } from '../kong08/conversion/api-routes.ts'
 import type { PluginVersions } from '../plugins/plugins.ts'
 import { WorkerFailed } from './errors.ts'
-import { ThreadRpc } from './thread-rpc.ts'
+import { portOf, ThreadRpc } from './thread-rpc.ts'
 
 export interface ConfigurationSetup {
   readonly database: DatabaseOptions
@@ -19,14 +19,28 @@ export interface ConfigurationSetup {
   readonly apiTimeouts: Timeouts
 }
 
-/** 20,000 entities that all change take 300 MB. */
-const heapMb = 768
+/** What configuration-child.ts offers. */
+export interface ChildMethods extends ConfigurationService {
+  /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
+  open(setup: ConfigurationSetup): void
+}
 
-export class ConfigurationThreads {
+const flags = [
+  // One core, so that requests find another.
+  '--single-threaded',
+  // The process ends before the last stage of the compiler pays off: it takes a sixth less time without.
+  '--no-turbofan',
+  // In MB. 20,000 entities that all change take 300, and little of that is garbage.
+  '--initial-old-space-size=300',
+  '--max-old-space-size=768',
+  '--max-semi-space-size=8',
+]
+
+export class ConfigurationProcesses {
   readonly #setup: () => ConfigurationSetup
   /** One at a time, as each takes much memory, and the datastore applies one at a time anyway. */
   readonly #limiter = new ConcurrencyLimiter(1)
-  #thread: Worker | undefined
+  #child: ConfigurationProcess | undefined
 
   /** @param setup  that of the last reload */
   constructor(setup: () => ConfigurationSetup) {
@@ -35,43 +49,62 @@ export class ConfigurationThreads {
 
   readonly run: RunApart = (ask) =>
     this.#limiter.run(async () => {
-      // The file is .ts in a checkout and .js in the package, like this one.
-      const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-      const thread = new Worker(new URL(`./configuration-worker.${extension}`, import.meta.url), {
-        workerData: this.#setup(),
-        resourceLimits: { maxOldGenerationSizeMb: heapMb },
-        name: 'troop configuration',
-      })
-      this.#thread = thread
+      const child = new ConfigurationProcess(this.#setup())
+      this.#child = child
       try {
-        return await ask(serviceIn(thread))
+        return await ask(child.service)
       } finally {
-        this.#thread = undefined
-        await thread.terminate()
+        this.#child = undefined
+        // Not awaited: the kernel takes a moment for the memory, and other nodes wait for the change.
+        void child.stop()
       }
     })
 
   async stop(): Promise<void> {
-    await this.#thread?.terminate()
+    await this.#child?.stop()
   }
 }
 
-function serviceIn(thread: Worker): ConfigurationService {
-  const rpc = new ThreadRpc<ConfigurationService>(thread, {}, ({ code, message, hint }) =>
-    code === undefined ? new Error(message) : new TroopError(code, message, { hint }),
-  )
-  const fail = (cause?: unknown) =>
-    rpc.abort(new WorkerFailed('the thread for the configuration ended', { cause }))
-  thread.on('error', fail)
-  thread.on('exit', () => fail())
-  return {
-    plan: (request) => rpc.call('plan', request),
-    apply: (...args) =>
-      rpc.call('apply', ...args).catch((error) => {
-        throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
-      }),
-    export: (tags, format) => rpc.call('export', tags, format),
-    exportApis: () => rpc.call('exportApis'),
-    errorFields: (text, errors) => rpc.call('errorFields', text, errors),
+class ConfigurationProcess {
+  readonly service: ConfigurationService
+  readonly #process: ChildProcess
+  readonly #ended = Promise.withResolvers<unknown>()
+
+  constructor(setup: ConfigurationSetup) {
+    // The file is .ts in a checkout and .js in the package, like this one.
+    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+    const child = fork(new URL(`./configuration-child.${extension}`, import.meta.url), {
+      execArgv: flags,
+      serialization: 'advanced',
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    })
+    this.#process = child
+    child.on('error', this.#ended.resolve)
+    child.on('close', (code, signal) => this.#ended.resolve(new Error(signal ?? `code ${code}`)))
+    const rpc = new ThreadRpc<ChildMethods>(portOf(child), {}, ({ code, message, hint }) =>
+      code === undefined ? new Error(message) : new TroopError(code, message, { hint }),
+    )
+    // Calls after the end fail as well, which `rpc.abort` would not see to.
+    const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
+    rpc.notify('open', setup)
+    this.service = {
+      plan: (request) => untilEnd(rpc.call('plan', request)),
+      apply: (...args) =>
+        untilEnd(rpc.call('apply', ...args)).catch((error) => {
+          throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
+        }),
+      export: (tags, format) => untilEnd(rpc.call('export', tags, format)),
+      exportApis: () => untilEnd(rpc.call('exportApis')),
+      errorFields: (text, errors) => untilEnd(rpc.call('errorFields', text, errors)),
+    }
   }
+
+  async stop(): Promise<void> {
+    this.#process.kill('SIGKILL')
+    await this.#ended.promise
+  }
+}
+
+function refuse(cause: unknown): never {
+  throw new WorkerFailed('the process for the configuration ended', { cause })
 }

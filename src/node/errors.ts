@@ -109,7 +109,7 @@ export class LookupsChanged extends TroopError {
   }
 }
 
-/** A worker thread ended or failed during a command. */
+/** A worker thread or child process ended or failed during a command. */
 export class WorkerFailed extends TroopError {
   constructor(message: string, options: { hint?: string | undefined; cause?: unknown } = {}) {
     super('worker-failed', message, options)

@@ -50,7 +50,7 @@ import { Agent } from './agent.ts'
 import { postgresDatastore } from './agent-datastore.ts'
 import { CacheView } from './cache-view.ts'
 import { loadPair, loadUpstreamAuthorities } from './certificates.ts'
-import { ConfigurationThreads } from './configuration-thread.ts'
+import { ConfigurationProcesses } from './configuration-processes.ts'
 import { PostgresCounters } from './counters/postgres-counters.ts'
 import { type Datastore, migrateDatastore, openDatastore, type SystemServices } from './datastore.ts'
 import { LookupsChanged, StartInterrupted } from './errors.ts'
@@ -159,7 +159,7 @@ class Node implements RunningNode {
     () => this.#agent.cluster,
     systemClock,
   )
-  readonly #configurationThreads = new ConfigurationThreads(() => ({
+  readonly #configurationProcesses = new ConfigurationProcesses(() => ({
     database: this.#datastore.options,
     customPlugins: this.#config.custom_plugins,
     pluginDir: this.#proxySetup.pluginDir,
@@ -384,7 +384,7 @@ class Node implements RunningNode {
   }
 
   async #applyFiles(): Promise<void> {
-    this.#resources.use('configuration threads', this.#configurationThreads)
+    this.#resources.use('configuration processes', this.#configurationProcesses)
     const { apply: names, apply_env: env, apply_skip_unknown: skip_unknown } = this.#config
     if (names.length === 0) return
     this.#options.report(`Applying ${names.join(' and ')}`)
@@ -393,7 +393,7 @@ class Node implements RunningNode {
       reading: { env, skip_unknown },
       plugins: () => pluginTypes(this.#plugins),
       store: this.#agent.store,
-      runApart: this.#configurationThreads.run,
+      runApart: this.#configurationProcesses.run,
       publish: (written) => this.#agent.publish(written, this.#config['cluster.ack_timeout']),
       log: this.#agent.events,
       node: this.#agent.cluster.name,
@@ -610,7 +610,7 @@ class Node implements RunningNode {
       plugins: this.#plugins,
       publish: (written, waitMs) => this.#agent.publish(written, waitMs),
       ackTimeoutMs: config['cluster.ack_timeout'],
-      runApart: this.#configurationThreads.run,
+      runApart: this.#configurationProcesses.run,
       cluster: this.#agent.cluster,
       activity: new ClusterActivity({
         cluster: this.#agent.cluster,

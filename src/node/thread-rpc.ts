@@ -1,10 +1,18 @@
-// Calls between two threads of this process. Both ends can call methods of the other one.
+// Calls between two threads, of this process or of a child. Both ends can call methods of the other one.
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 
 /** `Worker`, `parentPort` and `MessagePort` fit. */
 export interface ThreadPort {
   postMessage(message: unknown): void
   on(event: 'message', listener: (message: Message) => void): unknown
+}
+
+/** @param end  a `ChildProcess`, or in the child its `process`. If it is gone, messages are dropped. */
+export function portOf(end: Pick<NodeJS.Process, 'send'> & Pick<ThreadPort, 'on'>): ThreadPort {
+  return {
+    postMessage: (message) => end.send?.(message, () => {}),
+    on: (event, listener) => end.on(event, listener),
+  }
 }
 
 /** An error of the other thread. */

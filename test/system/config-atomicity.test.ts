@@ -1,8 +1,10 @@
 // A file is one change, whatever happens while it is applied.
+import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
+import { isRunning } from '../../src/base/process.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { Answer, NodeProcess } from '../support/node-process.ts'
@@ -139,6 +141,56 @@ ${consumersOf(name, consumers)}`
     expect(await count('lost')).to.be.oneOf([0, 50])
     await until(async () => (await apply(remote, consumersOf('lost', 50))).status === 200)
     expect(await count('lost')).to.equal(50)
+  })
+
+  describe('that is large enough for a process of its own', () => {
+    /** Applies 3,000 consumers, and calls `disturb` while their commit waits. */
+    async function applyDisturbed(team: string, disturb: (node: NodeProcess, child: number) => unknown) {
+      const [node] = group.nodes as [NodeProcess]
+      let applied!: Promise<Answer>
+      let child = 0
+      await atCommit(async () => {
+        applied = apply(node, consumersOf(team, 3000)).catch((error) => error)
+        await commitWaits()
+        child = Number(await readFile(`/proc/${node.pid}/task/${node.pid}/children`, 'utf8'))
+        expect(child).to.be.above(1)
+        await disturb(node, child)
+      })
+      await ends(child)
+      await noApplyRuns()
+      return applied
+    }
+    const ends = (pid: number) => until(async () => !(await isRunning(pid)))
+
+    before(function () {
+      if (process.platform !== 'linux') this.skip()
+    })
+
+    it('is stored although all processes of the node get signals', async () => {
+      const { body } = await applyDisturbed('signalled', (_node, child) => {
+        for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.kill(child, signal)
+      })
+      expect(body).to.include({ outcome: 'saved', create: 3000, applied: 3 })
+    })
+
+    it('may be stored if that process is killed, and the reply says so', async () => {
+      const { status, text } = await applyDisturbed('starved', (_node, child) => {
+        process.kill(child, 'SIGKILL')
+        return ends(child)
+      })
+      expect(status).to.equal(503)
+      expect(text).to.match(/may or may not have happened/)
+      expect(await count('starved')).to.be.oneOf([0, 3000])
+    })
+
+    it('leaves no process behind if the node is killed', async () => {
+      await applyDisturbed('orphaned', (node, child) => {
+        node.signal('SIGKILL')
+        return ends(child)
+      })
+      expect(await count('orphaned')).to.be.oneOf([0, 3000])
+      await group.nodes[0]?.revive()
+    })
   })
 
   it('is refused if another one has changed its rows since the plan', async () => {
