@@ -249,9 +249,7 @@ export function uniqueKeys({ fields, uniqueTogether = [] }: Entity): readonly (r
 
 /** @returns  undefined for an unset value, which is not unique; only plugins have unset ones beside a name */
 export function keyOf(values: readonly (Json | undefined)[]): string | undefined {
-  const [first = null] = values
-  if (values.length > 1) return JSON.stringify(values)
-  return first === null ? undefined : typeof first === 'string' ? `"${first}` : JSON.stringify(first)
+  return values.length === 1 && values[0] == null ? undefined : JSON.stringify(values)
 }
 
 function byId(a: Row, b: Row): number {

@@ -40,9 +40,7 @@ export function mapOf(members: Members): JsonObject {
 
 export function listOf(members: readonly Member[]): readonly Json[] {
   const list = members.map(({ value }) => value)
-  const byIndex = new Map<number, Member>()
-  for (const member of members) byIndex.set(byIndex.size, member)
-  membersByContainer.set(list, byIndex)
+  membersByContainer.set(list, new Map(members.entries()))
   return list
 }
 
