@@ -1,5 +1,5 @@
 // The Admin APIs of a node: Kong 3.9's for services and routes, and Kong 0.8's for APIs.
-import { createHash } from 'node:crypto'
+
 import { createGatewayAdmin, type GatewayAdminOptions } from '../admin/admin.ts'
 import { type ConfigurationFields, Redaction } from '../admin-server/redaction.ts'
 import { type Address, formatAddress, isLoopback, parseAddress } from '../base/address.ts'
@@ -14,6 +14,7 @@ import { PluginShapes } from '../kong08/admin/plugin-shapes.ts'
 import type { KeyPair, Plugin } from '../plugins/plugin.ts'
 import { maskedConfig } from '../proxy/masked-config.ts'
 import { AdminServer, type AdminSetup } from './admin-server.ts'
+import { nodeIdOf } from './node-id.ts'
 import { entitiesOf, pluginTypes, routePlugins } from './plugins.ts'
 
 /** Options of both Admin APIs. */
@@ -93,7 +94,7 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
       ? createAdmin({ ...all, listens, streams, otherConfigurations: [routeConfigurations] })
       : createGatewayAdmin({
           ...all,
-          ...{ listens, streams, nodeId: uuidOf(name), plugins: pluginTypes(plugins) },
+          ...{ listens, streams, nodeId: nodeIdOf(name), plugins: pluginTypes(plugins) },
           redaction: new Redaction(entitiesOf(plugins), new PluginShapes(plugins), routeConfigurations),
         })
   return { ...all, createApp }
@@ -130,16 +131,4 @@ export function pageUrl(listeners: Readonly<Record<string, string>>, advertised:
     return `${scheme}://${formatAddress({ host: ['0.0.0.0', '::'].includes(host) ? own : host, port })}`
   }
   return null
-}
-
-/** Tools expect the id of a node to be a UUID. */
-function uuidOf(name: string): string {
-  const hash = createHash('sha256').update(name).digest('hex')
-  return [
-    hash.slice(0, 8),
-    hash.slice(8, 12),
-    `8${hash.slice(13, 16)}`,
-    `8${hash.slice(17, 20)}`,
-    hash.slice(20, 32),
-  ].join('-')
 }

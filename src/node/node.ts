@@ -57,6 +57,7 @@ import { LookupsChanged, StartInterrupted } from './errors.ts'
 import { explain } from './explain.ts'
 import { FileApplier } from './file-applier.ts'
 import { Metrics } from './metrics.ts'
+import { nodeIdOf } from './node-id.ts'
 import {
   entitiesOf,
   loadPlugins,
@@ -423,6 +424,7 @@ class Node implements RunningNode {
       }),
       setup: {
         cacheBytes: (cacheBytesOf(config) * (1 - agentCacheShare)) / count,
+        nodeId: nodeIdOf(this.#agent.cluster.name),
         reusePort: count > 1,
         ticketKeys: Buffer.from(this.#services.random.hex(48), 'hex'),
         freshness: this.#staleness?.deadline,

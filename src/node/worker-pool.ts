@@ -52,7 +52,7 @@ export interface WorkerPoolOptions {
   readonly stallLimitMs: number
   readonly setup: Pick<
     WorkerSetup,
-    'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
+    'nodeId' | 'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
   >
   readonly services: SystemServices
 }

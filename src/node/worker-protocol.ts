@@ -46,6 +46,7 @@ export interface WorkerStats {
 export interface WorkerSetup {
   /** From 1. */
   readonly number: number
+  readonly nodeId: string
   readonly catalog: LinkEnd
   readonly balancing: BalancingEnd
   readonly stats: WorkerStats

@@ -177,7 +177,7 @@ class ProxyWorker implements WorkerMethods {
       rival: (chains, product) => new ApiRouting(this.#router, chains, product),
       plugins,
       host: {
-        ...{ logger, clock: systemClock, random: systemRandom },
+        ...{ logger, clock: systemClock, random: systemRandom, nodeId: this.#setup.nodeId },
         ...{ counters: this.#counting, writer: this.#writer, series: this.#series },
         responseCache: new SharedCache(this.#setup.responseCache),
       },

@@ -57,6 +57,8 @@ export interface PluginHost {
   readonly series?: SeriesWriter
   /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */
   readonly responseCache?: SharedCache
+  /** As `GET /` of the Admin API shows it; undefined outside of a node. */
+  readonly nodeId?: string
 }
 
 export interface SeriesWriter {

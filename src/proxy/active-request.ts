@@ -403,7 +403,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     const headers = upstreamResponseHeaders(status, upstreamHeaders)
     this.#observers = this.#request?.responseObservers ?? []
     for (const observer of this.#observers) observer.onHead(status, headers)
-    this.#wording.addResponseHeaders(headers, this.#context)
+    this.#wording.addResponseHeaders(headers, this.#context, status)
     const cookie = this.#exchange?.cookie
     if (cookie !== undefined) headers.append('Set-Cookie', cookie)
     return headers

@@ -94,7 +94,7 @@ export interface Wording {
    */
   upstreamHeaders(request: ProxyRequest): Headers
   /** Adds the gateway's own fields to the upstream's headers. */
-  addResponseHeaders(headers: Headers, context: ResponseContext): void
+  addResponseHeaders(headers: Headers, context: ResponseContext, status: number): void
   /** Returns headers and body of a response that the gateway or a plugin gives. */
   encode(
     response: GatewayResponse,

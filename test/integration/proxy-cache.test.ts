@@ -49,6 +49,16 @@ describe('proxy-cache', () => {
   }
   const post = (body: string): RawRequest => ({ method: 'POST', body })
 
+  it('stores text without a charset, and gives it one each time', async () => {
+    await configure()
+    answer({ 'Content-Type': 'text/plain' })
+    const responses = [await plugin.send('/'), await plugin.send('/')]
+    expect(responses.map(({ headers }) => [headers['x-cache-status'], headers['content-type']])).deep.equal([
+      ['Miss', 'text/plain; charset=UTF-8'],
+      ['Hit', 'text/plain; charset=UTF-8'],
+    ])
+  })
+
   it('repeats the response, without the cookie of the first client', async () => {
     await configure()
     answer({ 'X-A': ['1', '2'], 'Set-Cookie': 'session=1' })

@@ -37,6 +37,10 @@ describe('request-termination', () => {
     [{ status_code: 204, message: 'x' }, 204, undefined, ''],
     [{ status_code: 400 }, 400, plain, /^Bad request\nrequest_id: [0-9a-f]{32}\n$/],
     [{ status_code: 414 }, 414, plain, /^URI too long\n/],
+    [{ status_code: 302 }, 302, 'text/html', /<h1>302 Found</],
+    [{ status_code: 403 }, 403, 'text/html; charset=UTF-8', /<h1>403 Forbidden</],
+    [{ status_code: 418 }, 418, undefined, ''],
+    [{ status_code: 200, content_type: 'text/html', body: 'ü' }, 200, 'text/html; charset=UTF-8', /^[^u]+$/],
   ]
   for (const [config, status, type, body] of cases)
     it(`responds with ${status} to ${JSON.stringify(config)}`, async () => {

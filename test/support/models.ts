@@ -27,7 +27,7 @@ export interface Model {
   readonly lists: readonly [allow: string, deny: string]
 }
 
-const api: Model = {
+export const api: Model = {
   isApi: true,
   tableOf: (name) => name,
   open: (gateway, { url }) => ({

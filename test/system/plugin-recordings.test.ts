@@ -9,58 +9,57 @@ import { freePort } from '../support/free-port.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { runProgram } from '../support/run-program.ts'
 
-/** Sections of the program, with the requests that get other responses: docs/kong-differences.md tells why. */
-const sections: Readonly<Record<string, readonly string[]>> = {
-  'key-auth': ['forged identity', 'realm', 'hidden query', 'hidden form', 'body that is no json'],
-  'basic-auth': [],
-  'hmac-auth': [],
-  jwt: ['issuer as number', 'secret with a slash is none', 'exp too far'],
-  'ldap-auth': ['directory hangs up', 'anonymous'],
-  acl: [],
-  cors: [],
-  'rate-limiting': ['hidden headers, refused'],
-  'response-ratelimiting': [
-    ...['used up, one more', 'negative'],
-    // They are hidden.
-    ...['name without number', 'own header'],
-  ],
-  'grpc-web': [],
-  'proxy-cache': ['cookie again', 'entry gone', 'control: only-if-cached'],
-  'ip-restriction': [],
-  'bot-detection': [],
-  redirect: [],
-  'standard-webhooks': ['in the future'],
-  'request-size-limiting': ['over, 100-continue'],
-  'request-transformer': [
-    'json',
-    'template of a removed header, in the query only',
-    // The upstream gets `Content-Length: 0` with a POST (RFC 9110, 8.6).
-    'get to post',
-    // Templates that cannot work are refused.
-    ...['request-transformer on rtbad', 'template fails'],
-    ...['request-transformer on rtsyntax', 'template with a syntax error', 'bad template syntax'],
-  ],
-  // Upstreams choose the charset of their texts.
-  'response-transformer': ['json', 'big numbers', 'no json', 'text without the plugin'],
-  'request-termination': [
-    ...['code302', 'code403', 'code418'],
-    // Plugins do not know the id of the node.
-    'echo',
-  ],
-  'correlation-id': [],
-  // There are metrics of Troop's own.
-  prometheus: ['series'],
-  session: [],
+/** Sections of the program. */
+const sections = [
+  ...['key-auth', 'basic-auth', 'hmac-auth', 'jwt', 'ldap-auth', 'oauth2', 'session', 'acl', 'cors'],
+  ...['rate-limiting', 'response-ratelimiting', 'request-size-limiting', 'ip-restriction', 'bot-detection'],
+  ...['request-transformer', 'response-transformer', 'request-termination', 'redirect', 'correlation-id'],
+  ...['grpc-web', 'proxy-cache', 'standard-webhooks', 'prometheus', 'logs', 'combined'],
+]
+
+/** Requests by section. docs/kong-differences.md has the reason for each. */
+type Requests = Readonly<Record<string, readonly string[]>>
+
+/** Their recorded response is wrong by an RFC or by Kong's own tests, or the contract marks it as a bug. */
+const corrected: Requests = {
+  jwt: ['issuer as number'],
   oauth2: [
-    ...['code, other registered uri', 'refresh, other client'],
     // invalid_grant
     ...['code again', 'code unknown', 'code of another client', 'refresh again', 'refresh unknown'],
     // Commas in the challenge.
     ...['get token', 'get authorize', 'resource, wrong', 'old token after refresh'],
   ],
-  logs: ['datadog, refused', 'bad lua', 'zipkin on ziplog', 'zipkin 1', 'zipkin 2', 'zipkin 3'],
-  // Kong does not look at the protocols of a route that the request names.
+  'rate-limiting': ['hidden headers, refused'],
+  'response-ratelimiting': [
+    // The upstream gets what is left of each limit.
+    ...['nothing used', 'one video', 'both', 'used up', 'used up, unknown name'],
+    // Clients do not, if it is hidden.
+    ...['name without number', 'own header'],
+  ],
+  'request-size-limiting': ['over, 100-continue'],
+  'request-transformer': ['template of a removed header, in the query only'],
+  'proxy-cache': ['cookie again'],
+  'standard-webhooks': ['in the future'],
   combined: ['bad protocols of the route, by name'],
+}
+
+/** Here Troop chooses to differ. */
+const chosen: Requests = {
+  'key-auth': ['forged identity', 'realm', 'hidden query', 'hidden form', 'body that is no json'],
+  jwt: ['secret with a slash is none', 'exp too far'],
+  'ldap-auth': ['directory hangs up', 'anonymous'],
+  oauth2: ['code, other registered uri', 'refresh, other client'],
+  'response-ratelimiting': ['used up, one more', 'negative'],
+  'request-transformer': [
+    ...['json', 'get to post'],
+    // Templates that cannot work are refused.
+    ...['request-transformer on rtbad', 'template fails'],
+    ...['request-transformer on rtsyntax', 'template with a syntax error', 'bad template syntax'],
+  ],
+  'response-transformer': ['json', 'big numbers'],
+  'proxy-cache': ['entry gone', 'control: only-if-cached'],
+  prometheus: ['series'],
+  logs: ['datadog, refused', 'bad lua'],
 }
 
 describe("plugins for routes, compared with Kong's recorded responses", () => {
@@ -81,27 +80,40 @@ describe("plugins for routes, compared with Kong's recorded responses", () => {
     const ports = [node.gatewayAdmin, node.proxy].map((origin) => new URL(origin).port)
     await runProgram(process.execPath, program, ...ports, ours)
     const records = (await readFile(join(folder, 'plugins.jsonl'), 'utf8')).split('\n')
-    const isChosen = (record: string) =>
-      Object.keys(sections).some((name) => record.startsWith(`{"name":"${name}: `))
-    await writeFile(recorded, comparable(records.filter(isChosen).join('\n')))
-    await writeFile(ours, withoutRemainders(comparable(await readFile(ours, 'utf8'))))
+    const compared = records.filter((record) => {
+      const [, section = '', request = ''] = /^\{"name":"([^:]+): ([^"]*)/.exec(record) ?? []
+      // Troop does not have this plugin.
+      return sections.includes(section) && !request.startsWith('zipkin')
+    })
+    await writeFile(recorded, comparable(compared.join('\n')))
+    await writeFile(ours, comparable(await readFile(ours, 'utf8')))
     const different = await runProgram(process.execPath, join(folder, 'diff.mjs'), recorded, ours, 'short')
-    const known = Object.entries(sections).flatMap(([name, all]) => all.map((each) => `${name}: ${each}`))
-    expect(different.trim().split('\n').slice(0, -1)).have.members(known)
+    const [faults, choices] = [namesOf(corrected), namesOf(chosen)]
+    expect(different.trim().split('\n').slice(0, -1)).have.members([...faults, ...choices])
+
+    const equal = compared.length - faults.length - choices.length
+    expect(equal / (compared.length - faults.length)).to.be.at.least(0.95)
+    expect(await readFile(join(import.meta.dirname, '../../docs/kong-differences.md'), 'utf8')).to.contain(
+      `Of ${compared.length} recorded responses, ${equal} are equal, ${faults.length} correct known faults, and ${choices.length} differ`,
+    )
   })
 })
+
+function namesOf(requests: Requests): string[] {
+  return Object.entries(requests).flatMap(([section, all]) => all.map((name) => `${section}: ${name}`))
+}
 
 /** Keeps the set-up, these sections, and what other sections define for them. */
 function chosenParts(program: string, folder: string): string {
   const [head = '', ...parts] = program.split(/^(?=section\()/m)
-  const chosen = parts.map((part) => {
+  const kept = parts.map((part) => {
     const [, name = ''] = /^section\('([^']+)'/.exec(part) ?? []
-    if (name === 'consumers' || Object.hasOwn(sections, name)) return part
+    if (name === 'consumers' || sections.includes(name)) return part
     return part.match(/^const (?:dir|term) = [^;]*;?$/gm)?.join('\n') ?? ''
   })
   const harness = pathToFileURL(join(folder, 'plugins-harness.mjs')).href
   // The receiver tells records apart by their path, which has the query of the endpoint with Troop alone.
-  const text = chosen.join('\n').replaceAll(", 'hlog', ", ", 'hlog?q=1', ")
+  const text = kept.join('\n').replaceAll(", 'hlog', ", ", 'hlog?q=1', ")
   return `${head.replace('./plugins-harness.mjs', harness)}${text}\nfinish()\n`
 }
 
@@ -125,9 +137,4 @@ function comparable(lines: string): string {
     .filter(Boolean)
     .map((line) => JSON.parse(line, (name, value) => (isHidden(name, value) ? undefined : value)))
   return records.map((record) => JSON.stringify(record)).join('\n')
-}
-
-/** Upstreams get what is left of each limit, as Kong documents it. Kong 3.9 tells clients alone. */
-function withoutRemainders(lines: string): string {
-  return lines.replace(/("headers":\{)(?:"x-ratelimit-remaining-[a-z]+":"-?\d+",?)+(?=\},"method")/g, '$1')
 }

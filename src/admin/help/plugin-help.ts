@@ -191,7 +191,7 @@ export const pluginHelp: Readonly<Record<string, Help>> = {
   },
   'request-termination': {
     status_code: 'status of the response, from 200',
-    message: 'text of an error message in the format that the client accepts',
+    message: 'text of a JSON body',
     content_type: 'type of `body`',
     body: 'whole body, in place of `message`',
     echo: 'respond with the request as it arrived, and its route',

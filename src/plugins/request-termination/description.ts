@@ -9,6 +9,7 @@ export async function describeRequest(
   request: PluginRequest,
   status: number,
   message: string | undefined,
+  nodeId: string | undefined,
 ): Promise<PluginAnswer> {
   const { incoming, route, service } = request
   const { method, target, encrypted, localPort } = incoming
@@ -19,7 +20,7 @@ export async function describeRequest(
     status,
     body: {
       message,
-      kong: { hostname: hostname(), worker_pid: process.pid },
+      kong: { node_id: nodeId, hostname: hostname(), worker_pid: process.pid },
       request: {
         scheme: encrypted ? 'https' : 'http',
         host: headers.host?.replace(/:\d+$/, ''),

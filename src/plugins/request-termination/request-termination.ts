@@ -1,6 +1,7 @@
 // Responds to requests in place of the upstream.
-import { http } from '../../base/http.ts'
+
 import type { JsonObject } from '../../base/json.ts'
+import { statusPage } from '../../base/status-page.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { flag, record, text } from '../../gateway/fields.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../plugin.ts'
@@ -30,18 +31,18 @@ export const requestTermination = definePlugin({
       ),
     },
   },
-  phases: {
+  open: ({ nodeId }) => ({
     access(request, config) {
       const { status_code: status, message, body, content_type, echo, trigger } = config
       if (trigger !== null && !isTriggered(request, trigger)) return undefined
-      if (echo) return describeRequest(request, status, message ?? messages[status])
+      if (echo) return describeRequest(request, status, message ?? messages[status], nodeId)
       if (body === null) return respond(status, message ?? messages[status])
       if (content_type !== null) return { status, body, headers: { 'Content-Type': content_type } }
       // Browsers find out by themselves that a page is HTML.
       return withoutType(request, { status, body })
     },
     headers: removeType,
-  },
+  }),
 })
 
 /** Texts for statuses that are configured without one. */
@@ -53,6 +54,21 @@ const messages: Readonly<Record<number, string>> = {
   502: 'Bad Gateway',
   503: 'Service unavailable',
 }
+
+/** Others get these in the format that the client accepts. */
+const errorTexts: Readonly<Record<number, string>> = {
+  400: 'Bad request',
+  408: 'Request timeout',
+  411: 'Length required',
+  412: 'Precondition failed',
+  413: 'Payload too large',
+  414: 'URI too long',
+  417: 'Expectation failed',
+  504: 'The upstream server is timing out',
+}
+
+/** For these nginx has a page. The rest have no body. */
+const withPage = [301, 302, 303, 307, 308, 402, 403, 406, 409, 410, 415, 416, 421, 429, 501, 505, 507]
 
 function checkBody({ message, content_type, body, echo }: JsonObject): Fault | undefined {
   const isTyped = content_type !== null || body !== null
@@ -70,8 +86,7 @@ function isTriggered({ headers, query }: PluginRequest, name: string): boolean {
 function respond(status: number, message: string | undefined): PluginAnswer {
   if (status === 204 || status === 304) return { status }
   if (message !== undefined) return { status, body: { message } }
-  if (status < 400) return { status }
-  // As `Bad request`, in the format that the client accepts.
-  const [first = 'E', ...rest] = http.STATUS_CODES[status] ?? 'Error'
-  throw new Refusal(status, first + rest.join('').replace(/ [A-Z](?=[a-z])/g, (start) => start.toLowerCase()))
+  const text = errorTexts[status]
+  if (text !== undefined) throw new Refusal(status, text)
+  return withPage.includes(status) ? statusPage(status) : { status }
 }

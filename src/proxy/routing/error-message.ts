@@ -1,5 +1,4 @@
 // Error messages in the format that the client accepts (Kong 3's templates).
-import { http } from '../../base/http.ts'
 import type { GatewayResponse, IncomingRequest } from '../request.ts'
 import { http2Version } from '../request.ts'
 
@@ -37,16 +36,6 @@ const templates: Readonly<Record<string, (message: string, id: string) => string
 
 export function plainMessage(message: string, id: string): string {
   return `${message}\nrequest_id: ${id}\n`
-}
-
-/** The page of nginx for statuses that have no template. */
-export function statusPage(status: number): GatewayResponse {
-  const title = `${status} ${http.STATUS_CODES[status]}`
-  return {
-    status,
-    body: `<html>\r\n<head><title>${title}</title></head>\r\n<body>\r\n<center><h1>${title}</h1></center>\r\n</body>\r\n</html>\r\n`,
-    headers: { 'Content-Type': status > 302 ? 'text/html; charset=UTF-8' : 'text/html' },
-  }
 }
 
 function escapeMarkup(text: string): string {

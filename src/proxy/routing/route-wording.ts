@@ -1,11 +1,13 @@
 // How requests to services are forwarded, answered and logged, as in Kong 3.9.
+
+import { statusPage } from '../../base/status-page.ts'
 import { failureTexts, refusalPage, statusOf, UpstreamFailed } from '../errors.ts'
 import { headerFlags, headerNameOf } from '../field-names.ts'
 import { makeHeaderField, makeNamedField } from '../header-field.ts'
 import { Headers } from '../headers.ts'
 import type { ResponseContext, Wording } from '../match.ts'
 import type { GatewayResponse, IncomingRequest } from '../request.ts'
-import { errorMessage, grpcStatus, isGrpcRequest, plainMessage, statusPage } from './error-message.ts'
+import { errorMessage, grpcStatus, isGrpcRequest, plainMessage } from './error-message.ts'
 import { forwardedHeaders, listsTrailers } from './forwarded-headers.ts'
 import type { RequestIds } from './request-ids.ts'
 import { routeLogRecord } from './route-log-record.ts'
@@ -39,7 +41,7 @@ export function routeWording(product: string, ids: RequestIds): Wording {
   const server = makeHeaderField('Server', product)
   const http1Via = makeHeaderField('Via', `1.1 ${product}`)
   const http2Via = makeHeaderField('Via', `2 ${product}`)
-  const addResponseHeaders = (headers: Headers, context: ResponseContext) => {
+  const addResponseHeaders = (headers: Headers, context: ResponseContext, status: number) => {
     const { incoming, request, upstream, proxyMs, upstreamMs } = context
     let seen = 0
     for (const { flags } of headers.fields) seen |= flags
@@ -50,6 +52,7 @@ export function routeWording(product: string, ids: RequestIds): Wording {
     const via = upstream?.isGrpc ? http2Via : http1Via
     if ((seen & headerFlags.via) === 0) headers.add(via)
     else headers.set('Via', [...headers.all('via'), via.value].join(', '))
+    addCharset(headers, status)
     headers.add(makeNamedField(names.upstreamLatency, wholeMs(upstreamMs)))
     headers.add(makeNamedField(names.proxyLatency, wholeMs(proxyMs)))
     headers.add(makeNamedField(names.requestId, request?.id ?? ids.next()))
@@ -64,8 +67,9 @@ export function routeWording(product: string, ids: RequestIds): Wording {
       for (const [name, value] of Object.entries(fields)) headers.set(name, value)
       const id = headers.get('x-kong-request-id') ?? context.request?.id ?? ids.next()
       // 502 and 504 count as responses of the upstream.
-      if (context.upstream) addResponseHeaders(headers, context)
+      if (context.upstream) addResponseHeaders(headers, context, response.status)
       else headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs))
+      addCharset(headers, response.status)
       // The same as in the body.
       headers.set('X-Kong-Request-Id', id)
       return { body: Buffer.from(content), headers }
@@ -138,6 +142,16 @@ function contentOf(
   if (body === undefined) return { content, fields: headers }
   const type = isObject ? 'application/json; charset=utf-8' : 'text/plain; charset=utf-8'
   return { content, fields: { 'Content-Type': type, ...headers } }
+}
+
+/** nginx's `charset_types`, without parameters. */
+const bareTextType = /^(?:text\/(?:html|xml|plain|vnd\.wap\.wml)|application\/(?:javascript|rss\+xml))$/i
+
+/** Services behind Kong rely on it: without a charset, Python's requests and some browsers take UTF-8 for Latin-1. */
+function addCharset(headers: Headers, status: number): void {
+  const type = headers.get('content-type')
+  if (type !== undefined && bareTextType.test(type) && status !== 301 && status !== 302)
+    headers.set('Content-Type', `${type}; charset=UTF-8`)
 }
 
 function wholeMs(ms: number): string {
