@@ -1,4 +1,6 @@
 // How cache keys are spelled. Events find the entries that they change by these keys, and /cache shows them.
+
+import { detachText } from '../base/detach-text.ts'
 import type { Row } from '../base/json.ts'
 import type { Entity, Lookup } from '../entities/define.ts'
 
@@ -50,7 +52,8 @@ function remember(lookup: Lookup, value: string, key: string): void {
   const keys = recentKeys.get(lookup) ?? new Map<string, string>()
   recentKeys.set(lookup, keys)
   if (keys.size >= recentKeysMax) keys.clear()
-  keys.set(detached, key)
+  // V8 compares a slice with a call into its runtime.
+  keys.set(detachText(detached), key)
 }
 
 /** The inverse of `cacheKey`. Returns undefined for a text that is no key of this lookup. */

@@ -2,6 +2,8 @@
 import type { Row } from '../base/json.ts'
 import { andThen, type PluginRequest } from './plugin.ts'
 
+const names = ['Proxy-Authorization', 'Authorization']
+
 /** A credential; false for a wrong one that no other header makes up for. */
 type Verified = Row | null | false
 
@@ -10,20 +12,22 @@ type Verified = Row | null | false
  * A repeated header proves none, as the upstream might read another of its values.
  *
  * @param isHidden  removes each header before it is checked, so that no upstream and no log sees it
- * @param verify     returns the credential that a value proves, or null
+ * @param verify    returns the credential that a value proves, or null
+ * @param at        index of the first header to try
  */
 export function findCredential(
   request: PluginRequest,
   isHidden: boolean,
   verify: (value: string) => Verified | Promise<Verified>,
-  [name, ...others]: readonly string[] = ['Proxy-Authorization', 'Authorization'],
+  at = 0,
 ): Row | null | undefined | Promise<Row | null> {
+  const name = names[at]
   if (name === undefined) return undefined
   const values = request.headers.all(name)
-  if (values.length === 0) return findCredential(request, isHidden, verify, others)
+  if (values.length === 0) return findCredential(request, isHidden, verify, at + 1)
   if (isHidden) request.headers.remove(name)
   const found = values.length === 1 ? verify(values[0] as string) : null
   return andThen(found, (credential) =>
-    credential === false ? null : (credential ?? findCredential(request, isHidden, verify, others) ?? null),
+    credential === false ? null : (credential ?? findCredential(request, isHidden, verify, at + 1) ?? null),
   )
 }

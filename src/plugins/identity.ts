@@ -39,16 +39,19 @@ export function identifyByCredential(request: PluginRequest, credential: Row): v
 /** Attributes without a value have no header. */
 export function identifyConsumer(request: PluginRequest, consumer: Row | null): void {
   request.consumer = consumer
-  for (const [name, value] of consumerHeaders(consumer ?? nobody)) put(request.headers, name, value)
+  const { id, customId, username } = consumerHeaders(consumer ?? nobody)
+  put(request.headers, 'X-Consumer-ID', id)
+  put(request.headers, 'X-Consumer-Custom-ID', customId)
+  put(request.headers, 'X-Consumer-Username', username)
 }
 
 const nobody: Row = {}
 
-const consumerHeaders = memoize(({ id, custom_id, username }: Row) => [
-  ['X-Consumer-ID', spelled(id)] as const,
-  ['X-Consumer-Custom-ID', spelled(custom_id)] as const,
-  ['X-Consumer-Username', spelled(username)] as const,
-])
+const consumerHeaders = memoize(({ id, custom_id, username }: Row) => ({
+  id: spelled(id),
+  customId: spelled(custom_id),
+  username: spelled(username),
+}))
 
 /** Removes the header if `value` is not a string. */
 export function setIdentityHeader(headers: PluginHeaders, name: string, value: unknown): void {

@@ -49,8 +49,3 @@ export class RecentTextCache<T> {
     this.#youngChars = 0
   }
 }
-
-/** Copies the text: a slice would keep the whole request head in memory. */
-export function detachText(text: string): string {
-  return Buffer.from(text, 'utf16le').toString('utf16le')
-}

@@ -68,9 +68,9 @@ export interface HeaderName {
   readonly flags: number
   /** True for a valid name (RFC 9110, 5.6.2). */
   readonly isToken: boolean
-  /** The value that `makeHeaderField` was called with last, and its line: many names always get the same. */
+  /** The value that `makeHeaderField` was called with last, and its line if it came twice: many names always get the same. */
   lastValue: string | undefined
-  lastLine: string
+  lastLine: string | undefined
 }
 
 export function headerNameOf(text: string): HeaderName {
@@ -93,7 +93,7 @@ function classify(text: string): HeaderName {
     flags: flagsFor(lower),
     isToken: token.test(text),
     lastValue: undefined,
-    lastLine: '',
+    lastLine: undefined,
   }
   if (!isOfBytes || text.length > cachedCharsMax) return found
   if (namesBySpelling.size >= namesMax) namesBySpelling.clear()

@@ -1,4 +1,6 @@
 // One header line, validated when it is created. A line that was received is passed on as it is.
+
+import { detachText } from '../base/detach-text.ts'
 import { http } from '../base/http.ts'
 import { type HeaderName, headerNameOf } from './field-names.ts'
 
@@ -43,14 +45,21 @@ export function makeHeaderField(name: string, given: string): HeaderField {
 export function makeNamedField(of: HeaderName, given: string): HeaderField {
   // Plugins in JavaScript can pass other types.
   const value = typeof given === 'string' ? given : String(given)
-  if (of.lastValue === value) return new HeaderField(of, of.lastLine)
+  if (of.lastValue === value) {
+    // V8 keeps a joined text as its pieces, and would go through them for each head.
+    of.lastLine ??= detachText(lineOf(of, value))
+    return new HeaderField(of, of.lastLine)
+  }
   requireValid(of, value)
-  const line = `${of.text}${separator}${value}${lineEnd}`
   if (value.length <= lastCharsMax) {
     of.lastValue = value
-    of.lastLine = line
+    of.lastLine = undefined
   }
-  return new HeaderField(of, line)
+  return new HeaderField(of, lineOf(of, value))
+}
+
+function lineOf({ text }: HeaderName, value: string): string {
+  return `${text}${separator}${value}${lineEnd}`
 }
 
 /**

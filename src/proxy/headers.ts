@@ -1,6 +1,9 @@
 // An ordered list of header fields: names keep their spelling, repeated fields stay apart, nothing is folded.
 import { type HeaderField, makeHeaderField, parsedFields, rawOf } from './header-field.ts'
 
+/** ASCII letters differ from their capitals in it alone. */
+const caseBit = 0x20
+
 export class Headers {
   readonly #fields: HeaderField[]
 
@@ -95,12 +98,14 @@ export class Headers {
 
   #find(name: string, from = 0): number {
     const fields = this.#fields
+    const last = name.length - 1
     let lower: string | undefined
     for (let i = from; i < fields.length; i++) {
       const { text, lower: candidate } = (fields[i] as HeaderField).header
-      // Names of equal length usually differ only in case, or not at all.
       if (text.length !== name.length) continue
       if (text === name) return i
+      // Most other names end in another letter, and a change of case takes long.
+      if (((text.charCodeAt(last) ^ name.charCodeAt(last)) & ~caseBit) !== 0) continue
       lower ??= name.toLowerCase()
       if (candidate === lower) return i
     }

@@ -1,13 +1,13 @@
 // Verifies passwords in one worker thread. Results are cached, as a hash is slow by design.
 import QuickLRU from 'quick-lru'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
+import { detachText } from '../../base/detach-text.ts'
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Entity } from '../../entities/define.ts'
 import { dummyHash, isHashed, isOldPassword, isPassword } from '../../entities/password-hash.ts'
 import { KeyedDigest } from '../keyed-digest.ts'
 import { type PluginHost, Refusal } from '../plugin.ts'
-import { detachText } from '../recent-text-cache.ts'
 import { type LoginTable, PasswordRehash } from './password-rehash.ts'
 
 /** Hashes computed at once per thread. They share Node's four pool threads with file access and DNS lookups. */

@@ -1,6 +1,7 @@
+import { detachText } from '../../base/detach-text.ts'
 import type { Row } from '../../base/json.ts'
 import type { PluginRequest } from '../plugin.ts'
-import { detachText, RecentTextCache } from '../recent-text-cache.ts'
+import { RecentTextCache } from '../recent-text-cache.ts'
 import { parseSignature, type Signed, signedValues, verifiedText } from './signature.ts'
 
 /** Total size of the cached headers of a thread: some 10,000. The signed values take about as much again. */

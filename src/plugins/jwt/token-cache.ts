@@ -1,4 +1,5 @@
-import { detachText, RecentTextCache } from '../recent-text-cache.ts'
+import { detachText } from '../../base/detach-text.ts'
+import { RecentTextCache } from '../recent-text-cache.ts'
 import type { Verify } from './algorithms.ts'
 import { isSigned, parseToken, type Token, TokenHeaderCache, type TokenRules } from './token.ts'
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { detachText, RecentTextCache } from '../../../src/plugins/recent-text-cache.ts'
+import { detachText } from '../../../src/base/detach-text.ts'
+import { RecentTextCache } from '../../../src/plugins/recent-text-cache.ts'
 
 /** Ends as texts with a signature do: in what no other one has. */
 const textOf = (n: number) => `text ${String(n).padStart(60, '0')}`
