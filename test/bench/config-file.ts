@@ -1,9 +1,9 @@
-// What it takes to apply a large file: the time, the memory of the node, and how long requests and other writes wait
-// meanwhile.
+// What it takes to apply a large file: the time, the memory, and how long requests and other writes wait meanwhile.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import { loadavg } from 'node:os'
 import { systemClock } from '../../src/base/clock.ts'
-import { inMs, markdownTable, quantile } from '../support/measure.ts'
+import { markdownTable, median, quantile } from '../support/measure.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { durable, testServer } from '../support/postgres.ts'
 import { findProgram } from '../support/program.ts'
@@ -11,21 +11,18 @@ import type { BenchOptions } from './bench.ts'
 import { startUpstream } from './proxy/answering.ts'
 import { askAtRate } from './proxy/rate.ts'
 
-/** Besides the services, each has two routes and two plugins. */
-const entitiesOfService = 5
 const requestsPerS = 200
 /** Between the other writes. They take their processor time from the apply. */
 const writePauseMs = 100
 
-const head = [
-  ...['change', 'entities', 's', 'requests p99 ms before', 'meanwhile', 'longest'],
-  ...['longest other write ms', 'main thread stood still ms', 'worker ms', 'memory MB', 'load'],
-]
+const columns = ['s', 'longest other write, s', 'p99 before, ms', 'p99 meanwhile, ms', 'ratio', 'node, MB']
 
-export async function bench({ toy, report = () => {} }: BenchOptions): Promise<string> {
+export async function bench({ toy, quick, only, report = () => {} }: BenchOptions): Promise<string> {
   const nginx = findProgram('nginx')
   if (!nginx) return 'needs nginx: nothing was measured'
+  // Each has two routes and two plugins.
   const services = toy ? 10 : 4000
+  const quietMs = toy ? 300 : 6000
   await using releases = new AsyncDisposableStack()
   // The default of Postgres. Tests have less.
   const server = await testServer({ ...durable, shared_buffers: '128MB' })
@@ -43,60 +40,81 @@ export async function bench({ toy, report = () => {} }: BenchOptions): Promise<s
     `services: [{ name: asked, url: "${upstream.url}", routes: [{ name: asked, paths: [/asked] }] }]`,
   )
 
+  const applying = (text: string) => () => apply(node, text, { tags: ['large'] })
+  const cases = Object.entries({
+    create: applying(fileOf(services, 80)),
+    update: applying(fileOf(services, 81)),
+    none: applying(fileOf(services, 81)),
+    delete: applying(fileOf(1, 81)),
+    // What the machine does to requests if any program takes a core.
+    control: () => keepCoreBusy(quietMs),
+  }).filter(([name]) => only?.includes(name) ?? true)
+
   // The first requests wait for the compiler.
-  await ask(node, toy ? 0.1 : 5)
-  const before = quantile((await ask(node, toy ? 0.2 : 10)).tookMs, 0.99)
-  const rows: string[][] = []
-  for (const [change, text] of [
-    ['create', fileOf(services, 80)],
-    ['update', fileOf(services, 81)],
-    ['none', fileOf(services, 81)],
-    ['delete', fileOf(1, 81)],
-  ] as const) {
-    const cells = await measure(node, text, toy ? 0.5 : 15)
-    rows.push([
-      change,
-      String(services * entitiesOfService),
-      cells[0] as string,
-      inMs(before),
-      ...cells.slice(1),
-    ])
-    report(rows.at(-1)?.join('  ') ?? '')
+  await measure(node, () => systemClock.sleep(quietMs), quietMs)
+  const results = new Map(cases.map(([name]) => [name, [] as number[][]]))
+  for (let round = 0; round < (toy || quick ? 1 : 5); round++) {
+    for (const [name, work] of cases) {
+      const figures = await measure(node, work, quietMs)
+      results.get(name)?.push(figures)
+      report([name, ...figures.map(format)].join('  '))
+    }
   }
-  return markdownTable([head, ...rows])
+  const rows = [...results].map(([name, rounds]) => [
+    name,
+    ...columns.map((_, i) => summarize(rounds.map((figures) => figures[i] as number))),
+  ])
+  return markdownTable([[`${services * 5} entities`, ...columns], ...rows])
 }
 
-async function measure(node: NodeProcess, text: string, seconds: number): Promise<string[]> {
-  const stalls = await loopDelays(node)
-  const asking = ask(node, seconds)
-  await systemClock.sleep(seconds * 100)
-  const startMs = systemClock.monotonic()
-  const writing = { isOver: false }
-  const longestWrite = writeUntil(node, writing)
-  await apply(node, text, { tags: ['large'] })
-  const endMs = systemClock.monotonic()
-  // The nodes may still be busy with it.
-  await systemClock.sleep(seconds * 100)
-  writing.isOver = true
-  const { dueMs, tookMs } = await asking
-  const meanwhile = tookMs.filter(
-    (_, at) => Number(dueMs[at]) > startMs && Number(dueMs[at]) < endMs + seconds * 100,
-  )
-  const status = await readFile(`/proc/${node.pid}/status`, 'utf8')
-  return [
-    ((endMs - startMs) / 1000).toFixed(1),
-    inMs(quantile(meanwhile, 0.99)),
-    inMs(quantile(meanwhile, 1)),
-    await longestWrite,
-    ...longestSince(stalls, await loopDelays(node)),
-    String(Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) / 1000)),
-    String(loadavg()[0]?.toFixed(1)),
-  ]
-}
-
-function ask(node: NodeProcess, seconds: number) {
+/** Returns the figures of `columns`. The usual latency is that right before the work, since it drifts on shared machines. */
+async function measure(node: NodeProcess, work: () => Promise<unknown>, quietMs: number): Promise<number[]> {
+  const timed = timeAfter(quietMs, work)
   const port = Number(new URL(node.proxy).port)
-  return askAtRate({ port, path: '/asked/128b', headers: {}, requestsPerS, seconds, connections: 20 })
+  const plan = { port, path: '/asked/128b', headers: {}, requestsPerS, seconds: 120, connections: 20 }
+  const [{ startMs, endMs }, { dueMs, tookMs }, longestWriteMs] = await Promise.all([
+    timed,
+    askAtRate(plan, [], timed),
+    writeUntil(node, timed),
+  ])
+  const p99Of = (isIn: (ms: number) => boolean) =>
+    quantile(
+      tookMs.filter((_, i) => isIn(dueMs[i] as number)),
+      0.99,
+    )
+  // The client is slow at first.
+  const before = p99Of((ms) => ms < startMs && ms > startMs - quietMs * 0.8)
+  const meanwhile = p99Of((ms) => ms >= startMs)
+  const seconds = [endMs - startMs, longestWriteMs].map((ms) => ms / 1000)
+  return [...seconds, before, meanwhile, meanwhile / before, await peakMb(node)]
+}
+
+async function timeAfter(quietMs: number, work: () => Promise<unknown>) {
+  await systemClock.sleep(quietMs)
+  const startMs = systemClock.monotonic()
+  await work()
+  const endMs = systemClock.monotonic()
+  // The node may still be busy with it.
+  await systemClock.sleep(quietMs / 4)
+  return { startMs, endMs }
+}
+
+async function keepCoreBusy(ms: number): Promise<void> {
+  const loop = `for (const end = process.uptime() + ${ms / 1000}; process.uptime() < end; );`
+  await once(spawn(process.execPath, ['-e', loop]), 'exit')
+}
+
+async function peakMb({ pid }: NodeProcess): Promise<number> {
+  return Number(/VmHWM:\s+(\d+)/.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1000
+}
+
+/** The median and the range. */
+function summarize(values: readonly number[]): string {
+  return `${format(median(values))} (${format(Math.min(...values))} to ${format(Math.max(...values))})`
+}
+
+function format(value: number): string {
+  return value.toFixed(value < 100 ? 1 : 0)
 }
 
 async function apply(node: NodeProcess, text: string, options: object = {}): Promise<void> {
@@ -105,39 +123,22 @@ async function apply(node: NodeProcess, text: string, options: object = {}): Pro
   if (status !== 200) throw new Error(`${status} ${reply.slice(0, 1000)}`)
 }
 
-/** Returns the ms of the slowest, and how many were refused. */
-async function writeUntil(node: NodeProcess, end: { readonly isOver: boolean }): Promise<string> {
+/** Returns the ms of the slowest. */
+async function writeUntil(node: NodeProcess, end: Promise<unknown>): Promise<number> {
+  let isOver = false
+  void Promise.allSettled([end]).then(() => {
+    isOver = true
+  })
   let longest = 0
-  let refused = 0
-  for (let retries = 0; !end.isOver; retries = (retries + 1) % 10) {
+  for (let retries = 0; !isOver; retries = (retries + 1) % 10) {
     const startMs = systemClock.monotonic()
     const { status, text } = await node.askGateway('PATCH', '/services/asked', { retries })
-    if (status === 503) refused++
-    else if (status !== 200) throw new Error(`${status} ${text}`)
+    if (status !== 200) throw new Error(`${status} ${text}`)
     // A write during the pause could have waited that much longer.
     longest = Math.max(longest, systemClock.monotonic() - startMs + writePauseMs)
     await systemClock.sleep(writePauseMs)
   }
-  return refused === 0 ? inMs(longest) : `${inMs(longest)}, ${refused} refused`
-}
-
-/** By thread, the numbers of samples by their upper bound in seconds. */
-type LoopDelays = readonly ReadonlyMap<string, number>[]
-
-async function loopDelays(node: NodeProcess): Promise<LoopDelays> {
-  const { text } = await node.askGateway('GET', '/metrics')
-  return ['agent', 'workers'].map((thread) => {
-    const line = new RegExp(`event_loop_delay_seconds_bucket\\{thread="${thread}",le="(.+?)"\\} (\\d+)`, 'g')
-    return new Map([...text.matchAll(line)].map(([, bound, count]) => [bound as string, Number(count)]))
-  })
-}
-
-function longestSince(before: LoopDelays, after: LoopDelays): string[] {
-  return after.map((thread, i) => {
-    const counts = [...thread].map(([bound, count]) => [bound, count - (before[i]?.get(bound) ?? 0)] as const)
-    const all = counts.at(-1)?.[1]
-    return `< ${Number(counts.find(([, count]) => count === all)?.[0]) * 1000}`
-  })
+  return longest
 }
 
 function fileOf(services: number, port: number): string {

@@ -48,6 +48,7 @@ class OpenLoop {
   readonly #versions: number[] = []
   readonly #nap = new Int32Array(new SharedArrayBuffer(4))
   #answered = 0
+  #endMs = Number.POSITIVE_INFINITY
 
   constructor(plan: OpenLoopPlan) {
     this.#plan = plan
@@ -62,17 +63,18 @@ class OpenLoop {
     await Promise.all(opened.map((connection) => connection.opened))
     this.#free.push(...opened)
     const startMs = systemClock.monotonic()
-    const endMs = startMs + seconds * 1000
+    this.#endMs = Math.min(this.#endMs, startMs + seconds * 1000)
     let nextMs = startMs
-    for (let nowMs = startMs; nextMs < endMs || this.#answered < this.#dueMs.length; ) {
-      for (; nextMs <= nowMs && nextMs < endMs; nextMs += gapMs(requestsPerS)) {
+    for (let nowMs = startMs; nextMs < this.#endMs || this.#answered < this.#dueMs.length; ) {
+      for (; nextMs <= nowMs && nextMs < this.#endMs; nextMs += gapMs(requestsPerS)) {
         this.#lateMs.push(nowMs - nextMs)
         this.#waiting.push(this.#dueMs.push(nextMs) - 1)
       }
       this.#send()
-      if (nowMs > endMs + patienceMs)
-        throw new Error(`${this.#dueMs.length - this.#answered} requests were not answered`)
-      if (nextMs - systemClock.monotonic() > napMs) Atomics.wait(this.#nap, 0, 0, napMs)
+      const open = this.#dueMs.length - this.#answered
+      if (nowMs > this.#endMs + patienceMs) throw new Error(`${open} requests were not answered`)
+      const leftMs = nextMs - systemClock.monotonic()
+      if (leftMs > napMs) Atomics.wait(this.#nap, 0, 0, open === 0 ? leftMs - napMs : napMs)
       await turn()
       nowMs = systemClock.monotonic()
     }
@@ -84,6 +86,11 @@ class OpenLoop {
       versions: this.#versions,
       lateMs: this.#lateMs,
     }
+  }
+
+  /** Ends before the time of the plan. */
+  stop(): void {
+    this.#endMs = systemClock.monotonic()
   }
 
   /** Those that are due, as far as there are connections; the one that has been free the longest first. */
@@ -175,7 +182,9 @@ class Connection {
 
 if (import.meta.main) {
   const plan = JSON.parse(process.argv[2] as string) as OpenLoopPlan
-  const result = await new OpenLoop(plan).run()
+  const loop = new OpenLoop(plan)
+  process.stdin.unref().once('data', () => loop.stop())
+  const result = await loop.run()
   process.stdout.write(
     JSON.stringify(result, (_, value) => (typeof value === 'number' ? rounded(value) : value)),
   )

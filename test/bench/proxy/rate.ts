@@ -7,10 +7,19 @@ import type { OpenLoopPlan, OpenLoopResult } from './open-loop.ts'
 /** Half a million requests. */
 const outputBytesMax = 32 * 1024 * 1024
 
-/** @param prefix  put before the client's own command: what pins it to a core */
-export async function askAtRate(plan: OpenLoopPlan, prefix: readonly string[] = []): Promise<OpenLoopResult> {
+/**
+ * @param prefix  put before the client's own command: what pins it to a core
+ * @param until   ends it before the time of the plan
+ */
+export async function askAtRate(
+  plan: OpenLoopPlan,
+  prefix: readonly string[] = [],
+  until?: Promise<unknown>,
+): Promise<OpenLoopResult> {
   const script = join(import.meta.dirname, 'open-loop.ts')
   const [program = '', ...args] = [...prefix, process.execPath, script, JSON.stringify(plan)]
-  const { stdout } = await promisify(execFile)(program, args, { maxBuffer: outputBytesMax })
-  return JSON.parse(stdout) as OpenLoopResult
+  const asking = promisify(execFile)(program, args, { maxBuffer: outputBytesMax })
+  const stop = () => asking.child.stdin?.end('stop')
+  void until?.then(stop, stop)
+  return JSON.parse((await asking).stdout) as OpenLoopResult
 }
