@@ -5,8 +5,8 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   const schema = (await sql<{ name: string }>`select current_schema() as name`.execute(db)).rows[0]?.name
   const path = sql.id(schema as string)
 
-  // The column gets another content. A write that has entered the old function fails by the new name.
-  await sql`alter table gateway_changes rename body to members`.execute(db)
+  // A write that has entered the old function fails, as it leaves `members` null. `body` keeps what require_version() reads.
+  await sql`alter table gateway_changes add members text not null`.execute(db)
 
   // `members` is the text of an event after its first member, "at". It is what jsonb would print, in half of the time:
   // names are sorted by their length first. Rows are matched by id, so one that gets another is deleted and created.
@@ -25,15 +25,16 @@ export async function up(db: Kysely<unknown>): Promise<void> {
         coalesce(to_json(nullif(current_setting('troop.actor', true), '')), 'null'), to_json(tg_table_name), tg_argv[0]::int);
     begin
       execute format($insert$
-        insert into gateway_changes (first_of, members)
-        select case row_number() over () when 1 then $1 end,
+        insert into gateway_changes (first_of, body, members)
+        select case row_number() over () when 1 then $1 end, $3,
           concat('"new": ', coalesce(a.image, 'null'), ', "old": ', coalesce(b.image, 'null'), $2,
             case when b.id is null then '"create"}' when a.id is null then '"delete"}' else '"update"}' end)
         from (select id, %1$s as image from %2$s) b full join (select id, %1$s as image from %3$s) a using (id)$insert$,
         image,
         case tg_op when 'INSERT' then 'after where false' else 'before' end,
         case tg_op when 'DELETE' then 'before where false' else 'after' end)
-      using case tg_op when 'INSERT' then 'create' else lower(tg_op) end, common;
+      using case tg_op when 'INSERT' then 'create' else lower(tg_op) end, common,
+        jsonb_build_object('entity', tg_table_name)::text;
       return null;
     end $prepare$`.execute(db)
 
@@ -48,7 +49,7 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       head record;
       stamp timestamptz;
       start text;
-      body text;
+      text_of_event text;
       digest bytea;
       digests bytea[];
       added int := 0;
@@ -62,11 +63,11 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       stamp := clock_timestamp();
       start := format('{"at": %s, ', (extract(epoch from stamp) * 1000)::bigint);
       digest := head.digest;
-      for body in select start || members from gateway_changes
+      for text_of_event in select start || members from gateway_changes
         where number > new.number and number < next_number order by number
       loop
         added := added + 1;
-        digest := event_digest(digest, head.position + added, body);
+        digest := event_digest(digest, head.position + added, text_of_event);
         digests[added] := digest;
       end loop;
       insert into events (position, first, digest, at, body)
