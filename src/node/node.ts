@@ -160,6 +160,8 @@ class Node implements RunningNode {
     () => this.#agent.cluster,
     systemClock,
   )
+  /** As text. Workers start before this node has a name, and read it here. */
+  readonly #nodeId = new SharedArrayBuffer(36)
   readonly #configurationProcesses = new ConfigurationProcesses(() => ({
     database: this.#datastore.options,
     customPlugins: this.#config.custom_plugins,
@@ -424,7 +426,7 @@ class Node implements RunningNode {
       }),
       setup: {
         cacheBytes: (cacheBytesOf(config) * (1 - agentCacheShare)) / count,
-        nodeId: nodeIdOf(this.#agent.cluster.name),
+        nodeId: this.#nodeId,
         reusePort: count > 1,
         ticketKeys: Buffer.from(this.#services.random.hex(48), 'hex'),
         freshness: this.#staleness?.deadline,
@@ -438,6 +440,7 @@ class Node implements RunningNode {
   }
 
   async #openWorkers(): Promise<void> {
+    Buffer.from(this.#nodeId).write(nodeIdOf(this.#agent.cluster.name))
     await this.#targetMarks.adopt(this.#agent.cluster, this.#services.clock)
     this.#startActivity()
     await this.#workers.open()

@@ -46,7 +46,8 @@ export interface WorkerStats {
 export interface WorkerSetup {
   /** From 1. */
   readonly number: number
-  readonly nodeId: string
+  /** Has the text by the time that the worker listens. */
+  readonly nodeId: SharedArrayBuffer
   readonly catalog: LinkEnd
   readonly balancing: BalancingEnd
   readonly stats: WorkerStats

@@ -177,7 +177,8 @@ class ProxyWorker implements WorkerMethods {
       rival: (chains, product) => new ApiRouting(this.#router, chains, product),
       plugins,
       host: {
-        ...{ logger, clock: systemClock, random: systemRandom, nodeId: this.#setup.nodeId },
+        ...{ logger, clock: systemClock, random: systemRandom },
+        nodeId: () => Buffer.from(this.#setup.nodeId).toString(),
         ...{ counters: this.#counting, writer: this.#writer, series: this.#series },
         responseCache: new SharedCache(this.#setup.responseCache),
       },

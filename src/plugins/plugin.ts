@@ -58,7 +58,7 @@ export interface PluginHost {
   /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */
   readonly responseCache?: SharedCache
   /** As `GET /` of the Admin API shows it; undefined outside of a node. */
-  readonly nodeId?: string
+  readonly nodeId?: () => string
 }
 
 export interface SeriesWriter {

@@ -35,7 +35,7 @@ export const requestTermination = definePlugin({
     access(request, config) {
       const { status_code: status, message, body, content_type, echo, trigger } = config
       if (trigger !== null && !isTriggered(request, trigger)) return undefined
-      if (echo) return describeRequest(request, status, message ?? messages[status], nodeId)
+      if (echo) return describeRequest(request, status, message ?? messages[status], nodeId?.())
       if (body === null) return respond(status, message ?? messages[status])
       if (content_type !== null) return { status, body, headers: { 'Content-Type': content_type } }
       // Browsers find out by themselves that a page is HTML.
