@@ -5,11 +5,12 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   const schema = (await sql<{ name: string }>`select current_schema() as name`.execute(db)).rows[0]?.name
   const path = sql.id(schema as string)
 
-  // A write that has entered the old function fails, as it leaves `members` null. `body` keeps what require_version() reads.
+  // A transaction that is still in the old trigger function fails on the not-null constraint, so no event is corrupted.
+  // The column `body` keeps the table name for the error message of require_version().
   await sql`alter table gateway_changes add members text not null`.execute(db)
 
-  // `members` is the text of an event after its first member, "at". It is what jsonb would print, in half of the time:
-  // names are sorted by their length first. Rows are matched by id, so one that gets another is deleted and created.
+  // The column `members` has the JSON of an event after its timestamp. Concatenation is faster than jsonb, and must keep
+  // jsonb's key order: by length first. Rows are matched by id, so one that gets another is deleted and created.
   await sql`
     create or replace function prepare_events() returns trigger
     language plpgsql volatile

@@ -1,5 +1,5 @@
-// What requests ask of the configuration. Its results are small whatever the gateway has, so a process of its own can have
-// made them: changes stay JSON text.
+// Plans, applies and exports configuration files for the Admin API. Results are cheap to copy from a child process: the
+// list of changes stays JSON text.
 import type {
   ConfigurationReport,
   ConfigurationRequest,

@@ -43,7 +43,7 @@ export class ProjectedTables {
     for (const row of rows) table.set(idOf(row), row)
   }
 
-  /** Returns rows that share values with those of these tables, and adds none. */
+  /** Parses a chunk without inserting it. Its rows share equal values with these tables, which saves memory. */
   unpack(packed: PackedRows): Row[] {
     return unpackRows(packed, this.#share)
   }

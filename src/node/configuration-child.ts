@@ -26,7 +26,7 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   return serviceOf(new GatewayConfiguration(options))
 }
 
-// A process that is killed writes none, and that of the node is for other flags. It saves a second in a checkout.
+// Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8 flags.
 flushCompileCache()
 
 const { promise: service, resolve } = Promise.withResolvers<ConfigurationService>()

@@ -19,7 +19,7 @@ export interface ConfigurationSetup {
   readonly apiTimeouts: Timeouts
 }
 
-/** What configuration-child.ts offers. */
+/** The RPC methods of the child process, configuration-child.ts. */
 export interface ChildMethods extends ConfigurationService {
   /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
   open(setup: ConfigurationSetup): void
