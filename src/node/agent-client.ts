@@ -25,6 +25,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
   return {
     count: (requests) => agent.call('count', requests),
     writer: byEntity({
+      read: (...args) => agent.call('read', ...args),
       update: (...args) => agent.call('update', ...args),
       insert: (...args) => agent.call('insert', ...args),
       exchange: (...args) => agent.call('exchange', ...args),

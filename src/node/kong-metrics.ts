@@ -56,6 +56,17 @@ export const kongMetrics: FamilyGroup = {
       read: ({ series }) => [{ labels: {}, value: series.summed }],
     },
     {
+      name: 'kong_nginx_timers',
+      type: 'gauge',
+      help: 'Background jobs of the main thread that wait for a timer.',
+      labels: ['state'],
+      read: ({ timers }) => [
+        { labels: { state: 'pending' }, value: timers },
+        // Callbacks of timers cannot run while this one does.
+        { labels: { state: 'running' }, value: 0 },
+      ],
+    },
+    {
       name: 'kong_node_info',
       type: 'gauge',
       help: 'Always 1.',

@@ -7,6 +7,7 @@ import type { Store, WriteResult } from '../store/store.ts'
 
 /** `Writer` with entity names. */
 export interface RowWriter {
+  read(entity: string, where: Where): Promise<Row | null>
   update(entity: string, where: Where, values: Row): Promise<boolean>
   insert(entity: string, values: Row): Promise<Row>
   exchange(from: string, where: Where, to: string, values: Row): Promise<Row | null>
@@ -14,7 +15,7 @@ export interface RowWriter {
 }
 
 export interface RowWriterOptions {
-  readonly store: Pick<Store, 'write'>
+  readonly store: Pick<Store, 'read' | 'write'>
   /** Includes plugins of the last reload. */
   readonly entities: () => readonly Entity[]
   /** Applies a committed write here, then waits up to `waitMs` for the other nodes. */
@@ -51,6 +52,8 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
   }
 
   return {
+    read: async (name, where) => store.read(entityOf(name), where),
+
     async update(name, where, values) {
       const entity = entityOf(name)
       const revise = (current: Row) => ({ ...current, ...values })
@@ -85,8 +88,9 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
 }
 
 /** Adapts it to the interface of plugins. */
-export function byEntity({ update, insert, exchange, remove }: RowWriter): Writer {
+export function byEntity({ read, update, insert, exchange, remove }: RowWriter): Writer {
   return {
+    read: (entity, where) => read(entity.name, where),
     update: (entity, where, values) => update(entity.name, where, values),
     insert: (entity, values) => insert(entity.name, values),
     exchange: (from, where, to, values) => exchange(from.name, where, to.name, values),

@@ -85,6 +85,8 @@ export interface SeriesMetric {
  * An uncaught one in `access` becomes a 503.
  */
 export interface Writer {
+  /** Reads the row that matches `where` from Postgres, past the caches. */
+  read(entity: Entity, where: Where): Promise<Row | null>
   /**
    * Updates the row that matches `where`, without waiting for other nodes.
    *
@@ -174,6 +176,8 @@ export interface PluginRequest {
     readonly connection?: object
   }
   readonly clientAddress: string
+  /** As in `X-Kong-Request-Id`. Undefined for a request that an API has matched. */
+  readonly id?: string | undefined
   /** For a route, what an API with its host, path and upstream would be. */
   readonly api: Row
   /** Null for a request that an API has matched. */

@@ -10,6 +10,7 @@ import { AccessPhase } from './access-phase.ts'
 import type { ClientAddress } from './client-address.ts'
 import {
   changedTooOften,
+  failureTexts,
   NotFresh,
   PathAmbiguous,
   PluginMissing,
@@ -146,7 +147,9 @@ export class RequestResolver {
       return match && request ? match.wording.refusal(error, request) : error.answer
     const { level, sentence, key, ...fields } = logLineFor(error, match, plugin)
     logThrottle.log(key ?? sentence, (keptBack) => logger[level](sentence, { ...fields, keptBack }))
-    return resolutionFailed(error)
+    const failed = resolutionFailed(error)
+    if (failed.status !== 500 || !match || !request) return failed
+    return match.wording.refusal(new Refusal(500, failureTexts[500] as string), request)
   }
 }
 

@@ -158,6 +158,7 @@ export class DataPlane {
 
 /** Finds no rows and refuses inserts. */
 export const noWriter: Writer = {
+  read: async () => null,
   update: async () => false,
   insert: async () => {
     throw new Error('this data plane has no store')

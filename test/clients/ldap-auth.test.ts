@@ -1,6 +1,8 @@
 // ldap-auth on real sockets, with a real directory.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
+import { systemRandom } from '../../src/base/random.ts'
+import { hashPassword } from '../../src/entities/password-hash.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { ModelSetup, route } from '../support/models.ts'
@@ -327,6 +329,23 @@ describe('ldap-auth', () => {
     expect([wrong.status, wrong.headers['www-authenticate']]).deep.equal([401, 'basic'])
     await setup.add('acl', { allow: ['staff'] })
     expect((await ask('password')).status).equal(403)
+  })
+
+  it('leaves a header that the directory refuses to basic-auth, also with hide_credentials', async () => {
+    gateway.catalog.remove('apis', () => true)
+    const setup = new ModelSetup(route, gateway, upstream)
+    const either = { anonymous: 'nobody', hide_credentials: true }
+    setup.addConsumer('nobody')
+    const consumer = setup.addConsumer('bob').id as string
+    const password = await hashPassword('secret', systemRandom)
+    gateway.add('basicauth_credentials', { consumer, username: 'bob', password })
+    await setup.add('ldap-auth', { ...place(), ...either, header_type: 'basic' })
+    await setup.add('basic-auth', either)
+    for (const pair of ['bob:secret', 'einstein:password']) {
+      const { headers } = seen(await send({ authorization: `Basic ${base64(pair)}` }))
+      expect(headers['x-credential-identifier']).equal(pair.split(':')[0])
+      expect(headers).not.have.property('authorization')
+    }
   })
 
   it('uses header_type as scheme of the header and the challenge', async () => {

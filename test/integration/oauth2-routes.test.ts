@@ -95,6 +95,27 @@ describe('oauth2 for a route', () => {
     expect(await exchange({ grant_type: 'refresh_token' })).equal('invalid_request')
   })
 
+  it('binds a code to the redirect_uri that it was requested with, if any', async () => {
+    const [first, second] = ['https://app.test/', 'https://app.test/second']
+    const two = { client_id: 'two', client_secret: 'secret' }
+    addClient({ ...two, redirect_uris: [first, second] })
+    const outcome = async (asked: Parameters) =>
+      exchange({ ...two, redirect_uri: second, code: await newCode({ client_id: 'two', ...asked }) })
+    expect(await outcome({ redirect_uri: first })).equal('invalid_grant')
+    expect([await outcome({ redirect_uri: second }), await outcome({})]).deep.equal([200, 200])
+  })
+
+  it('responds with invalid_client to the refresh token of another client, which stays valid', async () => {
+    const other = { client_id: 'other', client_secret: 'secret' }
+    addClient(other)
+    const [, { refresh_token }] = await token(byPassword)
+    const renewal = { grant_type: 'refresh_token', refresh_token: String(refresh_token) }
+    expect([await exchange({ ...renewal, ...other }), await exchange(renewal)]).deep.equal([
+      'invalid_client',
+      200,
+    ])
+  })
+
   it('separates the parameters of a challenge by commas', async () => {
     configure({ realm: 'shop' })
     expect((await use('wrong')).headers['www-authenticate']).equal(

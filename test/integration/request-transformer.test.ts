@@ -452,7 +452,19 @@ describe('request-transformer for a route', () => {
   it('responds with 500 where a template fails for a request', async () => {
     await configure({ add: { headers: ['x-a:$(headers.token:sub(1, 3))'] } })
     expect((await send('/', ['token', 'abcd'])).seen.headers['x-a']).equal('abc')
-    expect((await send('/')).status).equal(500)
+    const { status, headers, body } = await send('/')
+    expect([status, JSON.parse(body).request_id]).deep.equal([500, headers['x-kong-request-id']])
+  })
+
+  it('appends to a JSON text, and replaces a number by the list', async () => {
+    await configure({ append: { body: ['text:b', 'number:b'] } })
+    const { seen } = await send('/', ['Content-Type', json], '{"text":"a","number":1}')
+    expect(seen.body).equal('{"text":["a","b"],"number":["b"]}')
+  })
+
+  it('adds no Content-Length to a GET that becomes a POST', async () => {
+    await configure({ http_method: 'POST' })
+    expect((await send('/')).seen.headers).not.have.any.keys('content-length', 'transfer-encoding')
   })
 
   it('changes the method, and copies a form into the query where a body has no meaning', async () => {

@@ -329,6 +329,14 @@ describe('log plugins for routes', () => {
       ])
     })
 
+    it('datadog sends -1 as the latency of an upstream that got no request', async () => {
+      await setup.add('key-auth')
+      await setup.add('datadog', to)
+      await call('/')
+      await until(() => lines().length === 6)
+      expect(lines()).include('kong.upstream_latency:-1|ms|#name:127.0.0.1,status:401,app:kong')
+    })
+
     it('refuses hosts that have a port', async () => {
       for (const plugin of ['udp-log', 'statsd', 'datadog', 'loggly'])
         expect(await errorOf(plugin, { host: 'logs.test:514', port: 514, key: 'k' })).include(

@@ -16,6 +16,10 @@ export class CatalogWriter implements Writer {
     return this.#rows.get(name) ?? []
   }
 
+  async read(entity: Entity, where: Where): Promise<Row | null> {
+    return this.#find(entity, where) ?? null
+  }
+
   async update(entity: Entity, where: Where, values: Row): Promise<boolean> {
     await this.onWrite()
     const row = this.#take(entity, where)
@@ -51,10 +55,14 @@ export class CatalogWriter implements Writer {
     return row
   }
 
+  #find(entity: Entity, where: Where): Row | undefined {
+    return this.rows(entity).find((row) =>
+      Object.entries(where).every(([column, value]) => (row[column] ?? null) === value),
+    )
+  }
+
   #take(entity: Entity, where: Where): Row | undefined {
-    const isIt = (row: Row) =>
-      Object.entries(where).every(([column, value]) => (row[column] ?? null) === value)
-    const taken = this.rows(entity).find(isIt)
+    const taken = this.#find(entity, where)
     if (!taken) return undefined
     this.#rows.set(
       entity.name,

@@ -22,17 +22,17 @@ type Requests = Readonly<Record<string, readonly string[]>>
 
 /** Their recorded response is wrong by an RFC or by Kong's own tests, or the contract marks it as a bug. */
 const corrected: Requests = {
-  jwt: ['issuer as number'],
+  jwt: ['issuer as number', 'exp too far'],
   oauth2: [
     // invalid_grant
     ...['code again', 'code unknown', 'code of another client', 'refresh again', 'refresh unknown'],
     // Commas in the challenge.
-    ...['get token', 'get authorize', 'resource, wrong', 'old token after refresh'],
+    ...['resource, wrong', 'old token after refresh'],
   ],
   'rate-limiting': ['hidden headers, refused'],
   'response-ratelimiting': [
     // The upstream gets what is left of each limit.
-    ...['nothing used', 'one video', 'both', 'used up', 'used up, unknown name'],
+    ...['nothing used', 'one video', 'both', 'used up', 'used up, unknown name', 'negative'],
     // Clients do not, if it is hidden.
     ...['name without number', 'own header'],
   ],
@@ -45,21 +45,16 @@ const corrected: Requests = {
 
 /** Here Troop chooses to differ. */
 const chosen: Requests = {
-  'key-auth': ['forged identity', 'realm', 'hidden query', 'hidden form', 'body that is no json'],
-  jwt: ['secret with a slash is none', 'exp too far'],
-  'ldap-auth': ['directory hangs up', 'anonymous'],
-  oauth2: ['code, other registered uri', 'refresh, other client'],
-  'response-ratelimiting': ['used up, one more', 'negative'],
+  'key-auth': ['forged identity', 'realm', 'body that is no json'],
+  jwt: ['secret with a slash is none'],
+  // Templates that cannot work are refused.
   'request-transformer': [
-    ...['json', 'get to post'],
-    // Templates that cannot work are refused.
-    ...['request-transformer on rtbad', 'template fails'],
-    ...['request-transformer on rtsyntax', 'template with a syntax error', 'bad template syntax'],
+    'request-transformer on rtsyntax',
+    'template with a syntax error',
+    'bad template syntax',
   ],
-  'response-transformer': ['json', 'big numbers'],
-  'proxy-cache': ['entry gone', 'control: only-if-cached'],
-  prometheus: ['series'],
-  logs: ['datadog, refused', 'bad lua'],
+  'response-transformer': ['big numbers'],
+  logs: ['bad lua'],
 }
 
 describe("plugins for routes, compared with Kong's recorded responses", () => {
@@ -92,7 +87,7 @@ describe("plugins for routes, compared with Kong's recorded responses", () => {
     expect(different.trim().split('\n').slice(0, -1)).have.members([...faults, ...choices])
 
     const equal = compared.length - faults.length - choices.length
-    expect(equal / (compared.length - faults.length)).to.be.at.least(0.95)
+    expect(equal / compared.length).to.be.at.least(0.95)
     expect(await readFile(join(import.meta.dirname, '../../docs/kong-differences.md'), 'utf8')).to.contain(
       `Of ${compared.length} recorded responses, ${equal} are equal, ${faults.length} correct known faults, and ${choices.length} differ`,
     )
@@ -119,12 +114,14 @@ function chosenParts(program: string, folder: string): string {
 
 /**
  * Ids are numbered through all sections. What diff.mjs leaves out of responses, headers of the connection and names of
- * products, also stands in log records and in what receivers get.
+ * products, also stands in log records and in what receivers get. Troop's own metrics are left out, as its own headers are.
  */
 function comparable(lines: string): string {
   const connection = ['connection', 'transfer-encoding', 'te']
   const isHidden = (name: string, value: unknown) =>
-    connection.includes(name) || (name === 'user-agent' && String(value).startsWith('lua-resty-http/'))
+    connection.includes(name) ||
+    name.startsWith('troop_') ||
+    (name === 'user-agent' && String(value).startsWith('lua-resty-http/'))
   const records = lines
     .replace(/<id \d+>/g, '<id>')
     // It has no letter case.

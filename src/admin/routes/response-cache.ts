@@ -1,7 +1,9 @@
 // The responses that the plugin proxy-cache stores: read from this node, dropped on all nodes.
+import type { ParameterizedContext } from 'koa'
 import { nameNodes, type WriteDelivery } from '../../admin-server/delivery.ts'
 import { send } from '../../admin-server/reply.ts'
 import { count, jsonResponse, objectOf, pathParameter, type Route, text } from '../../admin-server/route.ts'
+import { statusPage } from '../../base/status-page.ts'
 import { nothingFound, refuse } from '../refusal.ts'
 
 export interface StoredResponse {
@@ -32,9 +34,9 @@ const dropped = {
 export function responseCacheRoutes(cache: ResponseCache): readonly Route[] {
   const key = pathParameter('key', 'as in `X-Cache-Key`')
   const plugin = pathParameter('plugin', 'id of the plugin')
-  const find = (params: Readonly<Record<string, string>>): StoredResponse => {
+  const find = (params: Readonly<Record<string, string>>): StoredResponse | undefined => {
     const found = cache.read(params.key as string)
-    return found && (params.plugin ?? found.plugin) === found.plugin ? found : refuse(nothingFound)
+    return found && (params.plugin ?? found.plugin) === found.plugin ? found : undefined
   }
   const entryRoutes = (path: string, parameters: NonNullable<Route['parameters']>): readonly Route[] => [
     {
@@ -47,7 +49,9 @@ export function responseCacheRoutes(cache: ResponseCache): readonly Route[] {
         404: 'This node does not have it',
       },
       async handle(ctx) {
-        const { status, headers, body, storedAtMs, ttlSeconds } = find(ctx.params)
+        const found = find(ctx.params)
+        if (!found) return sendStatusPage(ctx, 404)
+        const { status, headers, body, storedAtMs, ttlSeconds } = found
         send(ctx, 200, {
           ...{ status, headers, body: body.toString(), body_len: body.length, req_body: '' },
           ...{ timestamp: Math.floor(storedAtMs / 1000), ttl: ttlSeconds, version: 1 },
@@ -82,4 +86,12 @@ export function responseCacheRoutes(cache: ResponseCache): readonly Route[] {
     ...entryRoutes('/proxy-cache/:key', [key]),
     ...entryRoutes('/proxy-cache/:plugin/caches/:key', [plugin, key]),
   ]
+}
+
+/** Kong sends the page of its web server here, in place of JSON. */
+function sendStatusPage(ctx: ParameterizedContext, status: number): void {
+  const { body, headers } = statusPage(status)
+  ctx.status = status
+  ctx.set(headers)
+  ctx.body = body
 }

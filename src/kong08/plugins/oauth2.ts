@@ -99,6 +99,7 @@ const model: OAuthModel = {
   hasPkce: false,
   readBody: readForm,
   grantError: 'invalid_request',
+  bindsDefaultUri: true,
   wrongProvisionKey: fault('invalid_provision_key', 'Invalid Kong provision_key'),
   wrongRedirect: () =>
     fault(

@@ -1,9 +1,11 @@
 // Authenticates a consumer by an API key in a header, in the query string or in the body.
+import { memoize } from '../../base/memoize.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
 import { flag, header, list, record, required } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
+import { Parameters, reencoded } from '../query.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
 import { bodyReader } from '../transforming/named-values.ts'
 import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
@@ -54,9 +56,24 @@ interface KeyConfig {
   readonly hide_credentials: boolean
 }
 
+/** Kong 3 encodes the remaining parameters anew. */
+const inEncodedQuery: KeyPlace = {
+  values: inQuery.values,
+  remove(request, name) {
+    if (inQuery.values(request, name).length === 0) return
+    inQuery.remove(request, name)
+    request.query &&= reencoded(request.query, '+')
+  },
+}
+
+const placesOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
+  ...(key_in_header ? [inHeaders] : []),
+  ...(key_in_query ? [inEncodedQuery] : []),
+])
+
 function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | Promise<Key | undefined> {
-  const { key_names: names, key_in_header, key_in_query, key_in_body, hide_credentials: isHidden } = config
-  const places = [...(key_in_header ? [inHeaders] : []), ...(key_in_query ? [inQuery] : [])]
+  const { key_names: names, key_in_body, hide_credentials: isHidden } = config
+  const places = placesOf(config)
   const read = key_in_body ? bodyReader(request) : undefined
   if (!read) return takeKey(request, names, places, isHidden)
   return request.readBody().then((bytes) => {
@@ -66,7 +83,8 @@ function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | P
       : []
     const key = takeKey(request, names, [...places, ...inBody], isHidden)
     const changed = body?.bytes()
-    if (changed) request.setBody(changed)
+    if (changed)
+      request.setBody(body instanceof Parameters ? Buffer.from(reencoded(body.text ?? '', '%20')) : changed)
     return key
   })
 }

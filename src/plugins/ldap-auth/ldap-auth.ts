@@ -7,7 +7,7 @@ import type { Format } from '../../gateway/schema.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { findCredential } from '../authorization.ts'
 import { isFieldName } from '../header-field.ts'
-import { andThen, definePlugin } from '../plugin.ts'
+import { andThen, definePlugin, Refusal } from '../plugin.ts'
 import { connectionTimeFields, host } from '../receiver-fields.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
 import { isAttributeType, isName } from './distinguished-name.ts'
@@ -48,7 +48,7 @@ export const ldapAuth = definePlugin({
     },
   },
   open(host) {
-    const directories = new LdapAuthenticator(host)
+    const directories = new LdapAuthenticator(host, () => new Refusal(500, 'An unexpected error occurred'))
     const authenticatorOf = memoize(({ header_type }: JsonObject) => {
       const type = String(header_type ?? usualType)
       return new Authenticator({
@@ -59,9 +59,9 @@ export const ldapAuth = definePlugin({
     return {
       access: (request, config, { catalog }) =>
         authenticatorOf(config).authenticate(request, config, catalog, () => {
-          const found = findCredential(request, config.hide_credentials, (value) =>
-            directories.find(config, value),
-          )
+          // With `anonymous`, basic-auth or hmac-auth may follow and accept the header.
+          const isHidden = config.hide_credentials && (config.anonymous === null || 'if right')
+          const found = findCredential(request, isHidden, (value) => directories.find(config, value))
           return andThen(found, (credential) => credential ?? unauthorized)
         }),
       stop: () => directories.stop(),

@@ -52,8 +52,9 @@ async function grantedTo(
 ): Promise<Parameters> {
   const grant = { client, userId: ask.parameters.values.authenticated_userid ?? null, scope }
   if (ask.parameters.values.response_type === 'code') {
+    const isBound = ask.model.bindsDefaultUri || ask.parameters.values.redirect_uri !== undefined
     const { code } = await ask.grants.makeCode(ask, grant, {
-      redirect_uri: uri,
+      redirect_uri: isBound ? uri : null,
       ...challengeOf(ask.parameters),
     })
     return { code: String(code) }

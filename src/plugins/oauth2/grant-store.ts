@@ -43,10 +43,15 @@ export class GrantStore {
 
   /** Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI. */
   tokenForCode(ask: GrantRequest, client: Row, code: Where): Promise<Row | null> {
-    const { codes, tokens, columns } = this.#model
+    const { codes, tokens, columns, bindsDefaultUri } = this.#model
     const where = { ...code, [columns.client]: String(client.id), [columns.place]: this.#placeOf(ask) }
     const values = this.#pair(ask.config, true)
-    return this.#once(ask, () => this.#host.writer.exchange(codes, where, tokens, values))
+    const exchange = (where: Where) => this.#host.writer.exchange(codes, where, tokens, values)
+    return this.#once(ask, async () => {
+      const token = await exchange(where)
+      if (token || bindsDefaultUri || code.redirect_uri === undefined) return token
+      return exchange({ ...where, redirect_uri: null })
+    })
   }
 
   /** Returns the new pair, or null for a refresh token that is unknown or belongs to another client or place. */
@@ -60,6 +65,12 @@ export class GrantStore {
       this.#host.writer.exchange(tokens, { ...where, [columns.place]: place }, tokens, values)
     const place = this.#model.placeOf(ask.request)
     return this.#once(ask, async () => (await exchange(place)) ?? (place === null ? null : exchange(null)))
+  }
+
+  async isOfOtherClient(refreshToken: string, client: Row): Promise<boolean> {
+    const { tokens, columns } = this.#model
+    const token = await this.#host.writer.read(tokens, { refresh_token: refreshToken })
+    return token !== null && token[columns.client] !== client.id
   }
 
   async revoke({ id }: Row): Promise<void> {

@@ -119,6 +119,8 @@ const model: OAuthModel = {
     return read?.(await request.readBody(bytesMax))
   },
   grantError: 'invalid_grant',
+  foreignToken: faults.client,
+  bindsDefaultUri: false,
   wrongProvisionKey: fault('invalid_provision_key', 'Invalid provision_key'),
   wrongRedirect: (grantType) => (grantType === 'client_credentials' ? undefined : faults.redirectUri),
 }
@@ -135,8 +137,13 @@ const endpointNames = { authorize: 'authorization', token: 'token' }
 
 function refuseMethod({ incoming: { method } }: PluginRequest, endpoint: Endpoint): PluginAnswer {
   const description = `The HTTP method ${method} is invalid for the ${endpointNames[endpoint]} endpoint`
-  const body = fault('invalid_method', description)
-  return { status: 405, body, headers: { 'WWW-Authenticate': `Bearer ${parametersOf(body)}` } }
+  // Without a comma, as in Kong: clients parse the challenge of a 401 only.
+  const challenge = `Bearer error="invalid_method" error_description="${description}"`
+  return {
+    status: 405,
+    body: fault('invalid_method', description),
+    headers: { 'WWW-Authenticate': challenge },
+  }
 }
 
 function findToken(
@@ -167,12 +174,8 @@ const unwanted = denial(
   "The access token is global, but the current plugin is configured without 'global_credentials'",
 )
 
+/** The challenge has the comma of RFC 9110, 11.3. Kong leaves it out, and parsers then find no `error`. */
 function denial(description: string): Denial {
-  const body = fault('invalid_token', description)
-  return new Denial({ ...body }, parametersOf(body))
-}
-
-/** With the comma of RFC 9110, 11.3. Kong leaves it out, and parsers then find no `error`. */
-function parametersOf({ error, error_description }: { error: string; error_description: string }): string {
-  return `error="${error}", error_description="${error_description}"`
+  const parameters = `error="invalid_token", error_description="${description}"`
+  return new Denial({ ...fault('invalid_token', description) }, parameters)
 }

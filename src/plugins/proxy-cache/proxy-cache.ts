@@ -4,7 +4,7 @@ import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { flag, integer, list, record, required, text } from '../../gateway/fields.ts'
 import { PerRequest } from '../per-request.ts'
-import { andThen, definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../plugin.ts'
+import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../plugin.ts'
 import { fieldName, forAllProtocols } from '../schema-fields.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
 import { cacheKeyOf } from './cache-key.ts'
@@ -67,7 +67,10 @@ export const proxyCache = definePlugin({
           Object.assign(outcome, { status: 'Hit', ageSeconds })
           return { status: found.status, headers: found.headers, body: found.body }
         }
-        if (directives.has('only-if-cached')) throw new Refusal(504, 'The response is not in the cache')
+        if (directives.has('only-if-cached')) {
+          outcomes.set(request, undefined)
+          return notCached(request)
+        }
         request.observeResponse(
           new ResponseRecorder({
             ...{ request, config, cache, key, purges, plugin: id, nowMs: () => clock.now() },
@@ -97,7 +100,7 @@ interface Outcome {
   ageSeconds?: number
 }
 
-const outcomes = new PerRequest<Outcome>()
+const outcomes = new PerRequest<Outcome | undefined>()
 
 const noDirectives: Directives = new Map()
 
@@ -116,6 +119,11 @@ function isCacheable(
     !directives.has('no-store') &&
     !directives.has('no-cache')
   )
+}
+
+/** RFC 9111, 5.2.1.7, with the text that Kong has for each 504. */
+function notCached({ id }: PluginRequest): PluginAnswer {
+  return { status: 504, body: `The upstream server is timing out\nrequest_id: ${id}\n` }
 }
 
 /** The body can be the client's, or one that a plugin has set. */

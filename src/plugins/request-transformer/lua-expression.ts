@@ -122,12 +122,17 @@ class Parser {
       return (tables) => textOf(operand(tables)).length
     }
     let operand = this.#primary()
-    while (this.#take(':')) {
-      const name = this.#next('word')
-      this.expect('(')
-      operand = this.#call(name, [operand, ...this.#arguments()])
+    for (;;) {
+      if (this.#take(':')) {
+        const name = this.#next('word')
+        this.expect('(')
+        operand = this.#call(name, [operand, ...this.#arguments()])
+      } else if (this.#take('.')) {
+        operand = memberOfText(operand, this.#next('word'))
+      } else {
+        return operand
+      }
     }
-    return operand
   }
 
   #primary(): Expression {
@@ -273,6 +278,15 @@ const functions: Readonly<Record<string, (others: readonly Expression[]) => Appl
 function programOf(pattern: Expression | undefined): ReturnType<typeof compileProgram> {
   if (typeof pattern?.constant !== 'string') throw new SyntaxError('a pattern has to be a text in quotes')
   return compileProgram(`(?s)${regexOf(pattern.constant)}`)
+}
+
+/** In Lua, a member of a text is nil, and other values have none. */
+function memberOfText(subject: Expression, name: string): Expression {
+  return (tables) => {
+    const value = subject(tables)
+    if (typeof value === 'string') return undefined
+    throw new TypeError(`a template reads the member ${name} of ${value ?? 'nil'}`)
+  }
 }
 
 function literal(value: Value): Expression {

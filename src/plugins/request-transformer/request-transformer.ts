@@ -75,7 +75,7 @@ const changesOf = memoize((config: JsonObject): ((request: PluginRequest) => Cha
       // People put a blank after the colon.
       headers: mapValues(headers, (template) => headerValue(template(tables).trim())),
       querystring: mapValues(querystring, render),
-      body: mapValues(body, render),
+      body: { ...mapValues(body, render), dropsNonText: true },
     }
   }
   if (JSON.stringify(config).includes('$(')) return (request) => fill(requestTables(request))

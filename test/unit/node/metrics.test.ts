@@ -57,6 +57,7 @@ const snapshot: MetricsSnapshot = {
   transport: undefined,
   datastore: { reachable: true, pools: { primary: { inUse: 1, idle: 2, waiting: 3 } } },
   residentBytes: 100,
+  timers: 3,
   files: { open: 30, max: 1024 },
   heaps: { agent: heap, workers: undefined },
   cpuMicroseconds: { user: 2_000_000, system: 500_000 },

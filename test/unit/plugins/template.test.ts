@@ -20,6 +20,7 @@ describe('templates', () => {
     ['a-$(headers["x-user"])-$(headers[\'none\'])-b', 'a-joe--b'],
     ['$( headers.x-user )', 'joe'],
     ['$(query_params.flag)', 'true'],
+    ['$(headers.id.more or "b")', 'b'],
     ['$(headers.none or "b")', 'b'],
     ['$(headers.none or $(headers.id) or "b")', '12'],
     ["$('$(x)')", '$(x)'],
@@ -56,6 +57,7 @@ describe('templates', () => {
   it('fail where Lua does: a missing value has no methods', () => {
     expect(() => render('$(headers.none:sub(1, 2))')).throw('a template needs a text, got nil')
     expect(() => render('$(headers.none .. "a")')).throw(TypeError)
+    expect(() => render('$(headers.none.more)')).throw('reads the member more of nil')
     expect(() => render('$(headers.id < 5)')).throw(TypeError)
   })
 
