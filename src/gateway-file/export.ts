@@ -1,6 +1,6 @@
 // Writes the stored rows as a file that Kong, decK and Troop read. Fields with their default are left out, and ids of what
 // has a name, so the same configuration gives the same bytes.
-import { stringify } from 'yaml'
+import { Document, visit } from 'yaml'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Entity } from '../gateway/schema.ts'
 import { fieldsOf, withoutDefaults } from './comparison.ts'
@@ -100,8 +100,21 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
     ...(format === 'kong' && { _transform: false }),
     ...(format === 'deck' && tags.length > 0 && { _info: { select_tags: [...tags] } }),
   }
+  return yamlOf({ ...header, ...lists })
+}
+
+const placeholderStart = '${{'
+
+function yamlOf(file: JsonObject): string {
   // Readers of YAML 1.1 take `on` and `1:30` for other things than texts.
-  return stringify({ ...header, ...lists }, { lineWidth: 0, version: '1.1', aliasDuplicateObjects: false })
+  const document = new Document(file, { version: '1.1', aliasDuplicateObjects: false })
+  visit(document, {
+    Scalar(_, scalar) {
+      if (String(scalar.value).includes(placeholderStart)) scalar.type = 'QUOTE_DOUBLE'
+    },
+  })
+  // Readers look for placeholders before they parse the YAML, so an escape hides a text that looks like one.
+  return document.toString({ lineWidth: 0 }).replaceAll(placeholderStart, '\\x24{{')
 }
 
 /** Returns the consumers whose hashes would be worth nothing with another id. */

@@ -13,6 +13,7 @@ import type { Store } from '../../store/store.ts'
 import { coreEntities } from '../entities/entities.ts'
 import { ApiRoutes, serviceFields, type Timeouts } from './api-routes.ts'
 import { Notes } from './notes.ts'
+import { noteOverlaps, overlappingTables } from './overlaps.ts'
 import { convertConfig } from './plugin-configs.ts'
 
 export interface ConversionOptions {
@@ -42,7 +43,10 @@ async function readTables({ store, plugins }: ConversionOptions): Promise<Stored
   const credentials = plugins
     .flatMap(({ entities }) => entities)
     .filter(({ name }) => name in configuredTables)
-  const entities = [...coreEntities, ...credentials].map((entity) => ({ ...entity, whole: true as const }))
+  const entities = [...coreEntities, ...credentials, ...overlappingTables].map((entity) => ({
+    ...entity,
+    whole: true as const,
+  }))
   const stored = new Map<string, Row[]>(entities.map(({ name }) => [name, []]))
   await store.scan(entities, ({ name }, rows) => stored.get(name)?.push(...rows))
   for (const rows of stored.values()) rows.sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1))
@@ -79,6 +83,7 @@ class ApiConversion {
     for (const api of this.#all('apis')) await this.#convertApi(api)
     for (const row of this.#plugins.get(null) ?? [])
       if (row.consumer_id || row.enabled !== true) await this.#addPlugin(row, null)
+    noteOverlaps(this.rows, this.#stored, this.notes)
   }
 
   #all(table: string): readonly Row[] {

@@ -84,7 +84,12 @@ const conversions: Readonly<Record<string, PluginConversion>> = {
   'basic-auth': authentication,
   'hmac-auth': authentication,
   jwt: authentication,
-  'ldap-auth': authentication,
+  'ldap-auth': {
+    notes: () => [
+      refusal,
+      { message: 'without the directory, requests get 500, not 503', hint: 'Change alerts and retries.' },
+    ],
+  },
   oauth2: {
     notes: () => [
       refusal,

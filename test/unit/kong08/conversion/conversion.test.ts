@@ -56,6 +56,35 @@ const plugin = (name: string, config: JsonObject, row: JsonObject = {}): JsonObj
 }
 
 describe('the conversion of APIs', () => {
+  it('names consumers, services and global plugins that the new rows would meet', async () => {
+    const service = { protocol: 'http', host: 'u.test', port: 80, path: null }
+    const { notes } = await convert({
+      apis: [api(1, { request_path: '/' }), api(2, { request_path: '/' })],
+      consumers: [1, 2].map((n) => ({ id: idOf(n), username: `user-${n}` })),
+      gateway_consumers: [1, 2].map((n) => ({ id: idOf(n * 9 - 8), username: `user-${n}` })),
+      gateway_services: [
+        { ...service, name: 'api-1' },
+        { ...service, name: 'api-2', port: 81 },
+      ],
+      gateway_plugins: [
+        { name: 'key-auth', enabled: true },
+        { name: 'cors', enabled: false },
+        { name: 'acl', enabled: true, service: idOf(7) },
+      ],
+    })
+    expect(notes.map((note) => note.split(':')[0])).to.deep.equal([
+      'api api-2',
+      'consumer user-2',
+      'plugin key-auth',
+    ])
+  })
+
+  it('keeps a text that looks like a placeholder', async () => {
+    const username = ['a\\$', '{{ env "A" }}\nb'].join('')
+    const { file } = await convert({ consumers: [{ id: idOf(1), username }] })
+    expect(file.consumers).to.deep.equal([{ id: idOf(1), username }])
+  })
+
   it('takes any upstream that APIs have', async () => {
     const urls = ['http://[::1]:81/a%20b', 'https://user:x@u.test:443', 'grpcs://g.test:50051', 'nothing']
     const apis = urls.map((upstream_url, n) => api(n, { upstream_url, request_host: `A${n}.test` }))
