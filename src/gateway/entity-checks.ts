@@ -18,7 +18,7 @@ export function checkEntity(
   { isUpdate, nowMs = 0 }: CheckOptions,
 ): void {
   const report = (fault: Fault | undefined) => fault && faults.whole.push(fault)
-  const isSet = (path: string) => valueAt(row, path) !== null
+  const isSet = (path: string) => !isEmpty(valueAt(row, path))
   const areValid = (paths: readonly string[]) => paths.every((path) => faults.at(path) === undefined)
 
   // These two run although a field has a fault: the client hears of both.

@@ -163,6 +163,13 @@ describe('acl', () => {
       expect(groupsSeen(await get(null))).equal('admin')
     })
 
+    it('takes an empty list for none', async () => {
+      requireKey('none')
+      await setup.add('acl', { allow: [], deny: ['admin'] })
+      expect((await get(null)).status).equal(200)
+      expect(told(await get('one'))).deep.equal(denied)
+    })
+
     it('refuses callers without a consumer', async () => {
       setup.remove('plugins', { id: 'key-auth' })
       for (const config of [{ allow: ['admin'] }, { deny: ['admin'] }]) {

@@ -215,6 +215,13 @@ describe('cors', () => {
       expect(told(await preflight())).not.have.property('access-control-allow-origin')
     })
 
+    it('takes a list of header names as one entry', async () => {
+      await add({ headers: ['Accept, Content-Type', 'X-A'], exposed_headers: ['a,b'] })
+      expect(told(await preflight())).include({ 'access-control-allow-headers': 'Accept, Content-Type,X-A' })
+      expect(told(await sendFrom(page))).include({ 'access-control-expose-headers': 'a,b' })
+      expect(await add({ headers: ['Accept, a b'] }).catch(String)).contain('header name')
+    })
+
     it('refuses a malformed regular expression', async () => {
       const error = await add({ origins: ['http://a.test', '(['] }).catch(String)
       expect(error).contain("'([' is not a valid regex")

@@ -230,6 +230,15 @@ describe('key-auth', () => {
       })
     }
 
+    for (const hide_credentials of [false, true])
+      it(`passes a body that is too large to search if the query has the key, hidden: ${hide_credentials}`, async () => {
+        configure({ key_in_body: true, hide_credentials })
+        const body = JSON.stringify({ a: 'x'.repeat(9_000_000) })
+        const headers = ['Host', 'test', 'Content-Type', 'application/json']
+        const response = await ask(gateway.port, '/?apikey=right', { method: 'POST', headers, body })
+        expect([response.status, seen(response).body.length]).deep.equal([200, body.length])
+      })
+
     it('finds no key in a body that does not match its type', async () => {
       configure({ key_in_body: true })
       for (const type of ['application/json', multipart, 'text/plain'])

@@ -203,6 +203,25 @@ describe('oauth2 for a route', () => {
     expect(answered).not.have.any.keys('x-authenticated-scope', 'x-authenticated-userid')
   })
 
+  it('hides wrong tokens, but leaves a header of another scheme to later plugins', async () => {
+    setup.addConsumer('anyone')
+    configure({ anonymous: 'anyone', hide_credentials: true })
+    const passed = async (value: string) =>
+      seen(await ask(gateway.port, '/', { headers: ['Host', 'test', 'Authorization', value] })).authorization
+    expect(await passed('Basic Ym9iOnB3')).equal('Basic Ym9iOnB3')
+    for (const value of ['Bearer wrong', 'TOKEN a b', 'wrong']) expect(await passed(value)).equal(undefined)
+  })
+
+  it('finds and hides a token in a JSON body', async () => {
+    configure({ hide_credentials: true })
+    const [, { access_token }] = await token(byPassword)
+    const { body } = await ask(gateway.port, '/', {
+      ...{ method: 'POST', body: JSON.stringify({ access_token, a: 1 }) },
+      headers: ['Host', 'test', 'Content-Type', 'application/json'],
+    })
+    expect((JSON.parse(body) as Seen).body).equal('{"a":1}')
+  })
+
   it('reads the configured header, and hides it', async () => {
     configure({ auth_header_name: 'X-Token', hide_credentials: true })
     const [, { access_token }] = await token({ ...byPassword, scope: 'mail' })

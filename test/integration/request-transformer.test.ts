@@ -462,6 +462,12 @@ describe('request-transformer for a route', () => {
     expect(seen.body).equal('{"text":["a","b"],"number":["b"]}')
   })
 
+  it('accepts and ignores Connection and Upgrade', async () => {
+    await configure({ add: { headers: ['Connection:Upgrade', 'Upgrade:websocket', 'X-A:1'] } })
+    const { headers } = (await send('/')).seen
+    expect(headers).include({ connection: 'keep-alive', 'x-a': '1' }).not.have.property('upgrade')
+  })
+
   it('adds no Content-Length to a GET that becomes a POST', async () => {
     await configure({ http_method: 'POST' })
     expect((await send('/')).seen.headers).not.have.any.keys('content-length', 'transfer-encoding')

@@ -241,7 +241,7 @@ describe('response-transformer for a route', () => {
       remove: { headers: ['x-part:b'] },
       rename: { headers: ['x-old:X-New'], json: ['old:new'] },
       replace: { json: ['a:7', 'none:1'], json_types: ['number', 'number'] },
-      add: { headers: ['x-a:1', 'X-A:2'], json: ['b:true', 'c:2'], json_types: ['boolean'] },
+      add: { headers: ['x-a:1', 'X-A:2', 'Upgrade:h2c'], json: ['b:true', 'c:2'], json_types: ['boolean'] },
       append: { json: ['list:3'], json_types: ['number'] },
     })
     upstream.answer = (_, response) => {
@@ -249,7 +249,7 @@ describe('response-transformer for a route', () => {
       response.writeHead(200, headers).end('{"old":12345678901234567890,"a":"x","list":[1.0]}')
     }
     const { headers, body } = await ask(gateway.port, '/', { headers: ['Host', 'test'] })
-    expect(headers).include({ 'x-new': '1, 2', 'x-a': '2' }).not.have.any.keys('x-old', 'x-part')
+    expect(headers).include({ 'x-new': '1, 2', 'x-a': '2' }).not.have.any.keys('x-old', 'x-part', 'upgrade')
     expect(body).equal('{"new":12345678901234567890,"a":7,"list":[1.0,3],"b":true,"c":"2"}')
   })
 

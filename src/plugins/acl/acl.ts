@@ -39,7 +39,7 @@ export const acl = definePlugin({
       if (!consumer) throw credential ? denied() : unauthorized()
       return andThen(catalog.many(acls, byConsumer, consumer.id as string), (rows) => {
         // An anonymous caller could still identify itself.
-        if (rows.length === 0 && !credential && config.allow) throw unauthorized()
+        if (rows.length === 0 && !credential && config.allow?.length) throw unauthorized()
         explain?.(explainGroups(consumer, namesOf(rows), config.allow, config.deny))
         return check(namesOf(rows), 'X-Consumer-Groups')
       })

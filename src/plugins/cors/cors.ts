@@ -5,6 +5,7 @@ import { Fault } from '../../gateway/fault.ts'
 import { flag, list, record, text } from '../../gateway/fields.ts'
 import { faultOfRegex } from '../../gateway/regex.ts'
 import type { Format } from '../../gateway/schema.ts'
+import { isFieldName } from '../header-field.ts'
 import { compilePattern } from '../pattern.ts'
 import { definePlugin, type PluginHeaders, type PluginRequest } from '../plugin.ts'
 import { fieldName, forHttp, notForConsumers } from '../schema-fields.ts'
@@ -22,8 +23,8 @@ export const cors = definePlugin({
       ...notForConsumers,
       config: record({
         origins: list(text({ format: origin })),
-        headers: list(text({ format: fieldName })),
-        exposed_headers: list(text({ format: fieldName })),
+        headers: list(text({ format: fieldNames })),
+        exposed_headers: list(text({ format: fieldNames })),
         methods: list(text({ one_of: methods }), { default: methods }),
         max_age: { type: 'number' },
         credentials: flag(false),
@@ -119,6 +120,12 @@ function origin(entry: string): ReturnType<Format> {
   }
 }
 
+/** People write a whole list as one entry. */
+function fieldNames(entry: string): ReturnType<Format> {
+  const isValid = entry.split(',').every((name) => name.trim() === '' || isFieldName(name.trim()))
+  return isValid ? undefined : fieldName(entry)
+}
+
 interface NameConfig {
   readonly headers?: readonly string[] | null
   readonly exposed_headers?: readonly string[] | null
@@ -132,7 +139,7 @@ export function preflightHeaders(
   { headers, max_age }: NameConfig,
 ): Record<string, string> {
   const asked = request.headers.get('access-control-request-headers')
-  const names = headers?.includes('*') ? (asked ?? '*') : listOf(headers) || asked
+  const names = hasWildcard(headers) ? (asked ?? '*') : listOf(headers) || asked
   return {
     ...(names && { 'Access-Control-Allow-Headers': names }),
     ...(typeof max_age === 'number' && { 'Access-Control-Max-Age': String(Math.floor(max_age)) }),
@@ -141,9 +148,13 @@ export function preflightHeaders(
 
 /** With credentials, `*` is the name of a header and no wildcard (Fetch, "CORS protocol and credentials"). */
 export function exposeHeaders(headers: PluginHeaders, { exposed_headers, credentials }: NameConfig): void {
-  const isEach = credentials && exposed_headers?.includes('*')
+  const isEach = credentials && hasWildcard(exposed_headers)
   const names = isEach ? Object.keys(headers.toObject()).join(',') : listOf(exposed_headers)
   if (names) headers.set('Access-Control-Expose-Headers', names)
+}
+
+function hasWildcard(names: readonly string[] | null | undefined): boolean {
+  return /(?:^|,)\s*\*\s*(?:,|$)/.test(listOf(names))
 }
 
 function listOf(names: readonly string[] | null | undefined): string {

@@ -4,10 +4,10 @@ import type { Lookup } from '../../catalog/catalog.ts'
 import { flag, header, list, record, required } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
-import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
+import { andThen, definePlugin, type PluginRequest, Refusal } from '../plugin.ts'
 import { Parameters, reencoded } from '../query.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
-import { bodyReader } from '../transforming/named-values.ts'
+import { bodyReader, type NamedValues } from '../transforming/named-values.ts'
 import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
 
 export const keyAuth = definePlugin({
@@ -76,15 +76,31 @@ function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | P
   const places = placesOf(config)
   const read = key_in_body ? bodyReader(request) : undefined
   if (!read) return takeKey(request, names, places, isHidden)
-  return request.readBody().then((bytes) => {
-    const body = read(bytes)
-    const inBody: KeyPlace[] = body
-      ? [{ values: (_, name) => body.values(name), remove: (_, name) => body.remove(name) }]
-      : []
-    const key = takeKey(request, names, [...places, ...inBody], isHidden)
-    const changed = body?.bytes()
-    if (changed)
-      request.setBody(body instanceof Parameters ? Buffer.from(reencoded(body.text ?? '', '%20')) : changed)
-    return key
-  })
+  // The body comes last for each name, so it cannot win against the first name in another place.
+  const first = isHidden ? undefined : takeKey(request, names.slice(0, 1), places, false)
+  if (first !== undefined) return first
+  return request.readBody().then(
+    (bytes) => takeWithBody(request, config, read(bytes)),
+    (error) => {
+      // A body that is too large to search can pass with a key in another place.
+      const key = error instanceof Refusal ? takeKey(request, names, places, isHidden) : undefined
+      if (key === undefined) throw error
+      return key
+    },
+  )
+}
+
+function takeWithBody(
+  request: PluginRequest,
+  config: KeyConfig,
+  body: NamedValues | undefined,
+): Key | undefined {
+  const inBody: KeyPlace[] = body
+    ? [{ values: (_, name) => body.values(name), remove: (_, name) => body.remove(name) }]
+    : []
+  const key = takeKey(request, config.key_names, [...placesOf(config), ...inBody], config.hide_credentials)
+  const changed = body?.bytes()
+  if (changed)
+    request.setBody(body instanceof Parameters ? Buffer.from(reencoded(body.text ?? '', '%20')) : changed)
+  return key
 }

@@ -1,16 +1,17 @@
-// Finds the access token in the query string, a header or a form (RFC 6750, 2).
+// Finds the access token in the query string, a header or the body (RFC 6750, 2).
 import { decodeHeader } from '../credentials.ts'
 import { type PluginRequest, Refusal } from '../plugin.ts'
 import { queryValues, withoutParameter } from '../query.ts'
-import { hasForm, readForm } from './form.ts'
+import { bodyReader } from '../transforming/named-values.ts'
+import { hasForm } from './form.ts'
 
 /** Null stands for several tokens. */
 export type PresentedToken = string | null
 
 const parameter = 'access_token'
 
-/** Larger forms count as having no token, so that clients without one can't fill memory. */
-const formBytesMax = 1024 * 1024
+/** Larger bodies count as having no token, so that clients without one can't fill memory. */
+const bodyBytesMax = 1024 * 1024
 
 /**
  * Returns undefined without a token. The body is read only if no other place has one.
@@ -27,7 +28,7 @@ export function takeToken(
     if (isHidden) request.headers.remove('Authorization')
     return inHeader
   }
-  return hasForm(request) ? takeFromForm(request, isHidden) : undefined
+  return hasForm(request) ? takeFromBody(request, isHidden) : undefined
 }
 
 function takeFromQuery(request: PluginRequest, isHidden: boolean): PresentedToken | undefined {
@@ -36,21 +37,24 @@ function takeFromQuery(request: PluginRequest, isHidden: boolean): PresentedToke
   return token
 }
 
-async function takeFromForm(request: PluginRequest, isHidden: boolean): Promise<PresentedToken | undefined> {
-  const form = await readForm(request, formBytesMax).catch((error) => {
+/** Reads forms and JSON. */
+async function takeFromBody(request: PluginRequest, isHidden: boolean): Promise<PresentedToken | undefined> {
+  const read = bodyReader(request)
+  const bytes = await request.readBody(bodyBytesMax).catch((error) => {
     if (error instanceof Refusal) return undefined
     throw error
   })
-  const token = oneOf(form?.values(parameter) ?? [])
-  if (isHidden) form?.remove(parameter)
-  const rest = form?.bytes()
+  const body = bytes && read?.(bytes)
+  const token = oneOf(body?.values(parameter) ?? [])
+  if (isHidden) body?.remove(parameter)
+  const rest = body?.bytes()
   if (rest) request.setBody(rest)
   return token
 }
 
 /**
  * The same for routes: the header comes first, and with one no parameter counts. Whatever does not begin with `Bearer` or
- * `token` is a token as a whole.
+ * `token` is a token as a whole. A header of another scheme is not hidden: a later plugin may accept it.
  */
 export function takeHeaderToken(
   request: PluginRequest,
@@ -59,11 +63,15 @@ export function takeHeaderToken(
 ): PresentedToken | undefined | Promise<PresentedToken | undefined> {
   const fields = request.headers.all(name)
   if (fields.length > 0) {
-    if (isHidden) request.headers.remove(name)
+    if (isHidden && !fields.every(hasOtherScheme)) request.headers.remove(name)
     return fields.length === 1 ? tokenOf(fields[0] as string) || undefined : oneOf(fields.map(tokenOf))
   }
   const inQuery = takeFromQuery(request, isHidden)
-  return inQuery === undefined && hasForm(request) ? takeFromForm(request, isHidden) : inQuery
+  return inQuery === undefined && bodyReader(request) ? takeFromBody(request, isHidden) : inQuery
+}
+
+function hasOtherScheme(header: string): boolean {
+  return /^(?!bearer\s|token\s)\S+\s+\S/i.test(header)
 }
 
 function tokenOf(header: string): string {

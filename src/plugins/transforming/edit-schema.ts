@@ -5,7 +5,7 @@ import { list, required, text } from '../../gateway/fields.ts'
 import { LuaPattern } from '../../gateway/lua-pattern.ts'
 import type { Format } from '../../gateway/schema.ts'
 import { isFieldName } from '../header-field.ts'
-import { faultOfHeader, pairOf } from './edits.ts'
+import { faultOfHeader, isIgnored, pairOf } from './edits.ts'
 
 const optional = { ...required, default: [] } as const
 /** Values can be credentials for the upstream. */
@@ -50,7 +50,8 @@ export const headerRenames = list(
 
 /** @param pair  `name:value` */
 function header(pair: string): Fault | undefined {
-  const fault = headerName(pairOf(pair)[0]) ?? faultOfHeader(pair)
+  const [name] = pairOf(pair)
+  const fault = isIgnored(name) ? undefined : (headerName(name) ?? faultOfHeader(pair))
   return typeof fault === 'string' ? new Fault('plugin', fault) : fault
 }
 

@@ -61,7 +61,17 @@ export function editsOf(config: JsonObject, kind: string): Edits {
 /** Returns the edits of headers for a route. A value can follow the name of one to remove, and does not count. */
 export function headerEditsOf(config: JsonObject): Edits {
   const edits = editsOf(config, 'headers')
-  return { ...edits, remove: edits.remove.map((text) => pairOf(text)[0]) }
+  const effective = (pairs: readonly Pair[]) => pairs.filter(([name]) => !isIgnored(name))
+  return {
+    remove: edits.remove.map((text) => pairOf(text)[0]),
+    rename: edits.rename.filter(([, to]) => !isIgnored(to)),
+    ...{ replace: effective(edits.replace), add: effective(edits.add), append: effective(edits.append) },
+  }
+}
+
+/** Files set these for WebSockets, as nginx would need it. The gateway sets them itself. */
+export function isIgnored(header: string): boolean {
+  return /^(?:connection|upgrade)$/i.test(header)
 }
 
 export function mapValues<From, To>(edits: Edits<From>, change: (value: From) => To): Edits<To> {
