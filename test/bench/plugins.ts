@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../support/log.ts'
-import { markdownTable, quantile } from '../support/measure.ts'
+import { markdownTable } from '../support/measure.ts'
 import { Nginx } from '../support/nginx.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { testDatabase } from '../support/postgres.ts'
@@ -73,7 +73,6 @@ export async function bench(options: BenchOptions): Promise<string> {
     ...known.filter((setup) => measured.some((one) => one === setup || one.above === setup.name)),
   ]
   await configure(node, all, upstream.url)
-  const rounds = toy ? groups : groups * (quick ? 8 : 30)
   const client = await BlockClient.connect(node.proxy, connections)
   releases.defer(() => client.stop())
   // This process asks, beside the upstream.
@@ -96,6 +95,7 @@ export async function bench(options: BenchOptions): Promise<string> {
     // All three say the same of who asks: to pass that on is no work of the plugin.
     const fields = fieldsOf(setup, all)
     const below = setup.above === undefined ? plain : named(all, setup.above)
+    const rounds = groups * (toy ? 1 : quick ? 8 : isGathered ? 10 : 60)
     const made: Round[] = []
     for (let round = 0; round < rounds; round++) {
       const order = [...new Set([plain, below, setup])]
@@ -113,19 +113,17 @@ export async function bench(options: BenchOptions): Promise<string> {
   return `${cores.machine}\n\n${markdownTable([head, ...[...measurements].map(rowOf)])}${lost}`
 }
 
-const head = ['plugin', 'plain, CPU µs/request', 'added µs', '% of plain', 'half of the groups']
+const head = ['plugin', 'plain, CPU µs/request', 'added µs', '% of plain', '± two standard errors']
 
-/** What it adds, by all rounds together; the last cell has the middle half of what groups of rounds say by themselves. */
+/** What it adds, by all rounds together. The error is estimated from groups of rounds. */
 function rowOf([{ name, above }, rounds]: readonly [Setup, readonly Round[]]): string[] {
   const size = rounds.length / groups
   const parts = Array.from({ length: groups }, (_, i) => addedBy(rounds.slice(i * size, (i + 1) * size)))
-  const shares = parts.map(({ share }) => share)
   const { baseUs, addedUs, share } = addedBy(rounds)
-  const middle = [quantile(shares, 0.25), quantile(shares, 0.75)].map((cell) => cell.toFixed(1))
+  const variance = parts.reduce((sum, part) => sum + (part.share - share) ** 2, 0) / (groups - 1)
   return [
     above === undefined ? name : `${name} (above ${above})`,
-    ...[baseUs, addedUs, share].map((cell) => cell.toFixed(1)),
-    middle.join(' – '),
+    ...[baseUs, addedUs, share, 2 * Math.sqrt(variance / groups)].map((cell) => cell.toFixed(1)),
   ]
 }
 
