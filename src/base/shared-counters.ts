@@ -17,6 +17,11 @@ export class SharedCounters<Name extends string> {
     this.#numbers[i] = (this.#numbers[i] as number) + amount
   }
 
+  /** Returns one counter as a list of one number, for code that is too frequent to look up a name. */
+  cell(name: Name): Float64Array {
+    return this.#numbers.subarray(this.#places[name], this.#places[name] + 1)
+  }
+
   get(name: Name): number {
     return this.#numbers[this.#places[name]] as number
   }

@@ -74,9 +74,9 @@ export function sipHash(key: Int32Array, text: string, hash: Hash, other?: Hash)
   }
 }
 
-/** Carry of the sum of two low halves. */
-function carry(x: number, y: number): 0 | 1 {
-  return (x >>> 0) + (y >>> 0) > 0xffffffff ? 1 : 0
+/** Carry of the sum of two low halves, from their highest bits: a comparison would need a branch and 64 bits. */
+function carry(x: number, y: number): number {
+  return ((x & y) | ((x | y) & ~(x + y))) >>> 31
 }
 
 /** Zero past the end. */

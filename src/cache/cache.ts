@@ -76,10 +76,15 @@ export class Cache<T> {
   #staleEntries = 0
   #moves = 0
   readonly #counts: SharedCounters<CacheCounter>
+  /** Each hit uses these two. */
+  readonly #hits: Float64Array
+  readonly #bytes: Float64Array
 
   constructor({ maxBytes, counters }: CacheOptions) {
     this.#maxBytes = maxBytes
     this.#counts = new SharedCounters(cacheCounterNames, counters)
+    this.#hits = this.#counts.cell('hits')
+    this.#bytes = this.#counts.cell('bytes')
     // The memory may hold the numbers of a thread that has ended.
     this.#clearTotals()
   }
@@ -99,7 +104,7 @@ export class Cache<T> {
       this.#counts.add('misses')
       return undefined
     }
-    this.#counts.add('hits')
+    this.#hits[0] = (this.#hits[0] as number) + 1
     this.#markUsed(key, entry)
     return entry
   }
@@ -215,7 +220,7 @@ export class Cache<T> {
 
   /** Most hits move nothing: an entry is moved to the end only from the older half of a cache that is half full. */
   #markUsed(key: string, entry: StoredEntry<T>): void {
-    if (this.#counts.get('bytes') < this.#maxBytes * orderedFrom) return
+    if ((this.#bytes[0] as number) < this.#maxBytes * orderedFrom) return
     if (this.#moves - entry.movedAt <= this.#entries.size / 2) return
     entry.movedAt = ++this.#moves
     this.#entries.delete(key)

@@ -2,7 +2,7 @@
 import type { Row } from '../base/json.ts'
 import { andThen, type PluginRequest } from './plugin.ts'
 
-const names = ['Proxy-Authorization', 'Authorization']
+const names = ['proxy-authorization', 'authorization']
 
 /** A credential; false for a wrong one that no other header makes up for. */
 type Verified = Row | null | false

@@ -3,11 +3,7 @@ import type { Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Lookup, View } from '../catalog/catalog.ts'
 import { consumer as consumerEntity } from '../entities/consumer.ts'
-import { PerRequest } from './per-request.ts'
 import { andThen, type PluginHeaders, type PluginRequest, type Refusal } from './plugin.ts'
-
-/** Tokens of callers that share a credential, as the users of an application do. Each can get other responses. */
-export const callerTokens = new PerRequest<string>()
 
 const consumerById = consumerEntity.lookups[0] as Lookup
 

@@ -198,6 +198,8 @@ export interface PluginRequest {
   bodyLimit: BodyLimit | undefined
   consumer: Row | null
   credential: Row | null
+  /** Tells apart callers that share a credential, as the users of an application do: each can get other responses. */
+  callerToken?: string | undefined
   /** Groups of the caller that an authentication plugin has got from elsewhere, for `acl` on routes. */
   authenticatedGroups: readonly string[] | null
   /**

@@ -6,8 +6,8 @@ const entryChars = 200
 /** Longer texts are rare and would evict many others. */
 const textCharsMax = 4096
 
-/** Length of the map key: the end of the signature, which rarely collides. V8 takes 1 µs to hash 500 characters. */
-const endChars = 40
+/** The key is made of the end of the signature. Texts with the same key replace each other, which costs a verification. */
+const endChars = 16
 
 interface Entry<T> {
   readonly text: string
@@ -16,8 +16,8 @@ interface Entry<T> {
 
 export class RecentTextCache<T> {
   readonly #charsMax: number
-  #young = new Map<string, Entry<T>>()
-  #old: ReadonlyMap<string, Entry<T>> = new Map()
+  #young = new Map<number, Entry<T>>()
+  #old: ReadonlyMap<number, Entry<T>> = new Map()
   #youngChars = 0
 
   /** @param charsMax  total size of the texts */
@@ -26,26 +26,34 @@ export class RecentTextCache<T> {
   }
 
   get(text: string): T | undefined {
-    const end = text.slice(-endChars)
-    const young = this.#young.get(end)
+    const key = keyOf(text)
+    const young = this.#young.get(key)
     if (young?.text === text) return young.value
-    const old = this.#old.get(end)
+    const old = this.#old.get(key)
     if (old?.text !== text) return undefined
-    this.#keep(end, old)
+    this.#keep(key, old)
     return old.value
   }
 
   /** @param text  must not be a slice of a larger string, see `detachText` */
   set(text: string, value: T): void {
-    if (text.length <= textCharsMax) this.#keep(text.slice(-endChars), { text, value })
+    if (text.length <= textCharsMax) this.#keep(keyOf(text), { text, value })
   }
 
-  #keep(end: string, entry: Entry<T>): void {
-    this.#young.set(end, entry)
+  #keep(key: number, entry: Entry<T>): void {
+    this.#young.set(key, entry)
     this.#youngChars += entryChars + entry.text.length
     if (this.#youngChars <= this.#charsMax / 2) return
     this.#old = this.#young
     this.#young = new Map()
     this.#youngChars = 0
   }
+}
+
+/** Returns a small integer: V8 hashes a slice of a text with a call into its runtime. */
+function keyOf(text: string): number {
+  let key = 0
+  for (let i = Math.max(0, text.length - endChars); i < text.length; i++)
+    key = Math.imul(key ^ text.charCodeAt(i), 0x0100_0193)
+  return key >> 2
 }

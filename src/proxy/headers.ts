@@ -39,8 +39,11 @@ export class Headers {
   }
 
   all(name: string): string[] {
-    const values: string[] = []
-    for (let i = this.#find(name); i >= 0; i = this.#find(name, i + 1))
+    const first = this.#find(name)
+    if (first < 0) return []
+    // An empty list would grow to 17 places for the first value.
+    const values = [(this.#fields[first] as HeaderField).value]
+    for (let i = this.#find(name, first + 1); i >= 0; i = this.#find(name, i + 1))
       values.push((this.#fields[i] as HeaderField).value)
     return values
   }
@@ -103,7 +106,7 @@ export class Headers {
     for (let i = from; i < fields.length; i++) {
       const { text, lower: candidate } = (fields[i] as HeaderField).header
       if (text.length !== name.length) continue
-      if (text === name) return i
+      if (candidate === name || text === name) return i
       // Most other names end in another letter, and a change of case takes long.
       if (((text.charCodeAt(last) ^ name.charCodeAt(last)) & ~caseBit) !== 0) continue
       lower ??= name.toLowerCase()

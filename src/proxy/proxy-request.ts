@@ -53,6 +53,7 @@ export class ProxyRequest implements PluginRequest {
   /** Set by an authentication plugin. */
   consumer: Row | null = null
   credential: Row | null = null
+  callerToken: string | undefined = undefined
   authenticatedGroups: readonly string[] | null = null
   responseObservers: readonly ResponseObserver[] = noObservers
   readonly #heldBytesMax: number

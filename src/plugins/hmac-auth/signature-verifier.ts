@@ -55,13 +55,16 @@ export class SignatureVerifier {
 
   /** Returns true if `X-Date` or `Date` is recent. It need not be signed. */
   #isDated({ headers }: PluginRequest, skewSeconds: number): boolean {
+    return (
+      this.#isRecent(headers.all('x-date'), skewSeconds) || this.#isRecent(headers.all('date'), skewSeconds)
+    )
+  }
+
+  #isRecent(values: readonly string[], skewSeconds: number): boolean {
+    if (values.length !== 1) return false
     const now = this.#clock.now()
-    for (const name of ['X-Date', 'Date']) {
-      const values = headers.all(name)
-      const date = values.length === 1 ? this.#dates.parse(values[0] as string, now) : undefined
-      if (date !== undefined && Math.abs(now - date) <= skewSeconds * 1000) return true
-    }
-    return false
+    const date = this.#dates.parse(values[0] as string, now)
+    return date !== undefined && Math.abs(now - date) <= skewSeconds * 1000
   }
 }
 

@@ -78,15 +78,13 @@ export function signedValues(
   { headers: names, algorithm }: Signed,
 ): (string | undefined)[] {
   const read = reader(incoming, names.length)
-  const values: (string | undefined)[] = []
-  let isLineSigned = false
-  for (const name of names) {
-    const isTarget = name === requestTarget && algorithm !== undefined
-    const value = isTarget ? `${incoming.method.toLowerCase()} ${incoming.target}` : read(name.toLowerCase())
-    values.push(value)
-    if (value === undefined && name === requestLine) isLineSigned = true
-  }
-  if (isLineSigned) values.push(`${incoming.method} ${incoming.target}`)
+  const values = names.map((name) =>
+    name === requestTarget && algorithm !== undefined
+      ? `${incoming.method.toLowerCase()} ${incoming.target}`
+      : read(name),
+  )
+  const lineAt = names.indexOf(requestLine)
+  if (lineAt >= 0 && values[lineAt] === undefined) values.push(`${incoming.method} ${incoming.target}`)
   return values
 }
 
@@ -108,14 +106,14 @@ const requestTarget = '@request-target'
 /** Up to this many names are looked up one by one; thousands of them would scan all headers each time. */
 const namesMax = 8
 
-/** Returns a lookup by lower-case name; repeated fields are joined. */
+/** Returns a lookup by name, in any case; repeated fields are joined. */
 function reader(
   { headers }: PluginRequest['incoming'],
   nameCount: number,
 ): (name: string) => string | undefined {
   if (nameCount > namesMax) {
     const values = headers.toObject()
-    return (name) => values[name]
+    return (name) => values[name.toLowerCase()]
   }
   return (name) => {
     const values = headers.all(name)

@@ -1,12 +1,10 @@
 // Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
 import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
-import { memoize } from '../../base/memoize.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { flag, number, record, set, text, when } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, Denial } from '../authenticator.ts'
-import { callerTokens } from '../identity.ts'
 import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
 import { queryValues } from '../query.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
@@ -49,7 +47,7 @@ export const jwt = definePlugin({
     const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
 
     const findCredential = (request: PluginRequest, config: TokenConfig, catalog: View) => {
-      const field = placesOf(config).isHeaderAlone(request) ? request.headers.get('Authorization') : undefined
+      const field = soleHeader(request, config)
       const cached = field === undefined ? undefined : tokens.cachedByHeader(field)
       const token = cached ?? readToken(request, config, tokens)
       if (token instanceof Denial) return token
@@ -66,7 +64,7 @@ export const jwt = definePlugin({
         if (field !== undefined && !cached) tokens.cacheHeader(field, token)
         const faults = faultsOf(token, config, host.clock.now())
         if (faults) return new Denial(faults, invalidToken)
-        callerTokens.set(request, token.text)
+        request.callerToken = token.text
         return credential
       })
     }
@@ -100,18 +98,18 @@ function invalid(message: string): Denial {
   return new Denial({ message }, invalidToken)
 }
 
-const placesOf = memoize(({ uri_param_names, cookie_names, header_names }: TokenConfig) => {
-  const headers = header_names ?? []
-  const isUsual =
-    headers.length === 1 && headers[0]?.toLowerCase() === 'authorization' && !cookie_names?.length
-  return {
-    /** Whether only one field of `Authorization` can have a token. */
-    isHeaderAlone: ({ query, headers }: PluginRequest) =>
-      isUsual &&
-      (query === undefined || !uri_param_names?.length) &&
-      headers.all('Authorization').length === 1,
-  }
-})
+/** Returns the value of `Authorization` if no other place can have a token. */
+function soleHeader({ query, headers }: PluginRequest, config: TokenConfig): string | undefined {
+  const { uri_param_names, cookie_names, header_names } = config
+  if (header_names?.length !== 1 || !isAuthorization(header_names[0] as string)) return undefined
+  if (cookie_names?.length || (query !== undefined && uri_param_names?.length)) return undefined
+  const values = headers.all('authorization')
+  return values.length === 1 ? values[0] : undefined
+}
+
+function isAuthorization(name: string): boolean {
+  return name === 'authorization' || name.toLowerCase() === 'authorization'
+}
 
 /** Several places may have the same token, but not different ones: the upstream might read another one. */
 function readToken(

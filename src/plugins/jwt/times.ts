@@ -7,11 +7,12 @@ export function faultsOfTimes(
   names: readonly ('exp' | 'nbf')[],
   nowMs: number,
 ): Readonly<Record<string, string>> | undefined {
-  const faults = names.flatMap((name) => {
+  let faults: Record<string, string> | undefined
+  for (const name of names) {
     const fault = faultOfTime(name, claims[name], nowMs / 1000)
-    return fault === undefined ? [] : [[name, fault] as const]
-  })
-  return faults.length > 0 ? Object.fromEntries(faults) : undefined
+    if (fault !== undefined) faults = { ...faults, [name]: fault }
+  }
+  return faults
 }
 
 export function isTime(value: Json | undefined): value is number {

@@ -5,7 +5,7 @@ import { Fault } from '../../gateway/fault.ts'
 import { flag, list, number, record, required, text, when } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, Denial } from '../authenticator.ts'
-import { callerTokens, setIdentityHeader } from '../identity.ts'
+import { setIdentityHeader } from '../identity.ts'
 import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../plugin.ts'
 import { fieldName, forHttp, notForConsumers } from '../schema-fields.ts'
 import { bodyReader } from '../transforming/named-values.ts'
@@ -86,7 +86,7 @@ export const oauth2 = definePlugin({
                 (found) => {
                   if (found instanceof Denial) return found
                   token = found
-                  callerTokens.set(request, String(found.access_token))
+                  request.callerToken = String(found.access_token)
                   return andThen(
                     catalog.one(clients, byId, String(found.credential)),
                     (client) => client ?? invalid,

@@ -1,6 +1,5 @@
 // The cache key: requests with the same key get the same stored response.
 import { type CacheKey, SharedCache } from '../../base/shared-cache.ts'
-import { callerTokens } from '../identity.ts'
 import type { PluginRequest } from '../plugin.ts'
 import { Parameters } from '../query.ts'
 
@@ -24,7 +23,7 @@ export function cacheKeyOf(
   const parts = [
     ...[plugin, route?.id, service?.id, method, host, config.ignore_uri_case ? url.toLowerCase() : url],
     // Callers must not get each other's responses, even with the same consumer or without one.
-    ...[consumer?.id, credential?.id, callerTokens.get(request), incoming.headers.all('authorization')],
+    ...[consumer?.id, credential?.id, request.callerToken, incoming.headers.all('authorization')],
     // Upstreams compress for clients that accept the encoding.
     ...[headers.all('accept-encoding'), varying, body.toString('latin1')],
   ]
