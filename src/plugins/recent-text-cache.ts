@@ -7,7 +7,7 @@ const entryChars = 200
 const textCharsMax = 4096
 
 /** The key is made of the end of the signature. Texts with the same key replace each other, which costs a verification. */
-const endChars = 16
+const endChars = 10
 
 interface Entry<T> {
   readonly text: string

@@ -17,6 +17,8 @@ export interface PluginActivity {
   readonly isRunning: boolean
 }
 
+type AllPhases = { readonly [Name in keyof Required<Phases>]: Phases[Name] }
+
 /** What a phase is about. Equal `of` mean the same request. */
 interface Subject {
   readonly of: object
@@ -55,46 +57,47 @@ export class PluginActivityTracker {
   track(plugin: string, open: () => Phases): Phases {
     const given = this.#run(plugin, 'open', { of: open }, open)
     const { access, headers, log, certificate, stop } = given
+    // All plugins get an object with the same members, which V8 reads faster than several shapes.
     return {
       // These run for every request, so they create no objects or closures.
-      ...(access && {
-        access: (request, config, tools) => {
+      access:
+        access &&
+        ((request, config, tools) => {
           this.#enterRequest(plugin, 'access', request)
           try {
-            return given.access?.(request, config, tools)
+            return access.call(given, request, config, tools)
           } finally {
             this.#leave()
           }
-        },
-      }),
-      ...(headers && {
-        headers: (response, config, request) => {
+        }),
+      headers:
+        headers &&
+        ((response, config, request) => {
           this.#enterRequest(plugin, 'headers', request)
           try {
-            return given.headers?.(response, config, request)
+            return headers.call(given, response, config, request)
           } finally {
             this.#leave()
           }
-        },
-      }),
-      ...(log && {
-        log: (record, config) => {
+        }),
+      log:
+        log &&
+        ((record, config) => {
           this.#enter(plugin, 'log', ofRecord(record))
           try {
-            return given.log?.(record, config)
+            return log.call(given, record, config)
           } finally {
             this.#leave()
           }
-        },
-      }),
-      ...(certificate && {
-        certificate: (name, config, tools) =>
+        }),
+      certificate:
+        certificate &&
+        ((name, config, tools) =>
           this.#run(plugin, 'certificate', { of: tools, method: 'TLS', target: name }, () =>
-            given.certificate?.(name, config, tools),
-          ),
-      }),
-      ...(stop && { stop: () => this.#run(plugin, 'stop', { of: stop }, () => given.stop?.()) }),
-    }
+            certificate.call(given, name, config, tools),
+          )),
+      stop: stop && (() => this.#run(plugin, 'stop', { of: stop }, () => stop.call(given))),
+    } satisfies AllPhases as Phases
   }
 
   /** Returns undefined if no plugin has run yet. */

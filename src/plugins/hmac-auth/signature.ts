@@ -70,21 +70,23 @@ export function verifiedText(
 }
 
 /**
- * Returns the value of each named header as received, undefined for missing ones. If `request-line` names no header,
+ * Returns the value of each named header as received, repeated fields joined, undefined for missing ones. If `request-line` names no header,
  * the request line without its version comes last.
  */
 export function signedValues(
   incoming: PluginRequest['incoming'],
   { headers: names, algorithm }: Signed,
 ): (string | undefined)[] {
-  const read = reader(incoming, names.length)
-  const values = names.map((name) =>
-    name === requestTarget && algorithm !== undefined
-      ? `${incoming.method.toLowerCase()} ${incoming.target}`
-      : read(name),
-  )
+  const { method, target, headers } = incoming
+  const all = names.length > namesMax ? headers.toObject() : undefined
+  const values = names.map((name) => {
+    if (name === requestTarget && algorithm !== undefined) return `${method.toLowerCase()} ${target}`
+    if (all) return all[name.toLowerCase()]
+    const fields = headers.all(name)
+    return fields.length > 1 ? fields.join(', ') : fields[0]
+  })
   const lineAt = names.indexOf(requestLine)
-  if (lineAt >= 0 && values[lineAt] === undefined) values.push(`${incoming.method} ${incoming.target}`)
+  if (lineAt >= 0 && values[lineAt] === undefined) values.push(`${method} ${target}`)
   return values
 }
 
@@ -105,18 +107,3 @@ const requestTarget = '@request-target'
 
 /** Up to this many names are looked up one by one; thousands of them would scan all headers each time. */
 const namesMax = 8
-
-/** Returns a lookup by name, in any case; repeated fields are joined. */
-function reader(
-  { headers }: PluginRequest['incoming'],
-  nameCount: number,
-): (name: string) => string | undefined {
-  if (nameCount > namesMax) {
-    const values = headers.toObject()
-    return (name) => values[name.toLowerCase()]
-  }
-  return (name) => {
-    const values = headers.all(name)
-    return values.length > 1 ? values.join(', ') : values[0]
-  }
-}
