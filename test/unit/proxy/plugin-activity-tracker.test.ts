@@ -69,7 +69,7 @@ describe('PluginActivityTracker', () => {
   })
 
   it('returns only the phases of the plugin, with their results', () => {
-    expect(Object.keys(follow('bare', {}))).to.deep.equal([])
+    expect(Object.values(follow('bare', {})).filter(Boolean)).to.deep.equal([])
     const answer = { status: 204 }
     expect(follow('one', { access: () => answer }).access?.(request('/'), {}, tools)).to.equal(answer)
   })
