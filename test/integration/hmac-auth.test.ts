@@ -271,6 +271,16 @@ describe('hmac-auth', () => {
     expect(told(await send(headers))).deep.equal(refused(noDate))
   })
 
+  it('hides a signature that it has verified before, and tries Proxy-Authorization first', async () => {
+    const headers = { date, authorization: good() }
+    expect((await send(headers)).status).equal(200)
+    gateway.addCredential('hmacauth_credentials', bob, { username: 'other', secret: 'secret' })
+    const both = await send({ ...headers, 'proxy-authorization': good('other') })
+    expect(seen(both).headers).include({ 'x-credential-username': 'other' })
+    configure({ hide_credentials: true })
+    expect(seen(await send(headers)).headers).not.have.property('authorization')
+  })
+
   it('applies a new username or secret, and a deleted credential or consumer, to the next request [contract 238]', async () => {
     const status = async (username: string, secret: string) =>
       (await send(signedByDate(username, secret))).status
@@ -364,6 +374,16 @@ describe('hmac-auth for a route', () => {
     expect(await outcome(signed('sha512'))).equal('bob')
     expect(await outcome(signed('sha256'))).equal(unverifiable)
     expect(await outcome(signed('sha512', 'date'))).equal(unverifiable)
+  })
+
+  it('refuses a verified signature in a repeated header, and once its algorithm is not allowed', async () => {
+    const plugin = await setup.add('hmac-auth')
+    const authorization = sign('sha1', 'date', `date: ${date}`)
+    expect(await outcome({ authorization })).equal('bob')
+    expect(await outcome({ authorization, Authorization: 'other' })).equal(unverifiable)
+    const config = { ...(plugin.config as JsonObject), algorithms: ['hmac-sha512'] }
+    setup.put('plugins', { ...plugin, config })
+    expect(await outcome({ authorization })).equal(unverifiable)
   })
 
   it('compares the body with its digest', async () => {

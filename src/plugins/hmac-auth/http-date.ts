@@ -45,7 +45,7 @@ export class HttpDateCache {
 }
 
 /** Only the standard format has this length. */
-const usualChars = 'Sun, 06 Nov 1994 08:49:37 GMT'.length
+export const usualChars = 'Sun, 06 Nov 1994 08:49:37 GMT'.length
 
 function yearOf(digits: number, now: number): number {
   const thisYear = new Date(now).getUTCFullYear()

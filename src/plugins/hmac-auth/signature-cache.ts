@@ -2,6 +2,7 @@ import { detachText } from '../../base/detach-text.ts'
 import type { Row } from '../../base/json.ts'
 import type { PluginRequest } from '../plugin.ts'
 import { RecentTextCache } from '../recent-text-cache.ts'
+import { parseHttpDate, usualChars } from './http-date.ts'
 import { parseSignature, type Signed, signedValues, verifiedText } from './signature.ts'
 
 /** Total size of the cached headers of a thread: some 10,000. The signed values take about as much again. */
@@ -14,7 +15,14 @@ type Values = readonly (string | undefined)[]
 
 interface Known extends Signed {
   /** The verified values, and the row whose secret matched; a change makes a new row. */
-  readonly of?: { readonly values: Values; readonly credential: Row }
+  readonly of?: { readonly values: Values; readonly credential: Row; readonly dateMs: number | undefined }
+}
+
+/** A request has the header and the signed values of one that was verified, a date among them. */
+export interface Repetition {
+  readonly signed: Signed
+  readonly credential: Row
+  readonly dateMs: number
 }
 
 /**
@@ -33,6 +41,13 @@ export class SignatureCache {
     return this.#known.get(value) ?? parseSignature(value, this.#readsAlgorithms)
   }
 
+  repetitionOf(value: string, incoming: PluginRequest['incoming']): Repetition | undefined {
+    const signed = this.#known.get(value)
+    if (signed?.of?.dateMs === undefined) return undefined
+    const { values, credential, dateMs } = signed.of
+    return areSame(values, signedValues(incoming, signed)) ? { signed, credential, dateMs } : undefined
+  }
+
   /**
    * Verifies the signature with the secret of `credential`.
    * @param signed  result of `read(value)`
@@ -49,8 +64,15 @@ export class SignatureCache {
   #remember(value: string, values: Values, credential: Row): void {
     // Parsing the copy avoids slices of the request head.
     const signed = parseSignature(value, this.#readsAlgorithms)
-    if (signed) this.#known.set(value, { ...signed, of: { values, credential } })
+    if (signed)
+      this.#known.set(value, { ...signed, of: { values, credential, dateMs: dateOf(signed, values) } })
   }
+}
+
+/** Returns the signed date if it has the standard format, whose meaning does not depend on the time. */
+function dateOf({ headers }: Signed, values: Values): number | undefined {
+  const date = values[headers.findIndex((name) => /^(?:x-)?date$/i.test(name))]
+  return date?.length === usualChars ? parseHttpDate(date, 0) : undefined
 }
 
 function own(value: string | undefined): string | undefined {

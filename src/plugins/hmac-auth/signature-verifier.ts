@@ -22,6 +22,7 @@ type Found = Row | string | undefined
 export class SignatureVerifier {
   readonly #clock: Clock
   readonly #entity: Entity
+  readonly #byUsername: Lookup
   readonly #signatures: SignatureCache
   readonly #dates = new HttpDateCache()
 
@@ -32,17 +33,34 @@ export class SignatureVerifier {
   constructor(clock: Clock, entity: Entity, readsAlgorithms: boolean) {
     this.#clock = clock
     this.#entity = entity
+    this.#byUsername = entity.lookups[0] as Lookup
     this.#signatures = new SignatureCache(readsAlgorithms)
   }
 
   find(request: PluginRequest, rules: SignatureRules, catalog: View): Found | Promise<Found> {
+    return this.#findRepeated(request, rules, catalog) ?? this.#verify(request, rules, catalog)
+  }
+
+  /** Accepts the repetition of a verified request, with less work than `#verify`. Returns undefined for all others. */
+  #findRepeated({ headers, incoming }: PluginRequest, rules: SignatureRules, catalog: View): Row | undefined {
+    const values = headers.all('authorization')
+    if (values.length !== 1 || headers.has('proxy-authorization')) return undefined
+    const repetition = this.#signatures.repetitionOf(values[0] as string, incoming)
+    if (!repetition) return undefined
+    const { signed, credential, dateMs } = repetition
+    if (!this.#isNear(dateMs, rules.skewSeconds) || rules.accepts?.(signed) === false) return undefined
+    if (catalog.one(this.#entity, this.#byUsername, signed.username) !== credential) return undefined
+    if (rules.isHidden) headers.remove('authorization')
+    return credential
+  }
+
+  #verify(request: PluginRequest, rules: SignatureRules, catalog: View): Found | Promise<Found> {
     const isTimely = this.#isDated(request, rules.skewSeconds)
     let reason = isTimely ? unverifiable : noDate
-    const byUsername = this.#entity.lookups[0] as Lookup
     const found = findCredential(request, rules.isHidden, (value) => {
       const signed = isTimely ? this.#signatures.read(value) : undefined
       if (!signed || rules.accepts?.(signed) === false) return null
-      return andThen(catalog.one(this.#entity, byUsername, signed.username), (credential) => {
+      return andThen(catalog.one(this.#entity, this.#byUsername, signed.username), (credential) => {
         // Without a secret the key would be empty, and anyone could sign.
         if (!credential?.secret) return null
         if (this.#signatures.isRight(value, signed, request.incoming, credential)) return credential
@@ -62,9 +80,12 @@ export class SignatureVerifier {
 
   #isRecent(values: readonly string[], skewSeconds: number): boolean {
     if (values.length !== 1) return false
-    const now = this.#clock.now()
-    const date = this.#dates.parse(values[0] as string, now)
-    return date !== undefined && Math.abs(now - date) <= skewSeconds * 1000
+    const dateMs = this.#dates.parse(values[0] as string, this.#clock.now())
+    return dateMs !== undefined && this.#isNear(dateMs, skewSeconds)
+  }
+
+  #isNear(dateMs: number, skewSeconds: number): boolean {
+    return Math.abs(this.#clock.now() - dateMs) <= skewSeconds * 1000
   }
 }
 
