@@ -12,7 +12,7 @@ export function withoutParameter(query: string | undefined, name: string): strin
 }
 
 /**
- * Encodes all names and values anew, as the URL standard does (5.2). Bytes that are no UTF-8 keep their value.
+ * Percent-encodes a query string or form again, as the URL standard does (5.2). Invalid UTF-8 keeps its bytes.
  * @param blank  `+` or `%20`
  */
 export function reencoded(text: string, blank: string): string {

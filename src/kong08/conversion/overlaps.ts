@@ -1,4 +1,4 @@
-// Finds where converted rows meet services, consumers and plugins that exist already. A file changes whatever has the
+// Finds conflicts between converted APIs and existing services, consumers and plugins. A file updates the entity of the
 // same name, and global plugins run for new routes, too.
 import type { Row } from '../../base/json.ts'
 import { gatewayTables } from '../../gateway/stored.ts'

@@ -69,7 +69,7 @@ export class SignatureCache {
   }
 }
 
-/** Returns the signed date if it has the standard format, whose meaning does not depend on the time. */
+/** Parses the signed `Date` or `X-Date` header. Obsolete formats are left out: a two-digit year depends on the clock. */
 function dateOf({ headers }: Signed, values: Values): number | undefined {
   const date = values[headers.findIndex((name) => /^(?:x-)?date$/i.test(name))]
   return date?.length === usualChars ? parseHttpDate(date, 0) : undefined

@@ -56,7 +56,7 @@ interface KeyConfig {
   readonly hide_credentials: boolean
 }
 
-/** Kong 3 encodes the remaining parameters anew. */
+/** Kong 3 percent-encodes the query string again after it has removed the API key. */
 const inEncodedQuery: KeyPlace = {
   values: inQuery.values,
   remove(request, name) {

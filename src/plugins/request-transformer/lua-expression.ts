@@ -280,7 +280,7 @@ function programOf(pattern: Expression | undefined): ReturnType<typeof compilePr
   return compileProgram(`(?s)${regexOf(pattern.constant)}`)
 }
 
-/** In Lua, a member of a text is nil, and other values have none. */
+/** In Lua, indexing a string gives nil, and indexing another value is an error. */
 function memberOfText(subject: Expression, name: string): Expression {
   return (tables) => {
     const value = subject(tables)
