@@ -219,7 +219,8 @@ describe('cors', () => {
       await add({ headers: ['Accept, Content-Type', 'X-A'], exposed_headers: ['a,b'] })
       expect(told(await preflight())).include({ 'access-control-allow-headers': 'Accept, Content-Type,X-A' })
       expect(told(await sendFrom(page))).include({ 'access-control-expose-headers': 'a,b' })
-      expect(await add({ headers: ['Accept, a b'] }).catch(String)).contain('header name')
+      for (const entry of ['Accept, a b', 'Accept,\nX-A'])
+        expect(await add({ headers: [entry] }).catch(String)).contain('header name')
     })
 
     it('refuses a malformed regular expression', async () => {

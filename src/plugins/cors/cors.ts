@@ -122,7 +122,8 @@ function origin(entry: string): ReturnType<Format> {
 
 /** People write a whole list as one entry. */
 function fieldNames(entry: string): ReturnType<Format> {
-  const isValid = entry.split(',').every((name) => name.trim() === '' || isFieldName(name.trim()))
+  const names = entry.split(',').map((name) => name.replace(/^[ \t]+|[ \t]+$/g, ''))
+  const isValid = names.every((name) => name === '' || isFieldName(name))
   return isValid ? undefined : fieldName(entry)
 }
 
@@ -139,7 +140,7 @@ export function preflightHeaders(
   { headers, max_age }: NameConfig,
 ): Record<string, string> {
   const asked = request.headers.get('access-control-request-headers')
-  const names = hasWildcard(headers) ? (asked ?? '*') : listOf(headers) || asked
+  const names = headers && hasWildcard(headers) ? (asked ?? '*') : listOf(headers) || asked
   return {
     ...(names && { 'Access-Control-Allow-Headers': names }),
     ...(typeof max_age === 'number' && { 'Access-Control-Max-Age': String(Math.floor(max_age)) }),
@@ -148,14 +149,14 @@ export function preflightHeaders(
 
 /** With credentials, `*` is the name of a header and no wildcard (Fetch, "CORS protocol and credentials"). */
 export function exposeHeaders(headers: PluginHeaders, { exposed_headers, credentials }: NameConfig): void {
-  const isEach = credentials && hasWildcard(exposed_headers)
+  const isEach = credentials && exposed_headers && hasWildcard(exposed_headers)
   const names = isEach ? Object.keys(headers.toObject()).join(',') : listOf(exposed_headers)
   if (names) headers.set('Access-Control-Expose-Headers', names)
 }
 
-function hasWildcard(names: readonly string[] | null | undefined): boolean {
-  return /(?:^|,)\s*\*\s*(?:,|$)/.test(listOf(names))
-}
+const hasWildcard = memoize((names: readonly string[]) =>
+  names.flatMap((entry) => entry.split(',')).some((name) => name.trim() === '*'),
+)
 
 function listOf(names: readonly string[] | null | undefined): string {
   return names?.join(',') ?? ''

@@ -2,7 +2,7 @@ import { detachText } from '../../base/detach-text.ts'
 import type { Row } from '../../base/json.ts'
 import type { PluginRequest } from '../plugin.ts'
 import { RecentTextCache } from '../recent-text-cache.ts'
-import { parseHttpDate, usualChars } from './http-date.ts'
+import { HttpDateCache, usualChars } from './http-date.ts'
 import { parseSignature, type Signed, signedValues, verifiedText } from './signature.ts'
 
 /** Total size of the cached headers of a thread: some 10,000. The signed values take about as much again. */
@@ -31,6 +31,7 @@ export interface Repetition {
  */
 export class SignatureCache {
   readonly #known = new RecentTextCache<Known>(charsMax)
+  readonly #dates = new HttpDateCache()
   readonly #readsAlgorithms: boolean
 
   constructor(readsAlgorithms = false) {
@@ -65,14 +66,17 @@ export class SignatureCache {
     // Parsing the copy avoids slices of the request head.
     const signed = parseSignature(value, this.#readsAlgorithms)
     if (signed)
-      this.#known.set(value, { ...signed, of: { values, credential, dateMs: dateOf(signed, values) } })
+      this.#known.set(value, {
+        ...signed,
+        of: { values, credential, dateMs: dateOf(signed, values, this.#dates) },
+      })
   }
 }
 
 /** Parses the signed `Date` or `X-Date` header. Obsolete formats are left out: a two-digit year depends on the clock. */
-function dateOf({ headers }: Signed, values: Values): number | undefined {
+function dateOf({ headers }: Signed, values: Values, dates: HttpDateCache): number | undefined {
   const date = values[headers.findIndex((name) => /^(?:x-)?date$/i.test(name))]
-  return date?.length === usualChars ? parseHttpDate(date, 0) : undefined
+  return date?.length === usualChars ? dates.parse(date, 0) : undefined
 }
 
 function own(value: string | undefined): string | undefined {

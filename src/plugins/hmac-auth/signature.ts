@@ -70,8 +70,8 @@ export function verifiedText(
 }
 
 /**
- * Returns the value of each named header as received, repeated fields joined, undefined for missing ones. If `request-line` names no header,
- * the request line without its version comes last.
+ * Returns the value of each named header as received, repeated fields joined, undefined for missing ones. If
+ * `request-line` names no header, the request line without its version comes last.
  */
 export function signedValues(
   incoming: PluginRequest['incoming'],
