@@ -27,7 +27,7 @@ const openPaths: ReadonlySet<string> = new Set(['/health', '/ready'])
 const methods = 'GET,HEAD,PUT,PATCH,POST,DELETE'
 const requestHeaders =
   'Content-Type, Authorization, Kong-Admin-Token, If-Match, If-None-Match, Last-Event-ID, X-Request-ID, X-Troop-Wait'
-const replyHeaders = 'ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-Troop-Lagging'
+const replyHeaders = 'ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-Troop-Lagging, X-Troop-Warning'
 
 /**
  * Refuses foreign hosts and origins (403) and wrong tokens (401). A token proves that no foreign page sends the request, so

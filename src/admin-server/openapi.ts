@@ -103,6 +103,7 @@ const responseHeaders: Readonly<Record<ResponseHeader, { schema: Schema; says: s
     says: 'how many of the registered nodes have the change: `2/3`',
   },
   'X-Troop-Lagging': { schema: text, says: 'names of the nodes that have not; absent when all have' },
+  'X-Troop-Warning': { schema: text, says: 'a value that was stored, but will not do what its author means' },
   ETag: { schema: text, says: 'of what is shown of the item' },
 }
 

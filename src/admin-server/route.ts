@@ -46,6 +46,7 @@ export type ResponseHeader =
   | 'X-Troop-Position'
   | 'X-Troop-Applied'
   | 'X-Troop-Lagging'
+  | 'X-Troop-Warning'
   | 'ETag'
 
 export const jsonType = 'application/json'

@@ -6,11 +6,13 @@ import { AdminError } from '../admin-server/errors.ts'
 import { send } from '../admin-server/reply.ts'
 import { actorOf } from '../admin-server/request.ts'
 import type { ActivityView } from '../admin-server/routes/activity.ts'
+import { sendWarnings } from '../admin-server/warning-header.ts'
 import type { Row } from '../base/json.ts'
 import { isUuid } from '../entities/uuid.ts'
 import { type ErrorResponse, invalidOption } from '../gateway/errors.ts'
 import type { Entity } from '../gateway/schema.ts'
 import { gatewayTables } from '../gateway/stored.ts'
+import { describeWarning, type Warning } from '../gateway/warnings.ts'
 import type { Filter, RowSearch, Store } from '../store/store.ts'
 import { EntityReader, keyField, type ModelContext, type Place, tableOf } from './entity-reader.ts'
 import { EntityWriter, type Input } from './entity-writer.ts'
@@ -142,12 +144,14 @@ export class EntityApi {
     const given = status === 204 ? { input: {}, isForm: false } : await readInput(ctx)
     const body = { ...given, hashes: await model.secrets.hashInput(entity, given.input) }
     let shown: Row | null = null
+    let warnings: readonly Warning[] = []
     const run = () =>
       store.write(actorOf(ctx), async (rows) => {
         const writer = new EntityWriter(rows, this.#options, (current) =>
           checkIfMatch(ctx, current && taggedPart(current)),
         )
         shown = await work(writer, ctx.params, body)
+        warnings = writer.warnings
       })
     // Another PUT may have made the row since this one looked for it.
     const written = await run().catch((error) => {
@@ -155,6 +159,7 @@ export class EntityApi {
       throw error
     })
     await deliver(ctx, written, this.#options)
+    sendWarnings(ctx, warnings.map(describeWarning), this.#options.logger)
     if (shown === null) {
       ctx.status = status
       return

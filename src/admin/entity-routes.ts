@@ -179,7 +179,12 @@ function itemRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate
   ]
 }
 
-const writeHeaders: readonly ResponseHeader[] = ['X-Troop-Position', 'X-Troop-Applied', 'X-Troop-Lagging']
+const writeHeaders: readonly ResponseHeader[] = [
+  'X-Troop-Position',
+  'X-Troop-Applied',
+  'X-Troop-Lagging',
+  'X-Troop-Warning',
+]
 const refusals = {
   400: 'What is wrong, by field',
   404: 'There is none',

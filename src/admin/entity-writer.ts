@@ -7,9 +7,10 @@ import { Fault, RecordFaults } from '../gateway/fault.ts'
 import type { Entity } from '../gateway/schema.ts'
 import type { Hashes } from '../gateway/secret-hasher.ts'
 import { toStored } from '../gateway/stored.ts'
+import type { Warning } from '../gateway/warnings.ts'
 import type { Filter, StoreTransaction } from '../store/store.ts'
 import { EntityReader, idOf, keyField, type ModelContext, type Place } from './entity-reader.ts'
-import { refuse, validRow, violation } from './refusal.ts'
+import { refuse, requireValid, violation } from './refusal.ts'
 
 /** The body of a request. */
 export interface Input {
@@ -26,6 +27,8 @@ export type Precondition = (shown: Row | null) => void
 const ttlMax = 100_000_000
 
 export class EntityWriter extends EntityReader {
+  /** About the rows that were written. */
+  readonly warnings: Warning[] = []
   readonly #rows: StoreTransaction
   readonly #precondition: Precondition
 
@@ -104,7 +107,8 @@ export class EntityWriter extends EntityReader {
     const [fields, ttl] = takeTtl(entity, parent ? { ...input, [parent.field]: { id: parent.id } } : input)
     const before = old && takeTtl(entity, old)[0]
     const write = { input: fields, isForm, ...(before && { old: before }) }
-    const row = validRow(await this.context.model.prepare(entity, write, this), entity)
+    const { row, warnings } = requireValid(await this.context.model.prepare(entity, write, this), entity)
+    this.warnings.push(...warnings)
     return ttl === undefined ? row : { ...row, ttl: parseTtl(isForm ? Number(ttl) : ttl) }
   }
 

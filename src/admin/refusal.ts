@@ -32,8 +32,8 @@ export function missing(field: string, key: string): ErrorResponse {
 }
 
 /** @throws {AdminError} if the model refused the input */
-export function validRow(prepared: Prepared, entity: Entity): Row {
-  if (prepared.kind === 'valid') return prepared.row
+export function requireValid(prepared: Prepared, entity: Entity): Extract<Prepared, { kind: 'valid' }> {
+  if (prepared.kind === 'valid') return prepared
   if (prepared.kind === 'unresolved') return refuse(unresolvedReference(prepared.faults))
   // Names of a certificate are looked up before the certificate is checked.
   const snis = entity.name === 'certificates' ? prepared.faults.at('snis') : undefined

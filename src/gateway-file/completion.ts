@@ -65,7 +65,8 @@ export class Completion {
     if (prepared.kind !== 'valid' || faults) return this.#refuse(entry, faults as RecordFaults, shape.fields)
     const row = withoutGenerated(shape.fields, prepared.row, input)
     entry.fields = entity.expires && ttl ? { ...row, ttl } : row
-    if (key) this.#plugins.set(key, row)
+    if (prepared.warnings.length > 0) this.#report.addWarnings(prepared.warnings, source, labelOf(entry))
+    else if (key) this.#plugins.set(key, row)
   }
 
   #refuse(entry: Entry, faults: RecordFaults, fields: Fields): void {

@@ -79,6 +79,13 @@ export class PathLiteral extends FileWarning {
   }
 }
 
+/** The value is valid, but will not do what its author means. */
+export class ValueDoubtful extends FileWarning {
+  constructor(message: string, place: FaultPlace) {
+    super('value-doubtful', message, place)
+  }
+}
+
 /** Would be stored as it is, as a password for instance. */
 export class NotFilled extends FileWarning {
   constructor(variable: string, place: FaultPlace) {

@@ -6,7 +6,8 @@ import { faultText } from '../gateway/errors.ts'
 import { Fault, type FaultRule, type Faults, RecordFaults } from '../gateway/fault.ts'
 import { replacementOf } from '../gateway/plugin-replacements.ts'
 import type { Field, Fields } from '../gateway/schema.ts'
-import { type FileFault, FileInvalid, NotSupported } from './errors.ts'
+import { printPath, type Warning } from '../gateway/warnings.ts'
+import { type FileFault, FileInvalid, NotSupported, ValueDoubtful } from './errors.ts'
 import { findMember, type Member, placeOf } from './places.ts'
 import { parsePlain } from './texts.ts'
 
@@ -57,6 +58,13 @@ export class Report {
 
   add(at: Pick<Member, 'file' | 'offset'>, message: string, hint?: string): void {
     this.addFault(new FileInvalid(message, placeOf(at), hint))
+  }
+
+  addWarnings(warnings: readonly Warning[], source: Member, entity: string): void {
+    for (const { path, message } of warnings) {
+      const place = { ...placeOf(findMember(source.value, path) ?? source), entity, field: printPath(path) }
+      this.addFault(new ValueDoubtful(message, place))
+    }
   }
 
   /** Plugins of other gateways are named together, and so are vaults and lists of entities. */
@@ -151,14 +159,6 @@ function valueAt(value: Json | undefined, path: Path): Json | undefined {
     if (Array.isArray(inner)) return inner[step as number]
     return isObject(inner) && Object.hasOwn(inner, step) ? inner[step] : undefined
   }, value)
-}
-
-/** `config.redis.port`, `paths[1]` */
-function printPath(path: Path): string {
-  return path
-    .map((step) => (typeof step === 'number' ? `[${step}]` : `.${step}`))
-    .join('')
-    .replace(/^\./, '')
 }
 
 /** `oidc (2 times) and saml` */

@@ -15,6 +15,7 @@ import type { References } from './references.ts'
 import { convertForm, fillRow, mergeRow } from './row.ts'
 import type { Entity, Field, Shape } from './schema.ts'
 import { SecretHasher } from './secret-hasher.ts'
+import { findWarnings, type Warning } from './warnings.ts'
 
 export interface Write {
   readonly input: JsonObject
@@ -25,7 +26,7 @@ export interface Write {
 }
 
 export type Prepared =
-  | { readonly kind: 'valid'; readonly row: Row }
+  | { readonly kind: 'valid'; readonly row: Row; readonly warnings: readonly Warning[] }
   | { readonly kind: 'invalid'; readonly faults: RecordFaults }
   /** References by name that lead nowhere. */
   | { readonly kind: 'unresolved'; readonly faults: RecordFaults }
@@ -86,12 +87,14 @@ export class GatewayModel {
 
     const given = old ? mergeRow(shape.fields, old, resolved) : resolved
     const row = fillRow(shape.fields, given, this.#generate)
+    const nowMs = this.#options.clock.now()
     const broken =
-      checkRecord(shape, row, { isUpdate: old !== undefined, nowMs: this.#options.clock.now() }) ??
+      checkRecord(shape, row, { isUpdate: old !== undefined, nowMs }) ??
       (await entity.checkOthers?.(given, references))
     if (broken) return { kind: 'invalid', faults: broken }
     const stored = { ...row, ...(old && { id: old.id ?? null }), ...this.#updatedAt(shape) }
-    return { kind: 'valid', row: entity.normalize?.(stored) ?? stored }
+    const warnings = findWarnings(shape.fields, row, nowMs)
+    return { kind: 'valid', row: entity.normalize?.(stored) ?? stored, warnings }
   }
 
   /** A stored row as replies show it. */

@@ -88,6 +88,11 @@ export interface Field extends Constraints {
   readonly redact?: (value: Json) => Json
   /** Of a list, a map or a record as a whole. A method, so that a check can name the type that its field has. */
   check?(value: Json): Faults | undefined
+  /**
+   * Says why a valid value will not do what its author means, and how to write it. For input that a released version
+   * accepted: it must stay accepted, unless it opens a guard. Not called for null or a reference to a vault.
+   */
+  warn?(value: Json, nowMs: number): string | undefined
   /** The entity that a foreign field refers to. */
   readonly reference?: string
   readonly on_delete?: 'cascade'

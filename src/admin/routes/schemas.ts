@@ -7,7 +7,7 @@ import { commonHelp, entityHelp } from '../help/entity-help.ts'
 import { findHelp, withHelp } from '../help/help.ts'
 import { pluginHelp, sharedHelp } from '../help/plugin-help.ts'
 import { readInput } from '../input.ts'
-import { refuse, validRow } from '../refusal.ts'
+import { refuse, requireValid } from '../refusal.ts'
 
 export function schemaRoutes(model: GatewayModel): readonly Route[] {
   // Fixed words come first: /schemas/plugins/validate is no plugin called validate.
@@ -27,7 +27,7 @@ export function schemaRoutes(model: GatewayModel): readonly Route[] {
         const name = ctx.params.entity as string
         const entity = model.entities.get(name) ?? unknown('entity', name)
         const { input } = await readInput(ctx)
-        validRow(await model.prepare(entity, { input }), entity)
+        requireValid(await model.prepare(entity, { input }), entity)
         send(ctx, 200, { message: 'schema validation successful' })
       },
     },

@@ -1,0 +1,54 @@
+// Values that are valid but doubtful are stored, and their author hears of them.
+import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.ts'
+import { systemRandom } from '../../src/base/random.ts'
+import { list, record, text } from '../../src/gateway/fields.ts'
+import { GatewayModel } from '../../src/gateway/gateway.ts'
+import { readGateway } from '../../src/gateway-file/gateway-file.ts'
+import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
+
+const word = text({ warn: (value: string) => (value.includes('!') ? `${value} is loud` : undefined) })
+const plugins = [{ name: 'words', fields: { config: record({ words: list(word) }) } }]
+
+describe('a doubtful value', () => {
+  let admin: GatewayAdmin
+  before(async () => {
+    admin = await startGatewayAdminOnPostgres({ plugins })
+  })
+  after(() => admin.stop())
+
+  const put = (words: string[]) =>
+    fetch(`${admin.origin}/plugins/mine`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'words', config: { words } }),
+    })
+
+  it('is stored, and named in X-Troop-Warning', async () => {
+    const response = await put(['calm', 'hey!'])
+    expect(response.status).to.equal(200)
+    expect(response.headers.get('x-troop-warning')).to.equal('config.words[1]: hey! is loud')
+    expect((await put(['calm'])).headers.has('x-troop-warning')).to.equal(false)
+  })
+
+  it('is escaped and bounded in the header', async () => {
+    const escaped = await put(['東\r\n!'])
+    expect(escaped.headers.get('x-troop-warning')).to.equal('config.words[0]: \\u6771\\u000d\\u000a! is loud')
+    const many = await put(Array.from({ length: 100 }, () => '!'.repeat(1000)))
+    expect(many.status).to.equal(200)
+    expect(many.headers.get('x-troop-warning')).to.have.length.below(6000)
+  })
+
+  it('is a warning with its line at each place in a file', async () => {
+    const service = (name: string) =>
+      `- name: ${name}\n  host: h\n  plugins:\n  - name: words\n    config:\n      words: [hey!]\n`
+    const bytes = Buffer.from(`_format_version: "3.0"\nservices:\n${service('a')}${service('b')}`)
+    const model = new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
+    const { errors, warnings } = await readGateway([{ name: 'kong.yml', bytes }], { model, environment: {} })
+    expect(errors).to.deep.equal([])
+    expect(warnings.map(String)).to.deep.equal([
+      'kong.yml:8: plugin words on service a, config.words[0]: hey! is loud',
+      'kong.yml:14: plugin words on service b, config.words[0]: hey! is loud',
+    ])
+  })
+})
