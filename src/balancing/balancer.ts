@@ -1,9 +1,10 @@
 // Chooses between the addresses of one upstream, in one worker.
+import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { HashRing } from './hash-ring.ts'
-import { type Report, reportOf } from './health.ts'
+import { type Outcome, outcomeOf, statusFailure } from './health.ts'
 import { TargetAddress } from './target-address.ts'
-import { type BalancerSettings, isEnough, type UpstreamState } from './upstream-state.ts'
+import { type BalancerSettings, isEnough, type RequestNews, type UpstreamState } from './upstream-state.ts'
 import { Wheel } from './wheel.ts'
 
 /**
@@ -13,13 +14,16 @@ import { Wheel } from './wheel.ts'
 const comparedMax = 16
 /** Turns of the wheel that a retry takes to find an address that was not tried, before it takes the next one in order. */
 const turnsMax = 8
+/** Time between two messages about failures of one address. A message for each request would keep the main thread busy. */
+const newsIntervalMs = 1000
 
 export interface BalancerOptions {
   /** From 1. */
   readonly worker: number
   readonly random: Pick<Random, 'fraction'>
-  /** Called when a request has changed the verdict of an address. */
-  readonly onVerdict: (address: TargetAddress, report: Report) => void
+  readonly clock: Pick<Clock, 'monotonic'>
+  /** Called for each request that changes the verdict of an address, and for some that fail. */
+  readonly onNews: (address: TargetAddress, news: RequestNews) => void
 }
 
 export class Balancer {
@@ -107,14 +111,23 @@ export class Balancer {
 
   /** Records the status of a response. */
   onStatus(address: TargetAddress, status: number): void {
-    const report = reportOf(status, this.#state.settings.passive)
-    if (report) this.report(address, report)
+    const outcome = outcomeOf(status, this.#state.settings.passive)
+    if (outcome) this.report(address, outcome)
+    else if (status >= 500) this.#tell(address, { outcome: statusFailure(status), isNewVerdict: false })
   }
 
-  report(address: TargetAddress, report: Report): void {
-    if (!address.memory.report(report, this.#state.settings.passive.limits[report])) return
-    Atomics.add(this.#epoch, 0, 1)
-    this.#options.onVerdict(address, report)
+  report(address: TargetAddress, outcome: Outcome): void {
+    const { report } = outcome
+    const isNewVerdict = address.memory.report(report, this.#state.settings.passive.limits[report])
+    if (isNewVerdict) Atomics.add(this.#epoch, 0, 1)
+    if (isNewVerdict || report !== 'success') this.#tell(address, { outcome, isNewVerdict })
+  }
+
+  #tell(address: TargetAddress, news: RequestNews): void {
+    const now = this.#options.clock.monotonic()
+    if (!news.isNewVerdict && now - address.toldAt < newsIntervalMs) return
+    address.toldAt = now
+    this.#options.onNews(address, news)
   }
 
   #findAvailable(epoch: number): void {

@@ -1,9 +1,10 @@
 // The upstreams of a worker, by name. The main thread sends each change (health-monitor.ts), and counts its messages in shared
 // memory: a worker reads all of them before it looks for an upstream, so it never misses one that a write has returned for.
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
+import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { Balancer } from './balancer.ts'
-import type { ToWorker, UpstreamState, VerdictChange } from './upstream-state.ts'
+import type { FromWorker, ToWorker, UpstreamState } from './upstream-state.ts'
 
 /** A worker's end of the connection to the main thread. */
 export interface BalancingEnd {
@@ -17,6 +18,7 @@ export interface BalancingOptions {
   /** From 1. */
   readonly worker: number
   readonly random: Random
+  readonly clock: Clock
 }
 
 export class Balancing {
@@ -71,12 +73,13 @@ export class Balancing {
   }
 
   #createBalancer(upstream: UpstreamState): Balancer {
-    const { end, worker, random } = this.#options
+    const { end, worker, random, clock } = this.#options
     return new Balancer(upstream, {
       worker,
       random,
-      onVerdict: ({ id }, report) =>
-        end.port.postMessage({ upstream: upstream.id, address: id, report } satisfies VerdictChange),
+      clock,
+      onNews: ({ id }, news) =>
+        end.port.postMessage({ upstream: upstream.id, address: id, ...news } satisfies FromWorker),
     })
   }
 }

@@ -5,7 +5,7 @@ import type { BalancingEnd } from './balancing.ts'
 import type { MonitoredAddress } from './monitored-address.ts'
 import { MonitoredUpstream, type MonitoredUpstreamDeps, type UpstreamRows } from './monitored-upstream.ts'
 import { type NameResolver, TargetResolver } from './target-resolver.ts'
-import type { ToWorker, VerdictChange } from './upstream-state.ts'
+import type { FromWorker, ToWorker } from './upstream-state.ts'
 
 export interface HealthMonitorOptions
   extends Pick<MonitoredUpstreamDeps, 'workers' | 'clock' | 'logger' | 'tlsFor'> {
@@ -78,7 +78,7 @@ export class HealthMonitor {
     this.disconnect(worker)
     const { port1: port, port2 } = new MessageChannel()
     const sent = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
-    port.on('message', (change: VerdictChange) => this.#onVerdict(change))
+    port.on('message', (message: FromWorker) => this.#receive(message))
     port.unref()
     this.#workers.set(worker, { port, sent: new Int32Array(sent) })
     const set = [...this.#upstreams.values()].map(({ state }) => state)
@@ -121,10 +121,12 @@ export class HealthMonitor {
     for (const worker of this.#workers.values()) post(worker, message)
   }
 
-  #onVerdict({ upstream: id, address: addressId, report }: VerdictChange): void {
+  #receive({ upstream: id, address: addressId, outcome, isNewVerdict }: FromWorker): void {
     const upstream = this.#upstreams.get(id)
     const address = upstream?.findAddress(addressId)
-    if (address) upstream?.onVerdict(address, 'request', report)
+    if (!upstream || !address) return
+    address.recordOutcome('request', outcome)
+    if (isNewVerdict) upstream.onVerdict(address, 'request', outcome)
   }
 
   #isSettled(): boolean {

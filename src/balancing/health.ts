@@ -14,10 +14,27 @@ export interface Checks {
   readonly unhealthyStatuses: readonly number[]
 }
 
+/** A report of a failure, with a text for people, such as `status 503`. */
+export interface Failure {
+  readonly report: Exclude<Report, 'success'>
+  readonly reason: string
+}
+
+export const success = { report: 'success' } as const
+
+export type Outcome = typeof success | Failure
+
 /** Returns undefined for a status in neither list. */
-export function reportOf(status: number, { healthyStatuses, unhealthyStatuses }: Checks): Report | undefined {
-  if (healthyStatuses.includes(status)) return 'success'
-  return unhealthyStatuses.includes(status) ? 'http' : undefined
+export function outcomeOf(
+  status: number,
+  { healthyStatuses, unhealthyStatuses }: Checks,
+): Outcome | undefined {
+  if (healthyStatuses.includes(status)) return success
+  return unhealthyStatuses.includes(status) ? statusFailure(status) : undefined
+}
+
+export function statusFailure(status: number): Failure {
+  return { report: 'http', reason: `status ${status}` }
 }
 
 /** While `down`, bits 1 to 8 count successes. Else three counters of 8 bits each count failures. */

@@ -1,10 +1,10 @@
 // An address of an upstream as the main thread sees it: with its probes.
 import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../base/clock.ts'
-import type { Outage } from '../base/cluster-activity.ts'
+import type { AddressFailure, Outage } from '../base/cluster-activity.ts'
 import type { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import { AddressMemory } from './address-memory.ts'
-import type { Report } from './health.ts'
+import type { Outcome, Report } from './health.ts'
 import { probe } from './probe.ts'
 import type { ProbeSettings } from './upstream-settings.ts'
 import type { AddressState } from './upstream-state.ts'
@@ -16,7 +16,7 @@ export interface ProbeContext {
   readonly limiter: ConcurrencyLimiter
   readonly clock: Clock
   /** A probe has changed the verdict. */
-  onVerdict(address: MonitoredAddress, report: Report): void
+  onVerdict(address: MonitoredAddress, outcome: Outcome): void
 }
 
 /** Bounds the memory of an address that flaps. */
@@ -31,6 +31,8 @@ export class MonitoredAddress {
   state: AddressState
   /** True while a verdict by hand keeps the address out. */
   isMarked = false
+  /** It stays after the address has recovered. */
+  lastFailure: AddressFailure | undefined
   readonly #context: () => ProbeContext
   /** Of the memory, after the last probe that failed. */
   #countsOfProbes = 0
@@ -62,6 +64,12 @@ export class MonitoredAddress {
     return this.#outages?.filter(({ to }) => to === null || to > sinceMs) ?? []
   }
 
+  recordOutcome(by: 'probe' | 'request', outcome: Outcome): void {
+    if (outcome.report === 'success') return
+    const at = this.#context().clock.now()
+    this.lastFailure = { at, by, failure: outcome.report, reason: outcome.reason }
+  }
+
   /** Begins or ends an outage, as the verdict says. */
   recordVerdict(by: string, report: Report | undefined): void {
     const { outages } = this
@@ -80,15 +88,19 @@ export class MonitoredAddress {
     const { clock, limiter, settings, tls } = this.#context()
     const startedAt = clock.monotonic()
     const timer = this.#timer
-    const report = await limiter.run(() => probe({ ...this.state, settings, tls, clock }))
+    const outcome = await limiter.run(() => probe({ ...this.state, settings, tls, clock }))
     // A request has changed the verdict meanwhile, which restarts the interval.
     if (this.#isStopped || this.#timer !== timer) return
-    const context = this.#context()
-    const counts = report && (report !== 'success' || this.#endsFailures)
-    if (counts && this.memory.report(report, context.settings.checks.limits[report]))
-      context.onVerdict(this, report)
+    if (outcome) this.recordOutcome('probe', outcome)
+    if (outcome && this.#count(outcome.report)) this.#context().onVerdict(this, outcome)
     else this.scheduleProbe(startedAt)
-    if (report !== 'success') this.#countsOfProbes = this.memory.counts
+    if (outcome?.report !== 'success') this.#countsOfProbes = this.memory.counts
+  }
+
+  /** Returns true if the report of a probe has changed the verdict. */
+  #count(report: Report): boolean {
+    if (report === 'success' && !this.#endsFailures) return false
+    return this.memory.report(report, this.#context().settings.checks.limits[report])
   }
 
   /**

@@ -3,11 +3,11 @@ import type { ConnectionOptions } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
 import { formatAddress, parseAddress } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
-import type { Outage } from '../base/cluster-activity.ts'
+import type { AddressFailure, Outage } from '../base/cluster-activity.ts'
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logger.ts'
-import type { Report } from './health.ts'
+import type { Outcome } from './health.ts'
 import { MonitoredAddress, type ProbeContext } from './monitored-address.ts'
 import type { ResolvedAddress, TargetResolver } from './target-resolver.ts'
 import { type UpstreamSettings, upstreamSettings } from './upstream-settings.ts'
@@ -75,6 +75,7 @@ export interface AddressReport {
   readonly since: number
   readonly isHealthy: boolean
   readonly outages: readonly Outage[]
+  readonly lastFailure?: AddressFailure
 }
 
 export class MonitoredUpstream {
@@ -115,7 +116,7 @@ export class MonitoredUpstream {
     this.#probes = {
       ...{ settings: probe, clock, limiter: new ConcurrencyLimiter(probe.concurrency) },
       tls: () => tlsFor(balancer.clientCertificate),
-      onVerdict: (address, report) => this.onVerdict(address, 'probe', report),
+      onVerdict: (address, outcome) => this.onVerdict(address, 'probe', outcome),
     }
     const texts = new Set(targets.map(({ target }) => String(target)))
     for (const [text, target] of this.#targets) if (!texts.has(text)) this.#removeTarget(text, target)
@@ -129,14 +130,15 @@ export class MonitoredUpstream {
   }
 
   /** Logs a new verdict, and lets the workers see it. */
-  onVerdict(address: MonitoredAddress, by: 'probe' | 'request' | 'admin', report?: Report): void {
+  onVerdict(address: MonitoredAddress, by: 'probe' | 'request' | 'admin', outcome?: Outcome): void {
     this.raiseEpoch()
-    address.recordVerdict(by, report)
+    address.recordVerdict(by, outcome?.report)
     address.scheduleProbe()
     address.isMarked &&= by === 'admin'
     const { host, port, address: ip } = address.state
     const fields = { upstream: this.#name, target: formatAddress({ host, port }), address: ip, by }
-    if (address.memory.isDown) this.#deps.logger.warn('a target is unhealthy', fields)
+    const cause = outcome && outcome.report !== 'success' && { reason: outcome.reason }
+    if (address.memory.isDown) this.#deps.logger.warn('a target is unhealthy', { ...fields, ...cause })
     else this.#deps.logger.info('a target is healthy again', fields)
   }
 
@@ -217,9 +219,10 @@ export class MonitoredUpstream {
             outages: [],
           },
         ]
-      return [...addresses].map(([address, { state, memory, outages, createdAt: since }]) => ({
+      return [...addresses].map(([address, { state, memory, outages, lastFailure, createdAt: since }]) => ({
         ...{ ...common, address, weight: state.weight, open: memory.open, since, outages },
         isHealthy: state.weight === 0 || !memory.isDown,
+        ...(lastFailure && { lastFailure }),
       }))
     })
   }

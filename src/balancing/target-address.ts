@@ -11,6 +11,8 @@ export class TargetAddress implements RingEntry {
   /** The same object stays valid when the weight changes, as its connections do. */
   weight: number
   readonly memory: AddressMemory
+  /** When this worker last told the main thread about a request, on the monotonic clock. */
+  toldAt = Number.NEGATIVE_INFINITY
 
   constructor({ id, host, address, port, weight, memory }: AddressState) {
     this.id = id

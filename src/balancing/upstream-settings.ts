@@ -10,6 +10,8 @@ export interface ProbeSettings {
   /** For connecting, and then again for the response. */
   readonly timeoutMs: number
   readonly concurrency: number
+  /** The host that requests name in place of the target's own, and so probes do. */
+  readonly hostHeader: string | undefined
   readonly serverName: string | undefined
   readonly verifiesTls: boolean
   /** Between two probes of a healthy address; 0 for none. */
@@ -33,8 +35,10 @@ export interface UpstreamSettings {
 export function upstreamSettings(row: Row, certificate: Row | null): UpstreamSettings {
   const { active, passive, threshold } = objectOf(row.healthchecks)
   const passiveChecks = checksOf(objectOf(passive))
+  const hostHeader = (row.host_header as string | null) ?? undefined
   const probe = {
     ...probeSettings(objectOf(active)),
+    hostHeader,
     requestsReset: passiveChecks.limits.success > 0,
   }
   const { http, tcp, timeout } = passiveChecks.limits
@@ -49,7 +53,7 @@ export function upstreamSettings(row: Row, certificate: Row | null): UpstreamSet
       cookiePath: String(row.hash_on_cookie_path ?? '/'),
       slots: Number(row.slots ?? 10_000),
       threshold: Number(threshold ?? 0),
-      hostHeader: (row.host_header as string | null) ?? undefined,
+      hostHeader,
       clientCertificate: certificate
         ? { certificate: String(certificate.cert), key: String(certificate.key) }
         : undefined,
@@ -71,7 +75,7 @@ function sourceOf(row: Row, field: 'hash_on' | 'hash_fallback'): HashSource {
 /** For a timeout of 0. */
 const unlimitedMs = 60_000
 
-function probeSettings(active: JsonObject): Omit<ProbeSettings, 'requestsReset'> {
+function probeSettings(active: JsonObject): Omit<ProbeSettings, 'hostHeader' | 'requestsReset'> {
   const seconds = (value: unknown) => Number(value ?? 0) * 1000
   return {
     type: (active.type ?? 'http') as ProbeSettings['type'],

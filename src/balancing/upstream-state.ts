@@ -1,5 +1,5 @@
 // An upstream as the main thread describes it to the workers.
-import type { Checks, Report } from './health.ts'
+import type { Checks, Outcome } from './health.ts'
 
 export type Algorithm = 'round-robin' | 'least-connections' | 'latency' | 'consistent-hashing'
 
@@ -73,9 +73,14 @@ export interface ToWorker {
   readonly removed: readonly string[]
 }
 
-/** A request has changed the verdict of an address. */
-export interface VerdictChange {
+/** What a worker tells about a request that has failed, or has changed the verdict of an address. */
+export interface RequestNews {
+  readonly outcome: Outcome
+  readonly isNewVerdict: boolean
+}
+
+export interface FromWorker extends RequestNews {
+  /** Ids. */
   readonly upstream: string
   readonly address: number
-  readonly report: Report
 }

@@ -143,6 +143,17 @@ export type Outage = {
   readonly failure: string | null
 }
 
+/** A probe or a request that has failed at an address. */
+export type AddressFailure = {
+  readonly at: number
+  /** `probe` or `request`. */
+  readonly by: string
+  /** `tcp`, `timeout` or `http`. */
+  readonly failure: string
+  /** A text for people, such as `status 503` or `TLS failed: self-signed certificate`. */
+  readonly reason: string
+}
+
 /** One address of a target. A target whose name has no address is listed once, without one. */
 export type TargetState = {
   readonly id: string
@@ -156,6 +167,8 @@ export type TargetState = {
   readonly unhealthy_on: readonly string[]
   /** Those of the last hour, as the first of these nodes saw them, or else the node that answers. */
   readonly outages: readonly Outage[]
+  /** The newest one that these nodes know, or else that any node knows. It stays after the address has recovered. */
+  readonly last_failure?: AddressFailure & { readonly node: string }
 }
 
 export type TargetList = Unanswered & {

@@ -76,7 +76,12 @@ class ProxyWorker implements WorkerMethods {
     this.#logger = logger
     this.#routes = new RouteTables(logger.scope('proxy'))
     this.#counters = new Float64Array(stats.proxy)
-    this.#balancing = new Balancing({ end: setup.balancing, worker: setup.number, random: systemRandom })
+    this.#balancing = new Balancing({
+      end: setup.balancing,
+      worker: setup.number,
+      random: systemRandom,
+      clock: systemClock,
+    })
     this.#pluginActivity = new PluginActivityTracker(setup.pluginActivity)
     this.#subjects = forEachKind(
       (kind) =>

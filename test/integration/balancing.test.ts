@@ -72,15 +72,21 @@ describe('balancing', () => {
   beforeEach(async () => {
     lines.length = 0
     dns = await new DnsServer().start()
+    const resolver = new HostResolver({ clock: fairClock, servers: [dns.address] })
     monitor = new HealthMonitor({
-      resolver: new HostResolver({ clock: fairClock, servers: [dns.address] }),
+      resolver,
       ...{ workers: 1, clock: fairClock, logger: collect(lines), tlsFor: () => ({}) },
     })
-    const balancing = new Balancing({ end: monitor.connect(1), worker: 1, random: systemRandom })
+    const balancing = new Balancing({
+      end: monitor.connect(1),
+      worker: 1,
+      random: systemRandom,
+      clock: fairClock,
+    })
     const tlsContext = new UpstreamTlsContext({ authorities: certificate })
     freshness = new Deadline(deadlineBuffer(), fairClock)
     freshness.set({ monotonic: Number.POSITIVE_INFINITY, wall: Number.POSITIVE_INFINITY })
-    gateway = await new TestGateway({ outbound: { balancing, freshness, tlsContext } }).start()
+    gateway = await new TestGateway({ outbound: { balancing, freshness, tlsContext, resolver } }).start()
     const service = gateway.add('services', {
       host: 'up',
       retries: 2,
@@ -158,6 +164,7 @@ describe('balancing', () => {
     expect(targets[1]?.requests.map(({ body }) => body)).to.deep.equal(Array(10).fill('order'))
     expect(healths()).to.deep.equal(['UNHEALTHY', 'HEALTHY'])
     await until(() => lines.some(({ sentence }) => sentence === 'a target is unhealthy'))
+    expect(lines[0]?.fields.reason).to.equal(`connect ECONNREFUSED 127.0.0.1:${targets[0]?.port}`)
     const logged = gateway.lines.map(({ sentence, fields }) => `${sentence}: ${fields.upstream}`)
     expect(logged).to.deep.equal([`an upstream fails: http://127.0.0.1:${targets[0]?.port}`])
   })
@@ -235,6 +242,7 @@ describe('balancing', () => {
     const [first] = targets as [Target]
     first.status = 503
     await until(() => healths()[0] === 'UNHEALTHY')
+    expect(lines[0]?.fields).to.include({ by: 'probe', reason: 'status 503' })
     const probe = first.probes[0]
     expect([probe?.url, probe?.headers['x-probe'], probe?.headers.host]).to.deep.equal([
       '/up',

@@ -1,5 +1,6 @@
 // Probes of each type, against real servers.
 import { once } from 'node:events'
+import http2 from 'node:http2'
 import net, { type AddressInfo, type Server, type Socket } from 'node:net'
 import tls from 'node:tls'
 import { expect } from 'chai'
@@ -10,9 +11,6 @@ import { upstreamRow } from '../support/balanced.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { GrpcServer, tlsCredentials } from '../support/grpc-server.ts'
-
-/** No program may listen there but root's. */
-const closedPort = 1
 
 describe('a probe', () => {
   let servers: Server[]
@@ -30,6 +28,13 @@ describe('a probe', () => {
     return (server.address() as AddressInfo).port
   }
 
+  async function closedPort(): Promise<number> {
+    const server = net.createServer()
+    const port = await serve(server)
+    await once(server.close(), 'close')
+    return port
+  }
+
   /** @param answer  what the server sends after a request; undefined for nothing */
   const httpServer = (answer: string | undefined, received: string[] = []) =>
     serve(net.createServer((socket) => respond(socket, answer, received)))
@@ -42,10 +47,17 @@ describe('a probe', () => {
     })
   }
 
-  function check(port: number, active: JsonObject = {}, options: Partial<ProbeOptions> = {}) {
+  const check = async (...given: Parameters<typeof run>) => (await run(...given))?.report
+
+  function run(
+    port: number,
+    active: JsonObject = {},
+    options: Partial<ProbeOptions> = {},
+    row: JsonObject = {},
+  ) {
     const statuses = { healthy: { http_statuses: [200] }, unhealthy: { http_statuses: [500] } }
     const { probe: settings } = upstreamSettings(
-      upstreamRow('u', { healthchecks: { active: { timeout: 0.2, ...statuses, ...active } } }),
+      upstreamRow('u', { ...row, healthchecks: { active: { timeout: 0.2, ...statuses, ...active } } }),
       null,
     )
     const tls = () => ({ ca: certificate })
@@ -76,15 +88,59 @@ describe('a probe', () => {
     ])
   })
 
+  it('names one host: that of its headers, else that of requests, else the target', async () => {
+    const received: string[] = []
+    const port = await httpServer('HTTP/1.1 200 OK\r\n\r\n', received)
+    await run(port, { headers: { host: ['own.test'] } }, {}, { host_header: 'shop.test' })
+    await run(port, {}, {}, { host_header: 'shop.test' })
+    await run(port, {}, { host: '::1' })
+    expect(received.map((head) => head.match(/^host: .*/gim))).to.deep.equal([
+      ['Host: own.test'],
+      ['Host: shop.test'],
+      ['Host: [::1]'],
+    ])
+  })
+
+  it('names the host of requests in TLS and to gRPC servers, which also get its headers', async () => {
+    const server = http2.createSecureServer({ cert: certificate, key: certificateKey })
+    const seen: unknown[] = []
+    server.on('secureConnection', ({ servername }) => seen.push(servername))
+    server.on('stream', (stream, headers) => {
+      seen.push(headers[':scheme'], headers[':authority'], headers.authorization)
+      stream.respond({ 'grpc-status': 12 }, { endStream: true })
+    })
+    const active = { type: 'grpcs', timeout: 5, headers: { Authorization: ['key'], Connection: ['close'] } }
+    const row = { host_header: 'localhost:8443' }
+    expect(await check(await serve(server), active, { host: '127.0.0.1' }, row)).to.equal('success')
+    expect(seen).to.deep.equal(['localhost', 'https', 'localhost:8443', 'key'])
+  })
+
+  it('says why it has failed', async () => {
+    const untrusted = await serve(tls.createServer({ cert: certificate, key: certificateKey }))
+    const closed = await closedPort()
+    const outcomes = [
+      await run(closed, { type: 'https', timeout: 5 }),
+      await run(untrusted, { type: 'https', timeout: 5 }, { tls: () => ({}) }),
+      await run(await httpServer('HTTP/1.1 500 Oh\r\n\r\n')),
+      await run(await httpServer(undefined)),
+    ]
+    expect(outcomes).to.deep.equal([
+      { report: 'tcp', reason: `connect ECONNREFUSED 127.0.0.1:${closed}` },
+      { report: 'tcp', reason: 'TLS failed: self-signed certificate' },
+      { report: 'http', reason: 'status 500' },
+      { report: 'timeout', reason: 'no response within 200 ms' },
+    ])
+  })
+
   it('tells refused connections, silence and closed connections apart', async () => {
-    expect(await check(closedPort)).to.equal('tcp')
+    expect(await check(await closedPort())).to.equal('tcp')
     expect(await check(await httpServer(undefined))).to.equal('timeout')
     expect(await check(await httpServer(''))).to.equal('tcp')
   })
 
   it('of type tcp only connects', async () => {
     expect(await check(await httpServer(undefined), { type: 'tcp' })).to.equal('success')
-    expect(await check(closedPort, { type: 'tcp' })).to.equal('tcp')
+    expect(await check(await closedPort(), { type: 'tcp' })).to.equal('tcp')
   })
 
   it('of type https verifies the certificate, unless it is told not to', async () => {

@@ -252,7 +252,7 @@ export class SimulatedNode {
     const outbound = hasTargets
       ? new SimulatedOutbound({
           ...{ process: this.process, scheduler: server.scheduler, random, onSend, freshness },
-          balancing: new Balancing({ end: this.#upstreams.connect(number), worker: number, random }),
+          balancing: new Balancing({ end: this.#upstreams.connect(number), worker: number, random, clock }),
         })
       : undefined
     const gateway = createProxy({

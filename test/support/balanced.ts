@@ -4,9 +4,10 @@ import { AddressMemory } from '../../src/balancing/address-memory.ts'
 import { Balancer } from '../../src/balancing/balancer.ts'
 import type { TargetAddress } from '../../src/balancing/target-address.ts'
 import { upstreamSettings } from '../../src/balancing/upstream-settings.ts'
-import type { AddressState, UpstreamState } from '../../src/balancing/upstream-state.ts'
+import type { AddressState, RequestNews, UpstreamState } from '../../src/balancing/upstream-state.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { seededRandom } from '../simulation/chance.ts'
+import { ManualClock } from './manual-clock.ts'
 
 export interface GivenChecks {
   readonly active?: JsonObject
@@ -57,11 +58,13 @@ export class SharedUpstream {
       memory: AddressMemory.bufferFor(workers),
     }))
     this.memories = this.#addresses.map(({ memory }) => new AddressMemory(memory))
-    const onVerdict = ({ address, memory }: TargetAddress) =>
-      void this.changes.push(`${address} ${memory.isDown ? 'down' : 'up'}`)
+    const onNews = ({ address, memory }: TargetAddress, { isNewVerdict }: RequestNews) => {
+      if (isNewVerdict) this.changes.push(`${address} ${memory.isDown ? 'down' : 'up'}`)
+    }
+    const clock = new ManualClock()
     this.balancers = Array.from(
       { length: workers },
-      (_, i) => new Balancer(this.state(), { worker: i + 1, random: seededRandom(i), onVerdict }),
+      (_, i) => new Balancer(this.state(), { worker: i + 1, random: seededRandom(i), clock, onNews }),
     )
   }
 

@@ -128,6 +128,7 @@ describe('activity of a cluster', () => {
     await until(async () => (await stateOf()).outages.length > 0)
     expect(await stateOf()).to.deep.include({ target, address: target, unhealthy_on: [names[1]] })
     expect((await stateOf()).outages[0]).to.include({ to: null, by: 'request', failure: 'http' })
+    expect((await stateOf()).last_failure).to.include({ node: names[1], by: 'request', reason: 'status 500' })
     expect((await read('/cluster/upstreams')).data).to.deep.equal([
       { id, name: 'pool', targets: 1, unhealthy: [target] },
     ])

@@ -140,10 +140,13 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
       parameters: [queryParameter('upstream', 'its id; needed', text)],
       members: {
         data: listOf(
-          objectOf({
-            ...{ id: text, target: text, address: nullable('string'), weight: count, open_requests: count },
-            ...{ since: time, unhealthy_on: listOf(text), outages: listOf({ type: 'object' }) },
-          }),
+          objectOf(
+            {
+              ...{ id: text, target: text, address: nullable('string'), weight: count, open_requests: count },
+              ...{ since: time, unhealthy_on: listOf(text), outages: listOf({ type: 'object' }) },
+            },
+            { last_failure: objectOf({ at: time, node: text, by: text, failure: text, reason: text }) },
+          ),
         ),
         nodes: count,
       },

@@ -2,6 +2,7 @@
 import type { ActivityView, ChangePage } from '../../admin-server/routes/activity.ts'
 import type { Clock } from '../../base/clock.ts'
 import {
+  type AddressFailure,
   errorShareMax,
   type MemberList,
   type MemberState,
@@ -10,6 +11,7 @@ import {
   type RouteTraffic,
   type RouteTrafficList,
   type TargetList,
+  type TargetState,
   type Traffic,
   type Unanswered,
   type UpstreamList,
@@ -147,6 +149,7 @@ export class ClusterActivity implements ActivityView {
           since,
           unhealthy_on: unhealthy.map(({ node }) => node),
           outages,
+          ...lastFailureOf(unhealthy.length > 0 ? unhealthy : views),
         }
       },
     )
@@ -187,6 +190,14 @@ function timesOf({ position, event }: Transaction, replies: Replies<readonly Arr
   ]
   const nodes = Object.fromEntries(times.map(([node, at]) => [node, Math.max(0, Math.round(at - event.at))]))
   return { writer: written?.node ?? null, nodes }
+}
+
+function lastFailureOf(
+  views: readonly { readonly node: string; readonly lastFailure?: AddressFailure }[],
+): Pick<TargetState, 'last_failure'> {
+  const failures = views.flatMap(({ node, lastFailure }) => (lastFailure ? { ...lastFailure, node } : []))
+  const [newest] = failures.sort((one, other) => other.at - one.at)
+  return newest ? { last_failure: newest } : {}
 }
 
 function sumRecent(parts: readonly RecentCounts[], boundsMs: readonly number[]): RecentTraffic {

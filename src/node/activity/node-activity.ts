@@ -42,6 +42,9 @@ export const activityReplies = {
       outages: z
         .array(z.object({ from: z.number(), to: z.number().nullable(), by: z.string(), failure: name }))
         .readonly(),
+      lastFailure: z
+        .object({ at: z.number(), by: z.string(), failure: z.string(), reason: z.string() })
+        .exactOptional(),
     }),
   ),
 }

@@ -1,9 +1,10 @@
 // A request to an upstream with several targets: chooses the target of each attempt, and reports the outcome to its health.
 import type { Balancer } from '../../balancing/balancer.ts'
 import { hashValue } from '../../balancing/hash-value.ts'
-import type { Report } from '../../balancing/health.ts'
+import type { Failure } from '../../balancing/health.ts'
 import type { TargetAddress } from '../../balancing/target-address.ts'
 import type { Clock } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { UpstreamFailed, UpstreamFailureReason } from '../errors.ts'
 import type { Upstream } from '../upstream.ts'
@@ -20,7 +21,7 @@ export interface BalancingContext {
 }
 
 /** Others are no fault of the target, but of this node. */
-const reports: Partial<Record<UpstreamFailureReason, Report>> = {
+const reports: Partial<Record<UpstreamFailureReason, Failure['report']>> = {
   refused: 'tcp',
   tls: 'tcp',
   broken: 'tcp',
@@ -102,14 +103,22 @@ export class BalancedRequest {
     this.#balancer.onStatus(this.#target, status)
   }
 
-  onFailure({ reason, cause }: UpstreamFailed): void {
-    // Only a client whose body does not fit its length breaks a request without a cause.
-    const report = reason === 'broken' && !cause ? undefined : reports[reason]
-    if (report && this.#target) this.#balancer.report(this.#target, report)
+  onFailure(error: UpstreamFailed): void {
+    const failure = targetFailure(error)
+    if (failure && this.#target) this.#balancer.report(this.#target, failure)
   }
 
   release(): void {
     if (this.#isOpen && this.#target) this.#balancer.end(this.#target)
     this.#isOpen = false
   }
+}
+
+/** Returns undefined if the target is not at fault. */
+function targetFailure({ reason, cause, message }: UpstreamFailed): Failure | undefined {
+  const report = reports[reason]
+  // Without a cause, the client's body did not fit its length, or the target was out before it got anything.
+  if (!report || (!cause && (reason === 'broken' || reason === 'refused'))) return undefined
+  const text = cause ? describeError(cause) : message
+  return { report, reason: reason === 'tls' ? `TLS failed: ${text}` : text }
 }

@@ -32,7 +32,7 @@ describe('HealthMonitor', () => {
   afterEach(() => monitor.stop())
 
   const connect = (worker: number) =>
-    new Balancing({ end: monitor.connect(worker), worker, random: seededRandom(worker) })
+    new Balancing({ end: monitor.connect(worker), worker, random: seededRandom(worker), clock })
 
   function update(
     name: string,
@@ -70,6 +70,19 @@ describe('HealthMonitor', () => {
     monitor.update([rows('a', 'b', '10.0.0.1:80'), rows('b', 'a', '10.0.0.2:80')], [])
     expect(choose(balancing, 'a').target.address).to.equal('10.0.0.2')
     expect(choose(balancing, 'b').target.address).to.equal('10.0.0.1')
+  })
+
+  it('learns why requests fail without health checks, from a worker once a second', async () => {
+    update('a', { '10.0.0.1:80': 1 })
+    const { balancer, target } = choose(connect(1), 'a')
+    const reason = () => monitor.find('a')?.addressReports[0]?.lastFailure?.reason
+    for (const status of [404, 502, 504]) balancer.onStatus(target, status)
+    while (reason() === undefined) await nextTurn()
+    expect(reason()).to.equal('status 502')
+    clock.advance(1000)
+    balancer.onStatus(target, 500)
+    while (reason() === 'status 502') await nextTurn()
+    expect(reason()).to.equal('status 500')
   })
 
   it('forgets the open requests of a worker that has ended', () => {
@@ -200,11 +213,11 @@ describe('HealthMonitor', () => {
       }
       update('a', { [address]: 1 }, { healthchecks: { active, passive: passiveChecks(3, successes) } })
       const { balancer, target } = choose(connect(1), 'a')
-      balancer.report(target, 'http')
+      balancer.report(target, { report: 'http', reason: 'a test' })
       await probe()
-      balancer.report(target, 'http')
+      balancer.report(target, { report: 'http', reason: 'a test' })
       await probe()
-      balancer.report(target, 'http')
+      balancer.report(target, { report: 'http', reason: 'a test' })
       expect(target.memory.isDown).to.equal(isDown)
       server.close()
     })
@@ -236,7 +249,7 @@ describe('HealthMonitor', () => {
     update('a', { [`127.0.0.1:${port}`]: 1 }, { healthchecks: { active, passive: passiveChecks(1) } })
     const { balancer, target } = choose(connect(1), 'a')
     clock.advance(9000)
-    balancer.report(target, 'tcp')
+    balancer.report(target, { report: 'tcp', reason: 'a test' })
     // The worker's message.
     while (lines.length === 0) await nextTurn()
     clock.advance(9000)
