@@ -10,6 +10,9 @@ export type CacheKey = string
 /** Each has the place of one value. Keys that share a slot replace each other. */
 const slotCount = 2 ** 16
 
+/** Names that share a version cause each other needless misses, and nothing worse. */
+const versionCount = 2 ** 16
+
 /** Words before the slots, of 64 bits like them. */
 const word = {
   /** Bytes that were ever reserved. */
@@ -18,7 +21,8 @@ const word = {
   cleared: 1,
   /** Calls of `clear` and `delete`. */
   purges: 2,
-  firstSlot: 3,
+  firstVersion: 3,
+  firstSlot: 3 + versionCount,
 } as const
 
 const keyBytes = 32
@@ -52,6 +56,15 @@ export class SharedCache {
   /** Rises with every purge. Read before the work for a value begins, it keeps a late value out. */
   get purges(): bigint {
     return Atomics.load(this.#words, word.purges)
+  }
+
+  /** Returns a number that changes with each `outdate` of the name. Values that depend on the name record it. */
+  versionOf(name: string): number {
+    return Number(Atomics.load(this.#words, versionWordOf(name)))
+  }
+
+  outdate(name: string): void {
+    Atomics.add(this.#words, versionWordOf(name), 1n)
   }
 
   get(key: CacheKey): Buffer | undefined {
@@ -120,6 +133,10 @@ export class SharedCache {
       if ((at % this.#bytes.length) + bytes <= this.#bytes.length) return at
     }
   }
+}
+
+function versionWordOf(name: string): number {
+  return word.firstVersion + (crc32(name) % versionCount)
 }
 
 function slotOf(key: CacheKey): number {

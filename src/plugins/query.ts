@@ -85,6 +85,13 @@ export class Parameters {
     this.#isChanged = true
   }
 
+  /** Removes the parameters with other names. */
+  keep(isKept: (name: string) => boolean): void {
+    const kept = this.#parts.filter((part) => isKept(nameOf(part)))
+    this.#isChanged ||= kept.length < this.#parts.length
+    this.#parts = kept
+  }
+
   /** By name; the values of one name keep their order. */
   sort(): void {
     this.#parts.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : Number(nameOf(a) > nameOf(b))))

@@ -6,7 +6,7 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { definePlugin } from '../../src/plugins/plugin.ts'
 import { askHttp2, connectHttp2 } from '../support/http2-client.ts'
 import { ManualClock } from '../support/manual-clock.ts'
-import { begin, exchange, type RawRequest } from '../support/raw-http.ts'
+import { ask, begin, exchange, type RawRequest } from '../support/raw-http.ts'
 import { RoutePlugin } from '../support/route-plugin.ts'
 import { signedToken } from '../support/token.ts'
 
@@ -59,9 +59,9 @@ describe('proxy-cache', () => {
     ])
   })
 
-  it('repeats the response, without the cookie of the first client', async () => {
+  it('repeats a public response, without the cookie of the first client', async () => {
     await configure()
-    answer({ 'X-A': ['1', '2'], 'Set-Cookie': 'session=1' })
+    answer({ 'X-A': ['1', '2'], 'Set-Cookie': 'session=1', 'Cache-Control': 'public' })
     const first = await plugin.send('/')
     clock.advance(2500)
     const second = await plugin.send('/')
@@ -123,6 +123,18 @@ describe('proxy-cache', () => {
     ['callers', {}, ['/', ['Authorization', 'Bearer a']], ['/', ['Authorization', 'Bearer b']]],
     ['bodies', { request_method: ['POST'] }, ['/', [], post('a')], ['/', [], post('b')]],
     ['encodings', {}, ['/', ['Accept-Encoding', 'gzip']], ['/']],
+    ['accepted types', {}, ['/', ['Accept', 'text/plain']], ['/', ['Accept', 'application/json']]],
+    ['cookies', {}, ['/', ['Cookie', 'sid=ann']], ['/', ['Cookie', 'sid=ben']]],
+    ['keys that the service checks', {}, ['/', ['X-Api-Key', 'ann']], ['/', ['X-Api-Key', 'ben']]],
+    [
+      'keys in other parameters than configured',
+      { vary_query_params: ['a'] },
+      ['/?api_key=1'],
+      ['/?api_key=2'],
+    ],
+    ['parameters, if the configured list is empty,', { vary_query_params: [] }, ['/?a=1'], ['/?a=2']],
+    ['letter cases in the query', { ignore_uri_case: true }, ['/?code=aB'], ['/?code=Ab']],
+    ['ranges', {}, ['/', ['Range', 'bytes=0-3']], ['/']],
   ]
   for (const [what, config, one, other] of separate)
     it(`keeps responses to different ${what} apart`, async () => {
@@ -131,6 +143,133 @@ describe('proxy-cache', () => {
       for (const request of [one, other, one, other]) statuses.push(await statusOf(...request))
       expect(statuses).deep.equal(['Miss', 'Miss', 'Hit', 'Hit'])
     })
+
+  it('keeps URLs apart that are the same when they go upstream', async () => {
+    const { gateway, upstream } = plugin
+    const service = gateway.add('services', { host: '127.0.0.1', port: upstream.port }).id as string
+    const route = gateway.add('routes', { hosts: ['a.test', 'b.test'], paths: ['/en', '/de'], service }).id
+    plugin.setup.put('plugins', { ...(await configure()), id: 'of-two-hosts', route: route as string })
+    const get = async (host: string, path: string, tls?: object) => {
+      const port = tls ? gateway.tlsPort : gateway.port
+      const { headers } = await ask(port, path, { headers: ['Host', host], ...(tls && { tls }) })
+      return headers['x-cache-status']
+    }
+    const getAll = async () => [
+      ...[await get('a.test', '/en/x'), await get('a.test', '/de/x')],
+      ...[await get('b.test', '/en/x'), await get('a.test', '/en/x', {})],
+    ]
+    expect(await getAll()).deep.equal(['Miss', 'Miss', 'Miss', 'Miss'])
+    expect(await getAll()).deep.equal(['Hit', 'Hit', 'Hit', 'Hit'])
+  })
+
+  const moved: [what: string, edits: JsonObject, requestOf: (user: string) => Parameters<typeof statusOf>][] =
+    [
+      [
+        'a parameter to a header',
+        { add: { headers: ['X-Who:$(query_params.who)'] }, remove: { querystring: ['who'] } },
+        (user) => [`/?who=${user}`],
+      ],
+      [
+        'a header to Authorization',
+        { rename: { headers: ['X-Who:Authorization'] } },
+        (user) => ['/', ['X-Who', user]],
+      ],
+      [
+        'a token to another header',
+        { rename: { headers: ['X-Token:X-Who'] } },
+        (user) => ['/', ['X-Token', user]],
+      ],
+      [
+        'a header to one in Vary',
+        { rename: { headers: ['X-Who:X-Varied'] } },
+        (user) => ['/', ['X-Who', user]],
+      ],
+    ]
+  for (const [what, edits, requestOf] of moved)
+    it(`keeps callers apart if a transformer moves ${what}`, async () => {
+      await configure()
+      await plugin.setup.add('request-transformer', edits)
+      answer({ Vary: 'X-Varied' })
+      const statuses = []
+      for (const user of ['ann', 'ben', 'ben']) statuses.push(await statusOf(...requestOf(user)))
+      expect(statuses).deep.equal(['Miss', 'Miss', 'Hit'])
+    })
+
+  it('shares responses between cookies that a transformer removes', async () => {
+    await configure()
+    await plugin.setup.add('request-transformer', { remove: { headers: ['Cookie'] } })
+    const get = (cookie: string) => statusOf('/', ['Cookie', cookie])
+    expect([await get('seen=1'), await get('seen=2')]).deep.equal(['Miss', 'Hit'])
+  })
+
+  it('ignores headers that differ in each request or between programs', async () => {
+    await configure()
+    await plugin.setup.add('correlation-id')
+    const names = ['Traceparent', 'User-Agent', 'Postman-Token', 'X-Forwarded-For']
+    const get = (value: string) =>
+      statusOf(
+        '/',
+        names.flatMap((name) => [name, value]),
+      )
+    expect([await get('1'), await get('2')]).deep.equal(['Miss', 'Hit'])
+  })
+
+  for (const headers of [
+    { 'Cache-Control': 'private' },
+    { 'Cache-Control': 'no-store' },
+    { 'Set-Cookie': 'sid=1' },
+  ])
+    it(`stores no response with ${JSON.stringify(headers)}, even without cache_control`, async () => {
+      await configure()
+      answer(headers)
+      expect([await statusOf(), await statusOf()]).deep.equal(['Bypass', 'Bypass'])
+    })
+
+  it('does not repeat a 304 to a request without a condition', async () => {
+    await configure({ response_code: [200, 304] })
+    answer({}, 304)
+    await plugin.send('/', ['If-None-Match', '"1"'])
+    answer()
+    expect((await plugin.send('/')).status).equal(200)
+  })
+
+  it('drops the responses of a path for all callers when a write to it succeeds', async () => {
+    await configure()
+    const getAll = async () => [
+      ...[await statusOf('/item'), await statusOf('/item?full', ['Cookie', 'sid=ben'])],
+      await statusOf('/other'),
+    ]
+    const write = async (status: number) => {
+      answer({}, status)
+      await plugin.send('/item', ['Cookie', 'sid=ann'], { method: 'PUT', body: '{}' })
+      answer()
+    }
+    await getAll()
+    await write(403)
+    expect(await getAll()).deep.equal(['Hit', 'Hit', 'Hit'])
+    await write(200)
+    expect(await getAll()).deep.equal(['Miss', 'Miss', 'Hit'])
+    expect(await getAll()).deep.equal(['Hit', 'Hit', 'Hit'])
+  })
+
+  it('does not repeat a response that a write has overtaken', async () => {
+    await configure()
+    const held = Promise.withResolvers<ServerResponse>()
+    plugin.upstream.answer = (_, response) => held.resolve(response)
+    const read = statusOf()
+    const response = await held.promise
+    answer()
+    await plugin.send('/', [], { method: 'DELETE' })
+    response.writeHead(200, { 'Content-Type': 'application/json' }).end('{}')
+    await read
+    expect(await statusOf()).equal('Miss')
+  })
+
+  it('stores a type that is configured with the charset that clients see', async () => {
+    await configure({ content_type: ['text/html; charset=UTF-8'] })
+    answer({ 'Content-Type': 'text/html' })
+    expect([await statusOf(), await statusOf()]).deep.equal(['Miss', 'Hit'])
+  })
 
   it('keeps responses to users of the same application apart', async () => {
     await configure()
@@ -262,6 +401,9 @@ describe('proxy-cache', () => {
     ['max-age=60', 'min-fresh=55', ['Miss', 'Refresh']],
     ['max-age=5', '', ['Miss', 'Refresh']],
     ['max-age=5', 'max-stale=10', ['Miss', 'Hit']],
+    ['max-age=5, must-revalidate', 'max-stale', ['Miss', 'Refresh']],
+    ['max-age=5, proxy-revalidate', 'max-stale', ['Miss', 'Refresh']],
+    ['s-maxage=5', 'max-stale', ['Miss', 'Refresh']],
   ]
   for (const [response, request, statuses] of controls)
     it(`with cache_control, "${response}" and then "${request}" are ${statuses.join(' and ')}`, async () => {
@@ -272,9 +414,41 @@ describe('proxy-cache', () => {
       expect([first, await statusOf('/', request ? ['Cache-Control', request] : [])]).deep.equal(statuses)
     })
 
+  it('counts the time that a response has spent in other caches', async () => {
+    await configure({ cache_control: true })
+    answer({ 'Cache-Control': 'max-age=60', Age: '50' })
+    await statusOf()
+    clock.advance(9000)
+    expect((await plugin.send('/')).headers).include({ 'x-cache-status': 'Hit', age: '59' })
+    clock.advance(1000)
+    expect(await statusOf()).equal('Refresh')
+  })
+
+  it('stores a response until the date in Expires, and none with a number there', async () => {
+    await configure({ cache_control: true })
+    answer({ Expires: '3600' })
+    expect(await statusOf()).equal('Bypass')
+    answer({ Expires: new Date(clock.now() + 5000).toUTCString() })
+    expect([await statusOf(), await statusOf()]).deep.equal(['Miss', 'Hit'])
+    clock.advance(5000)
+    expect(await statusOf()).equal('Bypass')
+  })
+
+  it('serves nothing after storage_ttl', async () => {
+    await configure({ cache_control: true, storage_ttl: 3 })
+    answer({ 'Cache-Control': 'max-age=1' })
+    const statuses = []
+    for (const seconds of [0, 2, 1]) {
+      clock.advance(seconds * 1000)
+      statuses.push(await statusOf('/', ['Cache-Control', 'max-stale']))
+    }
+    expect(statuses).deep.equal(['Miss', 'Hit', 'Miss'])
+  })
+
   it('responds with 504 to only-if-cached if it has no response', async () => {
     await configure({ cache_control: true })
-    const { status } = await plugin.send('/', ['Cache-Control', 'only-if-cached'])
+    const { status, body } = await plugin.send('/', ['Cache-Control', 'only-if-cached'])
     expect([status, plugin.upstream.requests]).deep.equal([504, 0])
+    expect(JSON.parse(body)).include({ message: 'The response is not in the cache' })
   })
 })

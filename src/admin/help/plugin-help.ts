@@ -161,11 +161,12 @@ export const pluginHelp: Readonly<Record<string, Help>> = {
     request_method: 'methods',
     content_type: 'types',
     cache_ttl: 'seconds for which a response is fresh',
-    storage_ttl: 'seconds for which it is kept, if longer',
-    cache_control: 'obey `Cache-Control` of clients and services, also its times',
+    storage_ttl: 'seconds after which it is dropped, even if it is fresh or a client accepts stale ones',
+    cache_control:
+      "obey `Cache-Control` of clients, and take the time from the service's `Cache-Control`, `Expires` and `Age`",
     ignore_uri_case: 'ignore the case of letters in paths',
     'vary_query_params vary_headers':
-      'parameters and headers that tell responses apart; all parameters and no headers if not set',
+      'parameters and further headers that tell responses apart; all parameters if the list is empty or not set',
     response_headers: 'headers that clients get',
     memory: 'no effect',
   },

@@ -1,7 +1,8 @@
 // A response as it stands in the cache: a head in JSON, then the body.
 import type { SharedCache } from '../../base/shared-cache.ts'
+import type { Freshness } from './cache-control.ts'
 
-export interface CachedHead {
+export interface CachedHead extends Freshness {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   /** Headers of the request that the response depends on (`Vary`), with their values. */
@@ -9,7 +10,8 @@ export interface CachedHead {
   /** Id of the plugin's row. */
   readonly plugin: string
   readonly storedAtMs: number
-  readonly ttlSeconds: number
+  /** Version of its resource before the request went upstream. */
+  readonly version: number
 }
 
 export interface CachedResponse extends CachedHead {

@@ -4,12 +4,19 @@ import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { flag, integer, list, record, required, text } from '../../gateway/fields.ts'
 import { PerRequest } from '../per-request.ts'
-import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../plugin.ts'
+import {
+  andThen,
+  definePlugin,
+  type PluginAnswer,
+  type PluginRequest,
+  Refusal,
+  type ResponseObserver,
+} from '../plugin.ts'
 import { fieldName, forAllProtocols } from '../schema-fields.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
-import { cacheKeyOf } from './cache-key.ts'
+import { cacheKeyOf, headerText, resourceOf } from './cache-key.ts'
 import { type CachedResponse, readResponse } from './cached-response.ts'
-import { headerText, ResponseRecorder, usualTtl } from './response-recorder.ts'
+import { configuredFreshness, ResponseRecorder, usualTtl } from './response-recorder.ts'
 
 /** Enough for a single thread. */
 const ownBytes = 16 * 2 ** 20
@@ -53,27 +60,31 @@ export const proxyCache = definePlugin({
       const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
       const outcome: Outcome = { status: 'Bypass' }
       outcomes.set(request, outcome)
+      if (isWrite(request, config.request_method)) request.observeResponse(outdating(request, cache))
       if (!isCacheable(request, config.request_method, directives)) return undefined
       const { purges } = cache
       const id = plugin.id as string
       return andThen(bodyOf(request), (body): PluginAnswer | undefined => {
         const key = cacheKeyOf(request, config, id, body)
         outcome.key = key
+        const version = cache.versionOf(resourceOf(request))
         const found = readResponse(cache, key)
-        const isKnown = found !== undefined && isSameVariant(found, request)
-        const ageSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
-        const ttlSeconds = config.cache_control ? found?.ttlSeconds : config.cache_ttl
-        if (isKnown && isFresh(ageSeconds, ttlSeconds ?? usualTtl, directives)) {
-          Object.assign(outcome, { status: 'Hit', ageSeconds })
+        const storedSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
+        const isKnown =
+          found?.version === version &&
+          isKept(storedSeconds, config.storage_ttl) &&
+          isSameVariant(found, request)
+        if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
+          Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
           return { status: found.status, headers: found.headers, body: found.body }
         }
         if (directives.has('only-if-cached')) {
           outcomes.set(request, undefined)
-          return notCached(request)
+          throw notCached
         }
         request.observeResponse(
           new ResponseRecorder({
-            ...{ request, config, cache, key, purges, plugin: id, nowMs: () => clock.now() },
+            ...{ request, config, cache, key, purges, version, plugin: id, nowMs: () => clock.now() },
             onStored() {
               outcome.status = isKnown ? 'Refresh' : 'Miss'
             },
@@ -121,9 +132,30 @@ function isCacheable(
   )
 }
 
-/** RFC 9111, 5.2.1.7, with the text that Kong has for each 504. */
-function notCached({ id }: PluginRequest): PluginAnswer {
-  return { status: 504, body: `The upstream server is timing out\nrequest_id: ${id}\n` }
+/** RFC 9111, 5.2.1.7. */
+const notCached = new Refusal(504, 'The response is not in the cache')
+
+const safeMethods = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
+
+/** Methods whose responses are cached only read, as POST does for a search. */
+function isWrite({ method }: PluginRequest, cached: readonly string[]): boolean {
+  return !safeMethods.includes(method) && !cached.includes(method)
+}
+
+/** A write that succeeds outdates the stored responses of its resource (RFC 9111, 4.4). */
+function outdating(request: PluginRequest, cache: SharedCache): ResponseObserver {
+  return {
+    onHead(status) {
+      if (status < 400) cache.outdate(resourceOf(request))
+    },
+    onData() {},
+    onEnd() {},
+  }
+}
+
+/** Without a positive `storage_ttl`, a response stays until newer ones need its memory. */
+function isKept(storedSeconds: number, storageTtl: number | null): boolean {
+  return storageTtl === null || storageTtl <= 0 || storedSeconds < storageTtl
 }
 
 /** The body can be the client's, or one that a plugin has set. */

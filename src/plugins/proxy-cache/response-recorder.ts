@@ -1,9 +1,11 @@
 // Stores the upstream's response, if the configuration and its headers allow it.
 
+import { withCharset } from '../../base/charset.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { SharedCache } from '../../base/shared-cache.ts'
 import type { PluginHeaders, PluginRequest, ResponseObserver } from '../plugin.ts'
-import { lifetimeOf } from './cache-control.ts'
+import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
+import { headerText } from './cache-key.ts'
 import { type CachedHead, encodeResponse } from './cached-response.ts'
 
 export interface StorageConfig {
@@ -20,6 +22,8 @@ export interface RecorderOptions {
   readonly key: string
   /** Those of the cache before the request went upstream. */
   readonly purges: bigint
+  /** That of the resource at the same time. */
+  readonly version: number
   /** Id of the plugin's row. */
   readonly plugin: string
   readonly nowMs: () => number
@@ -35,6 +39,14 @@ const recordedIn = memoize((_cache: SharedCache) => ({ bytes: 0 }))
 
 export const usualTtl = 300
 
+/** Returns the service's times with `cache_control`, and otherwise those of the configuration. */
+export function configuredFreshness(freshness: Freshness, config: StorageConfig): Freshness {
+  return config.cache_control ? freshness : { ...freshness, ttlSeconds: config.cache_ttl ?? usualTtl }
+}
+
+/** These answer the conditions of one request, such as `If-None-Match`. */
+const conditionalStatuses = [304, 412]
+
 export class ResponseRecorder implements ResponseObserver {
   readonly #options: RecorderOptions
   #head: CachedHead | undefined
@@ -46,19 +58,20 @@ export class ResponseRecorder implements ResponseObserver {
   }
 
   onHead(status: number, headers: PluginHeaders): void {
-    const { request, config, cache, plugin, nowMs, onStored } = this.#options
+    const { request, config, cache, plugin, version, nowMs, onStored } = this.#options
     const storedAtMs = nowMs()
-    const ttlSeconds = config.cache_control ? lifetimeOf(headers, storedAtMs) : (config.cache_ttl ?? usualTtl)
+    const freshness = configuredFreshness(freshnessOf(headers, storedAtMs), config)
     const vary = headers.all('vary').flatMap((value) => value.toLowerCase().split(/[\s,]+/))
     const isStored =
-      ttlSeconds > 0 &&
+      freshness.ttlSeconds > 0 &&
+      isShareable(headers) &&
       !vary.includes('*') &&
-      config.response_code.includes(status) &&
-      typeRule(config)(headers.get('content-type') ?? '') &&
+      isConfigured(status, headers.get('content-type') ?? '', config) &&
       Number(headers.get('content-length') ?? 0) <= cache.bytesMax
     if (!isStored) return
     this.#head = {
-      ...{ status, headers: sharedHeaders(headers, request.method), plugin, storedAtMs, ttlSeconds },
+      ...{ status, headers: sharedHeaders(headers, request.method), plugin, version, storedAtMs },
+      ...freshness,
       vary: Object.fromEntries(vary.filter(Boolean).map((name) => [name, headerText(request, name)])),
     }
     onStored()
@@ -88,6 +101,12 @@ export class ResponseRecorder implements ResponseObserver {
   }
 }
 
+/** The configuration can name the type as the service sends it, or as clients see it. */
+function isConfigured(status: number, type: string, config: StorageConfig): boolean {
+  if (!config.response_code.includes(status) || conditionalStatuses.includes(status)) return false
+  return [type, withCharset(type, status) ?? type].some(typeRule(config))
+}
+
 /** Returns whether responses of a type are stored. `text/*` has no parameters, and so fits only types without any. */
 const typeRule = memoize(({ content_type }: StorageConfig) => {
   const rules = content_type.map(parseType)
@@ -104,11 +123,6 @@ const typeRule = memoize(({ content_type }: StorageConfig) => {
 function parseType(text: string): [type: string, parameters: string] {
   const [type = '', ...parameters] = text.toLowerCase().split(';')
   return [type.trim(), parameters.map((parameter) => parameter.trim()).join(';')]
-}
-
-/** Returns the text by which `Vary` compares requests. */
-export function headerText({ incoming }: PluginRequest, name: string): string {
-  return incoming.headers.all(name).join(', ')
 }
 
 /** Headers for a single client: cookies and remaining limits. */

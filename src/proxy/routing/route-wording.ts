@@ -1,5 +1,6 @@
 // How requests to services are forwarded, answered and logged, as in Kong 3.9.
 
+import { withCharset } from '../../base/charset.ts'
 import { statusPage } from '../../base/status-page.ts'
 import { failureTexts, refusalPage, statusOf, UpstreamFailed } from '../errors.ts'
 import { headerFlags, headerNameOf } from '../field-names.ts'
@@ -144,14 +145,10 @@ function contentOf(
   return { content, fields: { 'Content-Type': type, ...headers } }
 }
 
-/** nginx's `charset_types`, without parameters. */
-const bareTextType = /^(?:text\/(?:html|xml|plain|vnd\.wap\.wml)|application\/(?:javascript|rss\+xml))$/i
-
 /** Services behind Kong rely on it: without a charset, Python's requests and some browsers take UTF-8 for Latin-1. */
 function addCharset(headers: Headers, status: number): void {
-  const type = headers.get('content-type')
-  if (type !== undefined && bareTextType.test(type) && status !== 301 && status !== 302)
-    headers.set('Content-Type', `${type}; charset=UTF-8`)
+  const type = withCharset(headers.get('content-type') ?? '', status)
+  if (type !== undefined) headers.set('Content-Type', type)
 }
 
 function wholeMs(ms: number): string {
