@@ -45,7 +45,10 @@ describe('proxy-cache on several nodes', () => {
     for (const path of paths)
       expect(await (await admin(1, 'GET', path)).json()).include({ status: 200, ttl: 300, version: 1 })
     expect((await admin(0, 'DELETE', paths[1] as string)).status).equal(204)
-    for (const path of paths) expect((await admin(1, 'GET', path)).status).equal(404)
+    for (const path of paths) {
+      const gone = await admin(1, 'GET', path)
+      expect([gone.status, await gone.json()]).deep.equal([404, { message: 'Not found' }])
+    }
     expect((await admin(0, 'DELETE', paths[0] as string)).status).equal(404)
     expect(await statuses()).deep.equal(filled)
   })

@@ -1,9 +1,7 @@
 // The responses that the plugin proxy-cache stores: read from this node, dropped on all nodes.
-import type { ParameterizedContext } from 'koa'
 import { nameNodes, type WriteDelivery } from '../../admin-server/delivery.ts'
 import { send } from '../../admin-server/reply.ts'
 import { count, jsonResponse, objectOf, pathParameter, type Route, text } from '../../admin-server/route.ts'
-import { statusPage } from '../../base/status-page.ts'
 import { nothingFound, refuse } from '../refusal.ts'
 
 export interface StoredResponse {
@@ -50,7 +48,7 @@ export function responseCacheRoutes(cache: ResponseCache): readonly Route[] {
       },
       async handle(ctx) {
         const found = find(ctx.params)
-        if (!found) return sendStatusPage(ctx, 404)
+        if (!found) refuse(nothingFound)
         const { status, headers, body, storedAtMs, ttlSeconds } = found
         send(ctx, 200, {
           ...{ status, headers, body: body.toString(), body_len: body.length, req_body: '' },
@@ -86,12 +84,4 @@ export function responseCacheRoutes(cache: ResponseCache): readonly Route[] {
     ...entryRoutes('/proxy-cache/:key', [key]),
     ...entryRoutes('/proxy-cache/:plugin/caches/:key', [plugin, key]),
   ]
-}
-
-/** Kong sends the page of its web server here, in place of JSON. */
-function sendStatusPage(ctx: ParameterizedContext, status: number): void {
-  const { body, headers } = statusPage(status)
-  ctx.status = status
-  ctx.set(headers)
-  ctx.body = body
 }
