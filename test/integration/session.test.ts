@@ -2,6 +2,9 @@
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { gatewayTables } from '../../src/gateway/stored.ts'
+import { describeWarning, findWarnings } from '../../src/gateway/warnings.ts'
+import { session } from '../../src/plugins/session/session.ts'
+import { heldBytesMaxDefault } from '../../src/proxy/buffered-body.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
@@ -121,7 +124,7 @@ describe('session', () => {
     expect(lifetimes).deep.equal([true, true, true, false, false])
   })
 
-  it('gives a stored session a new id, and lets the old one pass for stale_ttl', async () => {
+  it('gives a stored session a new cookie, and lets the old one pass for stale_ttl', async () => {
     await configure({ storage: 'kong', rolling_timeout: 100, stale_ttl: 10 })
     const old = jar(await get('/', 'apikey', 'bob'))
     pass(80)
@@ -133,6 +136,133 @@ describe('session', () => {
     expect((await isIn(old)).isIn).equal(true)
     pass(10)
     expect([(await isIn(old)).isIn, (await isIn(renewed)).isIn]).deep.equal([false, true])
+  })
+
+  const stored = { storage: 'kong', rolling_timeout: 100, stale_ttl: 10 }
+
+  it('gives a replaced cookie no successor, and no more time for being used', async () => {
+    await configure({ ...stored, remember: true })
+    const [old = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
+    pass(80)
+    await get('/', 'Cookie', old)
+    const outcomes = []
+    for (let i = 0; i < 3; i++) {
+      pass(4)
+      const answered = await get('/', 'Cookie', old)
+      outcomes.push([answered.status, jar(answered)])
+    }
+    expect(outcomes).deep.equal([
+      [200, ''],
+      [200, ''],
+      [401, ''],
+    ])
+  })
+
+  for (const by of ['old', 'new'])
+    it(`ends all cookies of parallel renewals at a logout with the ${by} one`, async () => {
+      await configure(stored)
+      const old = jar(await get('/', 'apikey', 'bob'))
+      pass(80)
+      const { promise, resolve } = Promise.withResolvers<void>()
+      writer.onWrite = () => promise
+      const first = (await isIn(old)).next
+      pass(1)
+      const second = (await isIn(old)).next
+      resolve()
+      pass(3)
+      expect([(await isIn(first)).isIn, (await isIn(second)).isIn]).deep.equal([true, true])
+      await post('/?session_logout', 'Cookie', by === 'old' ? old : second)
+      for (const cookie of [old, first, second]) expect((await isIn(cookie)).isIn).equal(false)
+    })
+
+  it('keeps a stored session beyond the time of its first cookie', async () => {
+    await configure({ ...stored, remember: true, remember_rolling_timeout: 200 })
+    const responses = [await get('/', 'apikey', 'bob')]
+    for (let i = 0; i < 6; i++) {
+      pass(80)
+      responses.push(await get('/', 'Cookie', jar(...responses)))
+    }
+    expect(responses.filter(({ status }) => status !== 200)).deep.equal([])
+    expect(writer.rows(sessions)).length(1)
+    pass(150)
+    expect((await isIn(jar(...responses))).isIn).equal(true)
+  })
+
+  it('ends the cookies that the remembered one has restored at a logout', async () => {
+    await configure({ ...stored, remember: true })
+    const [, remember = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
+    const [one, other] = [(await isIn(remember)).next, (await isIn(remember)).next]
+    await post('/?session_logout', 'Cookie', one)
+    pass(3)
+    expect([(await isIn(other)).isIn, (await isIn(remember)).isIn]).deep.equal([false, false])
+  })
+
+  it('continues a session whose row 0.2.0 has written', async () => {
+    await configure(stored)
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    const { session_id, data } = writer.rows(sessions)[0] as Row
+    const { consumer, credential, groups } = JSON.parse(String(data))
+    const former = { data: JSON.stringify({ consumer, credential, groups }) }
+    await writer.update(sessions, { session_id: String(session_id) }, former)
+    pass(80)
+    const { next } = await isIn(cookie)
+    pass(30)
+    expect((await isIn(next)).isIn).equal(true)
+  })
+
+  it('gives the cookie that outlives the browser at a login alone', async () => {
+    await configure({ remember: true })
+    const [cookie = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
+    const answered = await get('/', 'Cookie', cookie)
+    expect([answered.status, jar(answered)]).deep.equal([200, ''])
+  })
+
+  it('finds its cookie behind others of the same name', async () => {
+    await configure({ storage: 'kong' })
+    const ended = jar(await get('/', 'apikey', 'ann'))
+    await post('/?session_logout', 'Cookie', ended)
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    pass(3)
+    const answered = await get('/', 'Cookie', `session=other; ${ended}; ${cookie}`)
+    expect(seen(answered).headers).include({ 'x-consumer-username': 'bob' })
+  })
+
+  it('rounds timeouts up to whole seconds, which cookies and rows need', async () => {
+    await configure({ storage: 'kong', remember: true, remember_rolling_timeout: 7200.5 })
+    expect(setCookies(await get('/', 'apikey', 'bob'))[1]).match(/; Max-Age=7201$/)
+    expect(writer.rows(sessions)[0]?.expires).equal(clock.now() / 1000 + 7201)
+  })
+
+  it('outlives its credential, but not its consumer', async () => {
+    await configure()
+    const consumer = setup.addConsumer('eve')
+    const key = setup.addKey(consumer, 'eve')
+    const cookie = jar(await get('/', 'apikey', 'eve'))
+    setup.remove('keyauth_credentials', key)
+    expect((await isIn(cookie)).isIn).equal(true)
+    setup.remove('consumers', consumer)
+    expect((await isIn(cookie)).isIn).equal(false)
+  })
+
+  const doubtful: [config: JsonObject, warning: string][] = [
+    [{ cookie_same_site: 'None', cookie_secure: false }, 'cookie_same_site None'],
+    [{ cookie_name: '__Host-s', cookie_domain: 'example.com' }, '__Host-'],
+    [{ remember: true, remember_cookie_name: '__Secure-r', cookie_secure: false }, '__Secure-'],
+    [{ remember: true, cookie_name: 'remember' }, 'must differ'],
+    [{ cookie_path: '/a\n' }, 'cookie_path: a cookie cannot hold'],
+    [{ cookie_domain: 'a; b' }, 'cookie_domain: a cookie cannot hold'],
+  ]
+  const warnings = () =>
+    findWarnings(session.schema?.fields ?? {}, { config: plugin.config ?? null }, 0).map(describeWarning)
+  for (const [config, warning] of doubtful)
+    it(`warns of the cookies of ${JSON.stringify(config)}`, async () => {
+      await configure(config)
+      expect(warnings().join()).include(warning)
+    })
+
+  it('does not warn of cookies that browsers keep', async () => {
+    await configure({ cookie_name: '__Host-s', cookie_same_site: 'None', remember: true })
+    expect(warnings()).deep.equal([])
   })
 
   it('begins a new session by the cookie that outlives the browser', async () => {
@@ -203,6 +333,16 @@ describe('session', () => {
     expect(setCookies(await logout('PUT', 'session_logout=1'))).deep.equal([])
     expect(setCookies(await logout('POST', 'a=1'))).deep.equal([])
     expect(jar(await logout('POST', 'a=1&session_logout=1'))).equal('session=')
+  })
+
+  it('logs out by true in JSON, and passes a body that is too large to search', async () => {
+    await configure({ read_body_for_logout: true })
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    const headers = ['Host', 'test', 'Cookie', cookie, 'Content-Type', 'application/json']
+    const send = (body: string) => ask(gateway.port, '/', { method: 'POST', headers, body })
+    expect((await send(JSON.stringify({ file: 'x'.repeat(heldBytesMaxDefault) }))).status).equal(200)
+    expect(jar(await send('{"session_logout":false}'))).equal('')
+    expect(jar(await send('{"session_logout":true}'))).equal('session=')
   })
 
   it('tells clients and upstreams about the session, and drops what clients claim', async () => {

@@ -1,5 +1,5 @@
 // The cookies of a session: `session` ends with the browser, `remember` may outlive it.
-import { cookieOf } from '../../base/cookie.ts'
+import { cookieValues } from '../../base/cookie.ts'
 import type { Random } from '../../base/random.ts'
 import type { PluginHeaders } from '../plugin.ts'
 import { keyOf, seal, type Ticket, unseal } from './ticket.ts'
@@ -27,20 +27,24 @@ export interface CookieOptions {
 /** The time of the last use is written at most this often, in seconds. */
 const usedEvery = 60
 
+/** Each cookie of the right name costs a decryption, and clients choose how many they send. */
+const triedMax = 8
+
 export class SessionCookie {
   readonly timeouts: Timeouts
-  readonly #name: string
+  readonly name: string
+  /** True for the cookie that outlives the browser. */
+  readonly isPersistent: boolean
   readonly #key: Buffer
   readonly #purpose: string
   readonly #attributes: string
-  readonly #isPersistent: boolean
 
   constructor({ secret, audience, name, timeouts, isPersistent, ...attributes }: CookieOptions) {
     this.timeouts = timeouts
-    this.#name = name
+    this.name = name
     this.#key = keyOf(secret)
     this.#purpose = `${name} ${audience}`
-    this.#isPersistent = isPersistent
+    this.isPersistent = isPersistent
     const { path, domain, sameSite, isSecure, isHttpOnly } = attributes
     this.#attributes = [
       path && `; Path=${path}`,
@@ -53,21 +57,28 @@ export class SessionCookie {
       .join('')
   }
 
-  /** Returns undefined without a valid ticket. */
-  read({ headers }: { readonly headers: Pick<PluginHeaders, 'all'> }, now: number): Ticket | undefined {
-    const text = cookieOf(headers.all('Cookie'), this.#name)
-    const ticket = text === undefined ? undefined : unseal(text, this.#key, this.#purpose)
-    return ticket && this.endsAt(ticket) > now ? ticket : undefined
+  /** Returns the tickets that are genuine and have not timed out. */
+  read({ headers }: { readonly headers: Pick<PluginHeaders, 'all'> }, now: number): Ticket[] {
+    return cookieValues(headers.all('Cookie'), this.name)
+      .slice(0, triedMax)
+      .flatMap((text) => unseal(text, this.#key, this.#purpose) ?? [])
+      .filter((ticket) => this.endsAt(ticket) > now)
   }
 
   endsAt(ticket: Ticket): number {
     return Math.min(...Object.values(endsOf(ticket, this.timeouts)))
   }
 
-  /** True once three quarters of the time with this id are over. */
+  /** True once three quarters of the time of this ticket are over. */
   isToRenew({ renewedAt }: Ticket, now: number): boolean {
     const { rolling } = this.timeouts
     return Boolean(rolling) && now - renewedAt > Number(rolling) * 0.75
+  }
+
+  /** Returns the end of a ticket that is used all the time, but not renewed. */
+  lastsUntil(ticket: Ticket): number {
+    const { rolling, absolute } = endsOf(ticket, this.timeouts)
+    return Math.min(rolling, absolute)
   }
 
   isToTouch({ usedAt }: Ticket, now: number): boolean {
@@ -79,20 +90,21 @@ export class SessionCookie {
     const value = seal(ticket, this.#key, this.#purpose, random)
     const end = this.endsAt(ticket)
     const lifetime =
-      this.#isPersistent && Number.isFinite(end)
+      this.isPersistent && Number.isFinite(end)
         ? `; Expires=${new Date(end * 1000).toUTCString()}; Max-Age=${end - now}`
         : ''
-    headers.append('Set-Cookie', `${this.#name}=${value}${this.#attributes}${lifetime}`)
+    headers.append('Set-Cookie', `${this.name}=${value}${this.#attributes}${lifetime}`)
   }
 
   clear(headers: PluginHeaders): void {
     const past = '; Expires=Thu, 01 Jan 1970 00:00:01 GMT; Max-Age=0'
-    headers.append('Set-Cookie', `${this.#name}=${this.#attributes}${past}`)
+    headers.append('Set-Cookie', `${this.name}=${this.#attributes}${past}`)
   }
 }
 
 /** The moments at which each timeout ends the session. */
 export function endsOf({ usedAt, renewedAt, madeAt }: Ticket, { idling, rolling, absolute }: Timeouts) {
-  const end = (from: number, timeout: number | null) => (timeout ? from + timeout : Number.POSITIVE_INFINITY)
+  const end = (from: number, timeout: number | null) =>
+    timeout ? Math.ceil(from + timeout) : Number.POSITIVE_INFINITY
   return { idling: end(usedAt, idling), rolling: end(renewedAt, rolling), absolute: end(madeAt, absolute) }
 }

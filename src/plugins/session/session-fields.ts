@@ -4,6 +4,7 @@ import { set, text } from '../../gateway/fields.ts'
 import { cookieName } from '../../gateway/formats.ts'
 import type { Alias } from '../../gateway/schema.ts'
 import type { ValuesOf } from '../../gateway/values.ts'
+import { warnOfAttribute } from './cookie-warning.ts'
 
 const seconds = (usual: number) => ({ type: 'number', default: usual }) as const
 const switched = (usual: boolean) => ({ type: 'boolean', default: usual }) as const
@@ -29,8 +30,8 @@ export const sessionFields = {
   absolute_timeout: seconds(86_400),
   stale_ttl: seconds(10),
   cookie_name: text({ default: 'session', format: cookieName }),
-  cookie_path: text({ default: '/' }),
-  cookie_domain: text(),
+  cookie_path: text({ default: '/', warn: warnOfAttribute }),
+  cookie_domain: text({ warn: warnOfAttribute }),
   cookie_same_site: text({ one_of: ['Strict', 'Lax', 'None', 'Default'], default: 'Strict' }),
   cookie_http_only: switched(true),
   cookie_secure: switched(true),

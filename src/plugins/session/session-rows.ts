@@ -1,9 +1,27 @@
-// Sessions that the datastore keeps, so that they can be ended there. Cookies then have no more than their id.
+// Sessions that the datastore keeps, so that they can be ended there. Cookies then have no more than their id. A session has
+// one row, however often its cookies are replaced, so deleting the row ends them all.
+import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { FailureLog } from '../failure-log.ts'
 import { andThen, type PluginHost } from '../plugin.ts'
 import type { Caller, Ticket } from './ticket.ts'
+
+export interface Session {
+  readonly caller: Caller
+  /** The last renewal of each cookie, by its name. */
+  readonly replaced: Readonly<Record<string, Replacement>>
+  /** In seconds since 1970; may be infinite. */
+  readonly endsAt: number
+}
+
+/** Times are in seconds since 1970. */
+export interface Replacement {
+  /** Tickets with this `renewedAt` or an earlier one have a successor. */
+  readonly upTo: number
+  /** They pass until then, for requests that were sent at the same time as the renewal. */
+  readonly until: number
+}
 
 const { sessions } = gatewayTables
 const bySessionId = sessions.lookups[0] as Lookup
@@ -25,36 +43,31 @@ export class SessionRows {
   }
 
   /** Returns undefined for a session that has ended. */
-  read(ticket: Ticket, catalog: View): Caller | undefined | Promise<Caller | undefined> {
+  read(ticket: Ticket, catalog: View): Session | undefined | Promise<Session | undefined> {
     return andThen(this.#find(ticket, catalog), (found) => found ?? this.#waitFor(ticket, catalog))
   }
 
-  insert({ id }: Ticket, caller: Caller, endsAt: number): void {
-    const isEndless = endsAt === Number.POSITIVE_INFINITY
-    const end = isEndless ? {} : { expires: endsAt, expires_at: endsAt * 1000 }
-    this.#inBackground(
-      this.#host.writer.insert(sessions, { session_id: id, data: JSON.stringify(caller), ...end }),
-    )
+  insert(id: string, session: Session): void {
+    this.#inBackground(this.#host.writer.insert(sessions, { session_id: id, ...columnsOf(session) }))
   }
 
-  /** Lets requests that were sent at the same time as a renewal pass. */
-  expire({ id }: Ticket, atSeconds: number): void {
-    const values = { expires: atSeconds, expires_at: atSeconds * 1000 }
-    this.#inBackground(this.#host.writer.update(sessions, { session_id: id }, values))
+  /** Does nothing to a session that has ended meanwhile. */
+  update(id: string, session: Session): void {
+    this.#inBackground(this.#host.writer.update(sessions, { session_id: id }, columnsOf(session)))
   }
 
-  async remove({ id }: Ticket): Promise<void> {
+  async remove(id: string): Promise<void> {
     await this.#host.writer.remove(sessions, { session_id: id })
   }
 
-  #find({ id }: Ticket, catalog: View): Caller | undefined | Promise<Caller | undefined> {
+  #find({ id }: Ticket, catalog: View): Session | undefined | Promise<Session | undefined> {
     return andThen(catalog.one(sessions, bySessionId, id), (row) => {
       const isOver = row?.expires_at && Number(row.expires_at) <= this.#host.clock.now()
-      return row && !isOver ? (JSON.parse(String(row.data)) as Caller) : undefined
+      return row && !isOver ? sessionOf(row) : undefined
     })
   }
 
-  #waitFor(ticket: Ticket, catalog: View): undefined | Promise<Caller | undefined> {
+  #waitFor(ticket: Ticket, catalog: View): undefined | Promise<Session | undefined> {
     const { clock } = this.#host
     if (clock.now() >= (ticket.renewedAt + rowWaitSeconds) * 1000) return undefined
     return clock
@@ -66,4 +79,15 @@ export class SessionRows {
   #inBackground(write: Promise<unknown>): void {
     write.catch((error) => this.#failures.add(1, error))
   }
+}
+
+/** Nodes of 0.2.0 read `data` as the caller, so its members stand at the top. */
+function columnsOf({ caller, replaced, endsAt }: Session): Row {
+  const expires = Number.isFinite(endsAt) ? endsAt : null
+  return { data: JSON.stringify({ ...caller, replaced }), expires, expires_at: expires && expires * 1000 }
+}
+
+function sessionOf({ data, expires_at }: Row): Session {
+  const { replaced = {}, ...caller } = JSON.parse(String(data))
+  return { caller, replaced, endsAt: expires_at ? Math.ceil(Number(expires_at) / 1000) : Infinity }
 }

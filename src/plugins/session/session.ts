@@ -3,6 +3,7 @@
 import { record } from '../../gateway/fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { forAllProtocols, notForConsumers } from '../schema-fields.ts'
+import { warnOfCookies } from './cookie-warning.ts'
 import { formerSessionFields, sessionFields } from './session-fields.ts'
 import { Sessions } from './sessions.ts'
 
@@ -13,7 +14,7 @@ export const session = definePlugin({
   schema: {
     fields: {
       ...{ ...forAllProtocols, ...notForConsumers },
-      config: record(sessionFields, { shorthand_fields: formerSessionFields }),
+      config: record(sessionFields, { shorthand_fields: formerSessionFields, warn: warnOfCookies }),
     },
   },
   open(host) {

@@ -15,21 +15,12 @@ import type {
   PluginResponse,
 } from '../plugin.ts'
 import { andThen } from '../plugin.ts'
-import { queryValues } from '../query.ts'
-import { bodyReader } from '../transforming/named-values.ts'
+import { isLogout } from './logout.ts'
+import { dueTickets, type Held, lastEndOf, renewed, replacementOf, type Shown } from './renewal.ts'
 import { endsOf, SessionCookie } from './session-cookie.ts'
 import type { SessionAttribute, SessionConfig } from './session-fields.ts'
-import { SessionRows } from './session-rows.ts'
+import { type Session, SessionRows } from './session-rows.ts'
 import type { Caller, Ticket } from './ticket.ts'
-
-/** By cookie, in the order of `cookiesOf`. */
-type Tickets = readonly (Ticket | undefined)[]
-
-interface Held {
-  /** Null after a logout. */
-  readonly caller: Caller | null
-  readonly tickets: Tickets
-}
 
 const { consumers } = gatewayTables
 const byId = consumers.lookups[0] as Lookup
@@ -37,7 +28,7 @@ const byId = consumers.lookups[0] as Lookup
 export class Sessions {
   readonly #host: PluginHost
   readonly #rows: SessionRows
-  readonly #held = new PerRequest<Held>()
+  readonly #held = new PerRequest<Held | 'ended'>()
   /** Keyed by the incoming request: deleting a session makes `access` run again, without the session. */
   readonly #ended = new PerRequest<true>()
 
@@ -55,12 +46,14 @@ export class Sessions {
     if (this.#ended.get(request.incoming)) return this.#answerLogout(request)
     for (const name of config.request_headers ?? []) request.headers.remove(headerOf(name))
     const now = this.#now()
-    const tickets = cookiesOf(config).map((cookie) => cookie.read(request, now))
-    return andThen(this.#find(tickets, config, catalog), (held) => {
+    const shown = cookiesOf(config).flatMap((cookie) =>
+      cookie.read(request, now).map((ticket) => ({ cookie, ticket })),
+    )
+    return andThen(this.#find(shown, config, catalog), (held) => {
       if (!held) return undefined
       return andThen(isLogout(request, config), (isLogout) => {
-        if (isLogout) return explain ? ended : this.#end(request, config, held.tickets)
-        return andThen(catalog.one(consumers, byId, held.caller.consumer), (consumer) => {
+        if (isLogout) return explain ? ended : this.#end(request, config, shown)
+        return andThen(catalog.one(consumers, byId, held.session.caller.consumer), (consumer) => {
           if (consumer) this.#identify(request, config, consumer, held)
           return undefined
         })
@@ -70,10 +63,9 @@ export class Sessions {
 
   /** Sets the cookies that the client lacks, or that are due. */
   headers({ headers }: PluginResponse, config: SessionConfig, request: PluginRequest): void {
-    const cookies = cookiesOf(config)
     const held = this.#held.get(request)
-    if (held && !held.caller) {
-      for (const cookie of cookies) cookie.clear(headers)
+    if (held === 'ended') {
+      for (const cookie of cookiesOf(config)) cookie.clear(headers)
       return
     }
     const { consumer, credential, authenticatedGroups } = request
@@ -83,85 +75,75 @@ export class Sessions {
       credential: String(credential.id ?? consumer.id),
       groups: authenticatedGroups,
     }
-    const isSame = held?.caller?.consumer === caller.consumer && held.caller.credential === caller.credential
-    const [ticket] = cookies.map((cookie, i) =>
-      this.#keep(headers, config, cookie, caller, isSame ? held.tickets[i] : undefined),
-    )
-    setSessionHeaders(headers, config.response_headers, config, consumer, ticket as Ticket, this.#now())
+    const now = this.#now()
+    const isSame = held && isSameCaller(held.session.caller, caller)
+    const issued = isSame ? this.#continue(held, config, now) : this.#begin(caller, config, now)
+    for (const { cookie, ticket } of issued) cookie.set(headers, ticket, now, this.#host.random)
+    const { ticket } = issued.find(({ cookie }) => !cookie.isPersistent) ?? (held as Held).first
+    setSessionHeaders(headers, config.response_headers, config, consumer, ticket, now)
   }
 
-  /** Returns the caller of the first ticket that counts. */
+  /** Returns the session of the first ticket that counts. */
   #find(
-    tickets: Tickets,
+    shown: readonly Shown[],
     config: SessionConfig,
     catalog: View,
-    first = 0,
-  ): (Held & { caller: Caller }) | undefined | Promise<(Held & { caller: Caller }) | undefined> {
-    const at = tickets.findIndex((ticket, i) => i >= first && ticket)
-    const ticket = tickets[at]
-    if (!ticket) return undefined
-    const found = config.storage === 'kong' ? this.#rows.read(ticket, catalog) : (ticket.caller ?? undefined)
-    return andThen(found, (caller) =>
-      caller
-        ? { caller, tickets: tickets.map((each, i) => (i < at ? undefined : each)) }
-        : this.#find(tickets, config, catalog, at + 1),
-    )
+  ): Held | undefined | Promise<Held | undefined> {
+    const [first, ...others] = shown
+    if (!first) return undefined
+    const { ticket } = first
+    const found = config.storage === 'kong' ? this.#rows.read(ticket, catalog) : sessionIn(ticket)
+    return andThen(found, (session) => {
+      const isOver = !session || (replacementOf(first, session)?.until ?? Infinity) <= this.#now()
+      if (isOver) return this.#find(others, config, catalog)
+      return { session, first, shown: shown.filter((each) => each.ticket.id === ticket.id) }
+    })
   }
 
-  async #end(request: PluginRequest, { storage }: SessionConfig, tickets: Tickets): Promise<PluginAnswer> {
-    if (storage === 'kong') await Promise.all(tickets.map((ticket) => ticket && this.#rows.remove(ticket)))
+  async #end(
+    request: PluginRequest,
+    { storage }: SessionConfig,
+    shown: readonly Shown[],
+  ): Promise<PluginAnswer> {
+    const ids = new Set(shown.map(({ ticket }) => ticket.id))
+    if (storage === 'kong') await Promise.all([...ids].map((id) => this.#rows.remove(id)))
     this.#ended.set(request.incoming, true)
     return this.#answerLogout(request)
   }
 
   #answerLogout(request: PluginRequest): PluginAnswer {
-    this.#held.set(request, { caller: null, tickets: [] })
+    this.#held.set(request, 'ended')
     return ended
   }
 
-  #identify(
-    request: PluginRequest,
-    config: SessionConfig,
-    consumer: Row,
-    held: Held & { caller: Caller },
-  ): void {
-    const { credential, groups } = held.caller
+  #identify(request: PluginRequest, config: SessionConfig, consumer: Row, held: Held): void {
+    const { credential, groups } = held.session.caller
     this.#held.set(request, held)
     request.headers.remove('X-Anonymous-Consumer')
     identifyConsumer(request, consumer)
     request.credential = { id: credential, consumer: consumer.id as string }
     request.authenticatedGroups = groups
     setIdentityHeader(request.headers, 'X-Credential-Identifier', credential)
-    const ticket = held.tickets.find((each) => each) as Ticket
+    const { ticket } = held.first
     setSessionHeaders(request.headers, config.request_headers, config, consumer, ticket, this.#now())
   }
 
-  /** Returns the ticket that the client has from now on. */
-  #keep(
-    headers: PluginHeaders,
-    config: SessionConfig,
-    cookie: SessionCookie,
-    caller: Caller,
-    old: Ticket | undefined,
-  ): Ticket {
-    const now = this.#now()
-    const isRenewed = !old || cookie.isToRenew(old, now)
-    if (!isRenewed && !cookie.isToTouch(old, now)) return old
+  /** Returns the tickets of a new session. */
+  #begin(caller: Caller, config: SessionConfig, now: number): readonly Shown[] {
     const isStored = config.storage === 'kong'
-    const ticket: Ticket = {
-      id: isRenewed ? this.#host.random.hex(24) : old.id,
-      madeAt: old?.madeAt ?? now,
-      renewedAt: isRenewed ? now : old.renewedAt,
-      usedAt: now,
-      caller: isStored ? null : caller,
-    }
-    cookie.set(headers, ticket, now, this.#host.random)
-    if (isStored && isRenewed) {
-      const { rolling, absolute } = endsOf(ticket, cookie.timeouts)
-      this.#rows.insert(ticket, caller, Math.min(rolling, absolute))
-      if (old) this.#rows.expire(old, now + (config.stale_ttl ?? 0))
-    }
-    return ticket
+    const id = this.#host.random.hex(24)
+    const ticket = { id, madeAt: now, renewedAt: now, usedAt: now, caller: isStored ? null : caller }
+    const issued = cookiesOf(config).map((cookie) => ({ cookie, ticket }))
+    if (isStored) this.#rows.insert(id, { caller, replaced: {}, endsAt: lastEndOf(issued) })
+    return issued
+  }
+
+  /** Returns the tickets that are due. */
+  #continue(held: Held, config: SessionConfig, now: number): readonly Shown[] {
+    const issued = dueTickets(held, cookiesOf(config), now)
+    if (config.storage === 'kong' && issued.some(({ ticket }) => ticket.renewedAt === now))
+      this.#rows.update(held.first.ticket.id, renewed(held, issued, now, config.stale_ttl ?? 0))
+    return issued
   }
 
   #now(): number {
@@ -170,6 +152,15 @@ export class Sessions {
 }
 
 const ended: PluginAnswer = { status: 200 }
+
+/** Returns the session of a ticket that needs no row. */
+function sessionIn({ caller }: Ticket): Session | undefined {
+  return caller ? { caller, replaced: {}, endsAt: Infinity } : undefined
+}
+
+function isSameCaller(one: Caller, other: Caller): boolean {
+  return one.consumer === other.consumer && one.credential === other.credential
+}
 
 const cookiesOf = memoize((config: SessionConfig): readonly SessionCookie[] => {
   const { secret, audience } = config
@@ -203,15 +194,6 @@ const cookiesOf = memoize((config: SessionConfig): readonly SessionCookie[] => {
   })
   return [session, remember]
 })
-
-function isLogout(request: PluginRequest, config: SessionConfig): boolean | Promise<boolean> {
-  const { logout_methods, logout_query_arg, logout_post_arg, read_body_for_logout } = config
-  if (!logout_methods?.some((method) => method === request.incoming.method)) return false
-  if (logout_query_arg && queryValues(request.query, logout_query_arg).length > 0) return true
-  const read = read_body_for_logout && logout_post_arg ? bodyReader(request) : undefined
-  if (!read) return false
-  return request.readBody().then((body) => (read(body)?.values(String(logout_post_arg)) ?? []).length > 0)
-}
 
 /** Sets the headers that a configuration names. Timeouts are the seconds that are left. */
 function setSessionHeaders(

@@ -4,10 +4,11 @@ import type { Random } from '../../base/random.ts'
 
 /** Times are in seconds since 1970. */
 export interface Ticket {
+  /** Of the session: all its cookies and their successors have the same. */
   readonly id: string
   /** When the caller authenticated. */
   readonly madeAt: number
-  /** When it got this id. */
+  /** When it replaced its predecessor, or else was made. */
   readonly renewedAt: number
   /** When it was last used, give or take a minute. */
   readonly usedAt: number
