@@ -209,6 +209,8 @@ export interface PluginRequest {
    * @throws {Refusal} for a larger body: 413, or the answer of `bodyLimit`; don't catch it
    */
   readBody(bytesMax?: number): Promise<Buffer>
+  /** Like `readBody`, but returns the body as the client sent it, for checking a signature. */
+  readIncomingBody(bytesMax?: number): Promise<Buffer>
   /** Replaces the body. Sets `Content-Length` and drops trailers. */
   setBody(body: Uint8Array): void
   /**

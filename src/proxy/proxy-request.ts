@@ -95,9 +95,12 @@ export class ProxyRequest implements PluginRequest {
     return changed
   }
 
-  async #readBody(bytesMax: number): Promise<Buffer> {
+  #readBody(bytesMax: number): Buffer | Promise<Buffer> {
+    return this.#newBody ?? this.readIncomingBody(bytesMax)
+  }
+
+  async readIncomingBody(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
     const { body } = this.incoming
-    if (this.#newBody) return this.#newBody
     if (!body) return Buffer.alloc(0)
     const limit = { bytesMax: Math.min(bytesMax, this.#heldBytesMax), answer: bodyTooLarge }
     const { bytesMax: limitBytes, answer } =

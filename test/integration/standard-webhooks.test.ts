@@ -28,7 +28,6 @@ describe('standard-webhooks', () => {
     expect(plugin.upstream.seen.at(-1)?.body).equal(body)
     expect(await post(sign('other', body))).equal(400)
     expect(await post(sign('s3cret', body), '{"ä":2}')).equal(400)
-    expect(await post(sign('s3cret', ''), '')).equal(400)
     expect(await post(sign('s3cret', body).replace('v1', 'v2'))).equal(400)
     const response = await plugin.send('/', ['Accept', 'text/plain'], { method: 'POST', body })
     expect([response.status, response.body]).match(/^400,Bad request\nrequest_id: /)
@@ -51,6 +50,33 @@ describe('standard-webhooks', () => {
     expect(await post(sign(key, '{"ä":1}'))).equal(200)
     expect(await post(sign(`whsec_${key.toString('base64')}`, '{"ä":1}'))).equal(200)
     expect(await post(sign('s3cret', '{"ä":1}'))).equal(400)
+  })
+
+  it('accepts a secret in base64 without the prefix', async () => {
+    const key = Buffer.from('0123456789abcdef')
+    await plugin.configure({ secret_v1: key.toString('base64') })
+    expect(await post(sign(key, '{"ä":1}'))).equal(200)
+  })
+
+  it('accepts a signed empty body', async () => {
+    expect([await post(sign('s3cret', ''), ''), await post(sign('other', ''), '')]).deep.equal([200, 400])
+  })
+
+  it('never takes an empty key', async () => {
+    expect(await plugin.refusalOf({ secret_v1: 'whsec_' })).include('must have a key after whsec_')
+    const row = await plugin.configure({ secret_v1: 'whsec_=' })
+    expect(await post(sign('', '{"ä":1}'))).equal(400)
+    plugin.setup.put('plugins', { ...row, config: { secret_v1: 'whsec_', tolerance_second: 300 } })
+    for (const key of ['', 'whsec_']) expect(await post(sign(key, '{"ä":1}'))).least(500)
+  })
+
+  it('checks the body as it was before request-transformer edited it', async () => {
+    const edits = await plugin.setup.add('request-transformer', { add: { body: ['via:troop'] } })
+    const headers = ['webhook-id', 'm1', 'webhook-timestamp', String(now), 'Content-Type', 'application/json']
+    const signed = [...headers, 'webhook-signature', sign('s3cret', '{}')]
+    const { status } = await plugin.send('/', signed, { method: 'POST', body: '{}' })
+    plugin.setup.remove('plugins', edits)
+    expect([status, plugin.upstream.seen.at(-1)?.body]).deep.equal([200, '{"via":"troop"}'])
   })
 
   it('reads the secret from the environment, and responds with 500 without it', async () => {

@@ -243,7 +243,7 @@ export const pluginHelp: Readonly<Record<string, Help>> = {
     'logout_query_arg logout_post_arg': 'names of the parameter in the query string and in the body',
   },
   'standard-webhooks': {
-    secret_v1: 'secret, also in the form `whsec_…`',
+    secret_v1: 'the key as text, or in base64 with or without `whsec_` before it; `whsec_` alone is refused',
     tolerance_second: "seconds by which the timestamp may differ from the node's clock",
   },
   statsd: {

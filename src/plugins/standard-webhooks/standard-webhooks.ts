@@ -1,10 +1,13 @@
 // Accepts only webhooks that are signed with the secret (https://www.standardwebhooks.com).
 import { createSecretKey } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
+import { Fault } from '../../gateway/fault.ts'
 import { record, required, text } from '../../gateway/fields.ts'
 import { hmacVerifier } from '../mac.ts'
 import { definePlugin, Refusal } from '../plugin.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
+
+const prefix = 'whsec_'
 
 export const standardWebhooks = definePlugin({
   name: 'standard-webhooks',
@@ -15,7 +18,7 @@ export const standardWebhooks = definePlugin({
       ...forHttp,
       ...notForConsumers,
       config: record({
-        secret_v1: text({ ...required, referenceable: true, encrypted: true }),
+        secret_v1: text({ ...required, referenceable: true, encrypted: true, format: checkSecret }),
         tolerance_second: { type: 'integer', ...required, default: 300, gt: -1 },
       }),
     },
@@ -27,7 +30,8 @@ export const standardWebhooks = definePlugin({
       )
       const isFresh = Math.abs(clock.now() / 1000 - Number(timestamp)) <= config.tolerance_second
       if (!id || !timestamp || !signatures || !isFresh) throw refusal
-      const body = await request.readBody()
+      // The sender has signed the body before request-transformer edited it.
+      const body = await request.readIncomingBody()
       const text = `${id}.${timestamp}.${body.toString('latin1')}`
       // Clients choose how many signatures there are, and how long the body is.
       const verifiers = keysOf(config).map((key) => hmacVerifier('sha256', key, text))
@@ -36,7 +40,7 @@ export const standardWebhooks = definePlugin({
         const given = Buffer.from(code, 'base64')
         return version === 'v1' && verifiers.some((isRight) => isRight(given))
       })
-      if (body.length === 0 || !isSigned) throw refusal
+      if (!isSigned) throw refusal
       return undefined
     },
   }),
@@ -44,10 +48,21 @@ export const standardWebhooks = definePlugin({
 
 const refusal = new Refusal(400, 'Bad request')
 
-/** Kong signs with the text of the secret, the standard with the bytes that follow `whsec_` in base64. */
+/** An empty variable in `whsec_$SECRET` leaves the prefix alone, with which anybody could sign. */
+function checkSecret(secret: string): Fault | undefined {
+  return secret.trim() === prefix ? new Fault('plugin', `must have a key after ${prefix}`) : undefined
+}
+
+/** Kong signs with the text of the secret, the standard with the bytes that it has in base64. */
 const keysOf = memoize(({ secret_v1: secret }: { readonly secret_v1: string | null }) => {
   if (secret === null) throw new Error('no vault has the secret')
-  const text = createSecretKey(secret, 'utf8')
-  if (!secret.startsWith('whsec_')) return [text]
-  return [text, createSecretKey(secret.slice('whsec_'.length), 'base64')]
+  if (checkSecret(secret)) throw new Error(`the secret has no key after ${prefix}`)
+  const keys = [Buffer.from(secret), Buffer.from(base64In(secret), 'base64')]
+  return keys.filter(({ length }) => length > 0).map((key) => createSecretKey(key))
 })
+
+/** The prefix is optional. Other text than base64 is not decoded: the characters that remain would make a short key. */
+function base64In(secret: string): string {
+  if (secret.startsWith(prefix)) return secret.slice(prefix.length)
+  return /^[A-Za-z\d+/]+={0,2}$/.test(secret) ? secret : ''
+}
