@@ -348,6 +348,29 @@ describe('ldap-auth', () => {
     }
   })
 
+  for (const header_type of ['ldap', 'basic'])
+    it(`hides each ${header_type} password from the service of a route, and no header of another scheme`, async () => {
+      gateway.catalog.remove('apis', () => true)
+      const setup = new ModelSetup(route, gateway, upstream)
+      setup.addKey(setup.addConsumer('nobody'), 'key')
+      await setup.add('key-auth', { anonymous: 'nobody' })
+      await setup.add('ldap-auth', { ...place(), anonymous: 'nobody', hide_credentials: true, header_type })
+      const passed = async (headers: Record<string, string>) =>
+        seen(await send(headers)).headers.authorization
+      const authorization = `${header_type.toUpperCase()} ${base64('einstein:mistyped')}`
+      expect(await passed({ authorization })).equal(undefined)
+      expect(await passed({ authorization, apikey: 'key' })).equal(undefined)
+      expect(await passed({ authorization: 'Bearer abc' })).equal('Bearer abc')
+    })
+
+  it('responds with 503 on a route while the directory does not answer', async () => {
+    gateway.catalog.remove('apis', () => true)
+    await new ModelSetup(route, gateway, upstream).add('ldap-auth', { ...place(), timeout: 50 })
+    slapd.pause()
+    const answered = await send({ authorization: ldap('einstein', 'password') }).finally(() => slapd.resume())
+    expect([answered.status, answered.headers['retry-after']]).deep.equal([503, '1'])
+  })
+
   it('uses header_type as scheme of the header and the challenge', async () => {
     configure({ header_type: 'Basic' })
     expect((await send({})).headers['www-authenticate']).equal('Basic realm="troop", charset="UTF-8"')

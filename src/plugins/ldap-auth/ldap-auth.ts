@@ -5,9 +5,9 @@ import { Fault } from '../../gateway/fault.ts'
 import { flag, integer, record, required, text, when } from '../../gateway/fields.ts'
 import type { Format } from '../../gateway/schema.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
-import { findCredential } from '../authorization.ts'
+import { findCredential, withholdScheme } from '../authorization.ts'
 import { isFieldName } from '../header-field.ts'
-import { andThen, definePlugin, Refusal } from '../plugin.ts'
+import { andThen, definePlugin } from '../plugin.ts'
 import { connectionTimeFields, host } from '../receiver-fields.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
 import { isAttributeType, isName } from './distinguished-name.ts'
@@ -48,7 +48,7 @@ export const ldapAuth = definePlugin({
     },
   },
   open(host) {
-    const directories = new LdapAuthenticator(host, () => new Refusal(500, 'An unexpected error occurred'))
+    const directories = new LdapAuthenticator(host)
     const authenticatorOf = memoize(({ header_type }: JsonObject) => {
       const type = String(header_type ?? usualType)
       return new Authenticator({
@@ -57,13 +57,14 @@ export const ldapAuth = definePlugin({
       })
     })
     return {
-      access: (request, config, { catalog }) =>
-        authenticatorOf(config).authenticate(request, config, catalog, () => {
-          // With `anonymous`, basic-auth or hmac-auth may follow and accept the header.
-          const isHidden = config.hide_credentials && (config.anonymous === null || 'if right')
-          const found = findCredential(request, isHidden, (value) => directories.find(config, value))
+      access(request, config, { catalog }) {
+        // The password is hidden even if another plugin has identified the caller, and the directory is not asked.
+        if (config.hide_credentials) withholdScheme(request, config.header_type ?? usualType)
+        return authenticatorOf(config).authenticate(request, config, catalog, () => {
+          const found = findCredential(request, false, (value) => directories.find(config, value))
           return andThen(found, (credential) => credential ?? unauthorized)
-        }),
+        })
+      },
       stop: () => directories.stop(),
     }
   },

@@ -24,7 +24,6 @@ interface Verified {
 
 export class LdapAuthenticator {
   readonly #host: PluginHost
-  readonly #noAnswer: () => Refusal
   readonly #directories = new Map<string, Directory>()
   /** By keyed digests of settings and header value, so that memory holds no password. */
   readonly #verified = new QuickLRU<string, Verified>({ maxSize: cachedMax })
@@ -40,10 +39,8 @@ export class LdapAuthenticator {
   readonly #failures: FailureLog
   #context: SecureContext | undefined
 
-  /** @param noAnswer  makes the refusal for a directory that gives no clear answer */
-  constructor(host: PluginHost, noAnswer = directoryAway) {
+  constructor(host: PluginHost) {
     this.#host = host
-    this.#noAnswer = noAnswer
     this.#digest = new KeyedDigest(host.random)
     const sentence = 'requests refused: directory cannot check credentials'
     this.#failures = new FailureLog(host, sentence, (requests) => ({ requests }))
@@ -51,7 +48,7 @@ export class LdapAuthenticator {
 
   /**
    * Returns the credential that the header proves, or null. Only accepted ones are cached, for `cache_ttl`.
-   * @throws {Refusal} if the directory gives no clear answer; 503 if too many requests wait
+   * @throws {Refusal} 503 if the directory gives no clear answer, or if too many requests wait
    */
   find(config: JsonObject, header: string): Row | null | Promise<Row | null> {
     const question = this.#digest.of(`${this.#scopeOf(config)}${header}`)
@@ -85,7 +82,7 @@ export class LdapAuthenticator {
       })
       .catch((error) => {
         this.#failures.add(1, error)
-        throw this.#noAnswer()
+        throw unavailable('Credentials cannot be checked, because the directory does not answer')
       })
       .finally(() => this.#pending.delete(question))
     this.#pending.set(question, pending)
@@ -165,10 +162,6 @@ function idOf({ host, port }: LdapEndpoint, dn: string): string {
     .update(JSON.stringify([host, port, spelled]))
     .digest('hex')
     .slice(0, 32)
-}
-
-function directoryAway(): Refusal {
-  return unavailable('Credentials cannot be checked, because the directory does not answer')
 }
 
 function unavailable(message: string): Refusal {
