@@ -105,13 +105,13 @@ describe('oauth2 for a route', () => {
     expect([await outcome({ redirect_uri: second }), await outcome({})]).deep.equal([200, 200])
   })
 
-  it('responds with invalid_client to the refresh token of another client, which stays valid', async () => {
+  it('responds with invalid_grant to the refresh token of another client, which stays valid', async () => {
     const other = { client_id: 'other', client_secret: 'secret' }
     addClient(other)
     const [, { refresh_token }] = await token(byPassword)
     const renewal = { grant_type: 'refresh_token', refresh_token: String(refresh_token) }
     expect([await exchange({ ...renewal, ...other }), await exchange(renewal)]).deep.equal([
-      'invalid_client',
+      'invalid_grant',
       200,
     ])
   })
@@ -121,6 +121,8 @@ describe('oauth2 for a route', () => {
     expect((await use('wrong')).headers['www-authenticate']).equal(
       'Bearer realm="shop", error="invalid_token", error_description="The access token is invalid or has expired"',
     )
+    const { headers } = await ask(gateway.port, '/oauth2/token', { headers: ['Host', 'test'] })
+    expect(headers['www-authenticate']).match(/^Bearer error="invalid_method", error_description="/)
   })
 
   it('demands a challenge of all clients with pkce strict, and of none with none', async () => {

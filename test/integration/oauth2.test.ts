@@ -332,6 +332,13 @@ describe('oauth2', () => {
       expect(headers).include(own).not.have.property('x-authenticated-userid')
     })
 
+    it('reads a token request in JSON', async () => {
+      const headers = ['Host', 'test', 'Content-Type', 'application/json']
+      const body = JSON.stringify(byClient)
+      const answered = await ask(gateway.tlsPort, '/oauth2/token', { method: 'POST', headers, body, tls: {} })
+      expect(json(answered)).have.keys('access_token', 'token_type', 'expires_in')
+    })
+
     it('accepts client credentials in a header, and responds to wrong ones with a challenge [contract 291, 292]', async () => {
       const { client_id, client_secret, ...rest } = byClient
       const by = (id: string, secret: string) => askToken(rest, ['Authorization', basic(id, secret)])

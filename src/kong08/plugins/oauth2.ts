@@ -7,7 +7,6 @@ import { hideCredentialsField } from '../../plugins/credentials.ts'
 import { identifyOwner, setIdentityHeader } from '../../plugins/identity.ts'
 import { EndpointServer } from '../../plugins/oauth2/endpoint-server.ts'
 import type { Endpoint } from '../../plugins/oauth2/endpoints.ts'
-import { readForm } from '../../plugins/oauth2/form.ts'
 import type { OAuthModel } from '../../plugins/oauth2/model.ts'
 import { type PresentedToken, takeToken } from '../../plugins/oauth2/presented-token.ts'
 import { fault, tokenInvalid, tokenMissing } from '../../plugins/oauth2/responses.ts'
@@ -97,7 +96,6 @@ const model: OAuthModel = {
   refreshSeconds: () => 14 * 86_400,
   usesFragment: false,
   hasPkce: false,
-  readBody: readForm,
   grantError: 'invalid_request',
   bindsDefaultUri: true,
   wrongProvisionKey: fault('invalid_provision_key', 'Invalid Kong provision_key'),

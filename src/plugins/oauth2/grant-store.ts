@@ -67,12 +67,6 @@ export class GrantStore {
     return this.#once(ask, async () => (await exchange(place)) ?? (place === null ? null : exchange(null)))
   }
 
-  async isOfOtherClient(refreshToken: string, client: Row): Promise<boolean> {
-    const { tokens, columns } = this.#model
-    const token = await this.#host.writer.read(tokens, { refresh_token: refreshToken })
-    return token !== null && token[columns.client] !== client.id
-  }
-
   async revoke({ id }: Row): Promise<void> {
     await this.#host.writer.remove(this.#model.tokens, { id: String(id) })
   }

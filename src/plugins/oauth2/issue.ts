@@ -58,11 +58,7 @@ const byRefreshToken: GrantType = async (ask, client) => {
   const { refresh_token } = ask.parameters.values
   if (refresh_token === undefined) return faults.refreshToken
   const token = await ask.grants.renewed(ask, client, refresh_token)
-  if (!token) {
-    const { foreignToken, grantError } = ask.model
-    if (foreignToken && (await ask.grants.isOfOtherClient(refresh_token, client))) return foreignToken
-    return { ...faults.refreshToken, error: grantError }
-  }
+  if (!token) return { ...faults.refreshToken, error: ask.model.grantError }
   if (!ask.model.hasPkce || areOffered(ask, token.scope)) return token
   await ask.grants.revoke(token)
   return faults.lostScope

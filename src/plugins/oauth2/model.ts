@@ -20,8 +20,6 @@ export interface OAuthModel extends ParameterRules {
   readonly usesFragment: boolean
   /** The error for a code or refresh token that is not valid. Clients log in again on `invalid_grant` (RFC 6749, 5.2). */
   readonly grantError: 'invalid_grant' | 'invalid_request'
-  /** The error for a refresh token of another client, if it differs from that for an unknown token. */
-  readonly foreignToken?: OAuthError
   /** False if a code that was requested without `redirect_uri` can be exchanged with any registered one (RFC 6749, 4.1.3). */
   readonly bindsDefaultUri: boolean
   readonly wrongProvisionKey: OAuthError

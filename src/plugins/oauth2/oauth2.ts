@@ -8,7 +8,6 @@ import { Authenticator, authenticationFields, Denial } from '../authenticator.ts
 import { setIdentityHeader } from '../identity.ts'
 import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../plugin.ts'
 import { fieldName, forHttp, notForConsumers } from '../schema-fields.ts'
-import { bodyReader } from '../transforming/named-values.ts'
 import { EndpointServer } from './endpoint-server.ts'
 import type { Endpoint } from './endpoints.ts'
 import type { OAuthModel } from './model.ts'
@@ -114,12 +113,7 @@ const model: OAuthModel = {
   refreshSeconds: ({ refresh_token_ttl }) => Number(refresh_token_ttl),
   usesFragment: true,
   hasPkce: true,
-  async readBody(request, bytesMax) {
-    const read = bodyReader(request)
-    return read?.(await request.readBody(bytesMax))
-  },
   grantError: 'invalid_grant',
-  foreignToken: faults.client,
   bindsDefaultUri: false,
   wrongProvisionKey: fault('invalid_provision_key', 'Invalid provision_key'),
   wrongRedirect: (grantType) => (grantType === 'client_credentials' ? undefined : faults.redirectUri),
@@ -137,12 +131,10 @@ const endpointNames = { authorize: 'authorization', token: 'token' }
 
 function refuseMethod({ incoming: { method } }: PluginRequest, endpoint: Endpoint): PluginAnswer {
   const description = `The HTTP method ${method} is invalid for the ${endpointNames[endpoint]} endpoint`
-  // Without a comma, as in Kong: clients parse the challenge of a 401 only.
-  const challenge = `Bearer error="invalid_method" error_description="${description}"`
   return {
     status: 405,
     body: fault('invalid_method', description),
-    headers: { 'WWW-Authenticate': challenge },
+    headers: { 'WWW-Authenticate': `Bearer ${challengeParameters('invalid_method', description)}` },
   }
 }
 
@@ -174,8 +166,14 @@ const unwanted = denial(
   "The access token is global, but the current plugin is configured without 'global_credentials'",
 )
 
-/** The challenge has the comma of RFC 9110, 11.3. Kong leaves it out, and parsers then find no `error`. */
 function denial(description: string): Denial {
-  const parameters = `error="invalid_token", error_description="${description}"`
-  return new Denial({ ...fault('invalid_token', description) }, parameters)
+  return new Denial(
+    { ...fault('invalid_token', description) },
+    challengeParameters('invalid_token', description),
+  )
+}
+
+/** They have the comma of RFC 9110, 11.3. Kong leaves it out, and parsers then find no `error`. */
+function challengeParameters(error: string, description: string): string {
+  return `error="${error}", error_description="${description}"`
 }

@@ -1,7 +1,7 @@
 // Parameters of the endpoints (RFC 6749, 3.1 and 3.2), from the body or the query string.
 import type { PluginRequest } from '../plugin.ts'
 import { queryValues, withoutParameter } from '../query.ts'
-import type { NamedValues } from '../transforming/named-values.ts'
+import { bodyReader, type NamedValues } from '../transforming/named-values.ts'
 
 const commonNames = [
   'response_type',
@@ -45,16 +45,15 @@ const secrets = [
 
 export interface ParameterRules {
   readonly hasPkce: boolean
-  /** Returns undefined for bodies without parameters. @throws {Refusal} 413 */
-  readonly readBody: (request: PluginRequest, bytesMax: number) => Promise<NamedValues | undefined>
 }
 
-/** Parameters in the body take precedence. @throws {Refusal} 413 */
+/** Parameters in the body, a form or JSON, take precedence. @throws {Refusal} 413 */
 export async function readParameters(
   request: PluginRequest,
-  { hasPkce, readBody }: ParameterRules,
+  { hasPkce }: ParameterRules,
 ): Promise<OAuthParameters> {
-  const form = await readBody(request, bodyBytesMax)
+  const read = bodyReader(request)
+  const form = read?.(await request.readBody(bodyBytesMax))
   const names = hasPkce ? [...commonNames, ...pkceNames] : commonNames
   const values: Partial<Record<ParameterName, string>> = {}
   let fault: string | undefined

@@ -3,7 +3,6 @@ import { decodeHeader } from '../credentials.ts'
 import { type PluginRequest, Refusal } from '../plugin.ts'
 import { queryValues, withoutParameter } from '../query.ts'
 import { bodyReader } from '../transforming/named-values.ts'
-import { hasForm } from './form.ts'
 
 /** Null stands for several tokens. */
 export type PresentedToken = string | null
@@ -29,6 +28,13 @@ export function takeToken(
     return inHeader
   }
   return hasForm(request) ? takeFromBody(request, isHidden) : undefined
+}
+
+const formType = /^\s*(?:application\/x-www-form-urlencoded|multipart\/form-data)\s*(?:;|$)/i
+
+/** False for compressed bodies. */
+function hasForm(request: PluginRequest): boolean {
+  return formType.test(request.headers.get('content-type') ?? '') && bodyReader(request) !== undefined
 }
 
 function takeFromQuery(request: PluginRequest, isHidden: boolean): PresentedToken | undefined {
