@@ -36,7 +36,7 @@ export function parseEventQuery(parameters: JsonObject, entities: readonly strin
       entity: parseEnum('entity', entity, entities),
       operation: parseEnum('operation', operation, operations),
     },
-    members: parseEnum('members', members, ['true', 'false']) === 'true',
+    members: parseFlag('members', members),
   }
 }
 
@@ -46,6 +46,11 @@ export function parsePosition(name: string, value: Json): Position {
 }
 
 /** @throws {ValidationError} if `value` is not a whole number from 0 to `max` */
+/** A parameter that is not given is false. */
+export function parseFlag(name: string, value: Json | undefined): boolean {
+  return parseEnum(name, value, ['true', 'false']) === 'true'
+}
+
 export function parseInteger(name: string, value: Json, max: number): number {
   const number = coerce('number', value)
   if (Number.isSafeInteger(number) && (number as number) >= 0 && (number as number) <= max) {

@@ -69,6 +69,8 @@ export interface AddressReport {
   readonly target: string
   /** `ip:port`; null for a target whose name has no address. */
   readonly address: string | null
+  /** Workers count requests under it. */
+  readonly addressId: number | null
   readonly weight: number
   readonly open: number
   /** Milliseconds since 1970. */
@@ -212,6 +214,7 @@ export class MonitoredUpstream {
           {
             ...common,
             address: null,
+            addressId: null,
             weight,
             open: 0,
             since: 0,
@@ -221,6 +224,7 @@ export class MonitoredUpstream {
         ]
       return [...addresses].map(([address, { state, memory, outages, lastFailure, createdAt: since }]) => ({
         ...{ ...common, address, weight: state.weight, open: memory.open, since, outages },
+        addressId: state.id,
         isHealthy: state.weight === 0 || !memory.isDown,
         ...(lastFailure && { lastFailure }),
       }))

@@ -112,7 +112,15 @@ export type RouteTrafficList = Unanswered & {
 /** Routes with a larger share of errors come first in lists. */
 export const errorShareMax = 0.01
 
-/** A request to which the gateway or a plugin has responded with a status from 400. */
+/** True for a route or a target that counts as failing. */
+export function hasManyErrors({ errors, requests }: Pick<TrafficFigures, 'errors' | 'requests'>): boolean {
+  return errors > requests * errorShareMax
+}
+
+/** The `reason` of a request that its service has answered with a status from 500. */
+export const serviceError = 'service-error'
+
+/** A request to which the gateway or a plugin has responded with a status from 400, or a service with one from 500. */
 export type RefusedRequest = {
   readonly at: number
   /** As in `X-Kong-Request-Id`; null for requests to APIs. */
@@ -125,6 +133,14 @@ export type RefusedRequest = {
   readonly route: { readonly id: string; readonly name: string | null } | null
   readonly status: number
   readonly plugin: string | null
+  /**
+   * Why an upstream failed, such as `refused`; `service-error`; or the code of an error in the gateway. Null for a request that
+   * was refused as configured. Nodes of 0.2.0 report neither this member nor the next two.
+   */
+  readonly reason: string | null
+  /** Host and port of the last attempt; null if the request was sent nowhere. */
+  readonly address: string | null
+  readonly consumer: { readonly id: string; readonly name: string | null } | null
 }
 
 export type RefusalList = Unanswered & {
@@ -169,6 +185,8 @@ export type TargetState = {
   readonly outages: readonly Outage[]
   /** The newest one that these nodes know, or else that any node knows. It stays after the address has recovered. */
   readonly last_failure?: AddressFailure & { readonly node: string }
+  /** Each attempt counts, and one without a response is an error. Probes and nodes of 0.2.0 are left out. */
+  readonly recent: RecentTraffic
 }
 
 export type TargetList = Unanswered & {
@@ -183,6 +201,8 @@ export type UpstreamSummary = {
   readonly targets: number
   /** Targets that at least one node finds unhealthy. */
   readonly unhealthy: readonly string[]
+  /** Other targets, which fail too many recent requests of at least one node. */
+  readonly failing: readonly string[]
 }
 
 export type UpstreamList = Unanswered & { readonly data: readonly UpstreamSummary[] }

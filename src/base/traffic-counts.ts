@@ -1,4 +1,4 @@
-// Counts of requests by status and latency, for all requests of a node or for each route.
+// Counts of requests by status and latency, for all requests of a node, for each route, or for each target.
 import type { TrafficFigures } from './cluster-activity.ts'
 
 /** Errors, client errors, then the requests in each bucket of latency. Wire format. */
@@ -17,52 +17,52 @@ export const routeCountsLength = bucketsAt + routeBoundsMs.length + 1
 /** Routes in a sample. */
 export const routesMax = 1000
 
-export type RouteEntry = readonly [id: string, counts: Counts]
+export type CountsEntry<Id = string> = readonly [id: Id, counts: Counts]
 
 /**
- * Holds up to twice `routesMax` routes, then drops the less busy half. So a route that gets busy always finds room, and the
- * counts of quiet routes may be too low.
+ * Counts by route or by target. It holds up to twice `routesMax` of them, then drops the less busy half. So one that gets busy
+ * always finds room, and the counts of quiet ones may be too low.
  */
-export class RouteCounts {
-  #routes = new Map<string, number[]>()
+export class BusiestCounts<Id = string> {
+  #byId = new Map<Id, number[]>()
 
-  count(route: string, status: number, ms: number): void {
-    const counts = this.#countsOf(route)
+  count(id: Id, status: number, ms: number): void {
+    const counts = this.#countsOf(id)
     let bucket = 0
     while (bucket < routeBoundsMs.length && ms > (routeBoundsMs[bucket] as number)) bucket++
     ;(counts[bucketsAt + bucket] as number)++
     if (status >= 400) (counts[status >= 500 ? errorsAt : clientErrorsAt] as number)++
   }
 
-  add([route, added]: RouteEntry): void {
-    const counts = this.#countsOf(route)
+  add([id, added]: CountsEntry<Id>): void {
+    const counts = this.#countsOf(id)
     for (const [i, count] of added.entries()) (counts[i] as number) += count
   }
 
-  get(route: string): Counts | undefined {
-    return this.#routes.get(route)
+  get(id: Id): Counts | undefined {
+    return this.#byId.get(id)
   }
 
-  /** Returns up to `routesMax` routes, the busiest first. */
-  busiest(): [id: string, counts: number[]][] {
-    const ranked = [...this.#routes].map((entry) => ({ entry, requests: requestsIn(entry[1]) }))
+  /** Returns up to `routesMax` entries, the busiest first. */
+  busiest(): [id: Id, counts: number[]][] {
+    const ranked = [...this.#byId].map((entry) => ({ entry, requests: requestsIn(entry[1]) }))
     ranked.sort((one, other) => other.requests - one.requests)
     return ranked.slice(0, routesMax).map(({ entry }) => entry)
   }
 
-  /** Returns the busiest routes, and starts again at zero. */
-  take(): readonly RouteEntry[] {
+  /** Returns the busiest entries, and starts again at zero. */
+  take(): readonly CountsEntry<Id>[] {
     const taken = this.busiest()
-    this.#routes = new Map()
+    this.#byId = new Map()
     return taken
   }
 
-  #countsOf(route: string): number[] {
-    const known = this.#routes.get(route)
+  #countsOf(id: Id): number[] {
+    const known = this.#byId.get(id)
     if (known) return known
-    if (this.#routes.size >= 2 * routesMax) this.#routes = new Map(this.busiest())
+    if (this.#byId.size >= 2 * routesMax) this.#byId = new Map(this.busiest())
     const counts = new Array<number>(routeCountsLength).fill(0)
-    this.#routes.set(route, counts)
+    this.#byId.set(id, counts)
     return counts
   }
 }

@@ -4,7 +4,7 @@ import type { Address } from '../base/address.ts'
 import type { RefusedRequest } from '../base/cluster-activity.ts'
 import type { LogFields, LogLevel } from '../base/logger.ts'
 import type { RequestExplanation } from '../base/request-explanation.ts'
-import type { RouteEntry } from '../base/traffic-counts.ts'
+import type { CountsEntry } from '../base/traffic-counts.ts'
 import type { LinkEnd } from '../catalog/worker-link.ts'
 import type { PublicConfig } from '../config/config.ts'
 import type { KeyPair } from '../plugins/plugin.ts'
@@ -73,7 +73,9 @@ export interface WorkerSetup {
 
 /** The requests of a worker since it was last asked. */
 export interface WorkerActivity {
-  readonly routes: readonly RouteEntry[]
+  readonly routes: readonly CountsEntry[]
+  /** By the id of the address. */
+  readonly targets: readonly CountsEntry<number>[]
   readonly refusals: readonly RefusedRequest[]
 }
 

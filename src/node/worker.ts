@@ -10,7 +10,7 @@ import { currentThread } from '../base/process.ts'
 import { systemRandom } from '../base/random.ts'
 import type { RequestExplanation } from '../base/request-explanation.ts'
 import { SharedCache } from '../base/shared-cache.ts'
-import { RouteCounts } from '../base/traffic-counts.ts'
+import { BusiestCounts } from '../base/traffic-counts.ts'
 import { WorkerCatalog } from '../catalog/worker-catalog.ts'
 import type { PublicConfig } from '../config/config.ts'
 import { api } from '../kong08/entities/api.ts'
@@ -54,7 +54,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #counting: Counters & { readonly cluster: ClusterCounters }
   readonly #writer: Writer
   readonly #series = new SeriesTable(systemClock)
-  readonly #routeCounts = new RouteCounts()
+  readonly #routeCounts = new BusiestCounts()
+  readonly #targetCounts = new BusiestCounts<number>()
   readonly #refusals = new RecentRefusals()
   readonly #router = new Router()
   readonly #routes: RouteTables
@@ -158,7 +159,11 @@ class ProxyWorker implements WorkerMethods {
   }
 
   takeActivity(): WorkerActivity {
-    return { routes: this.#routeCounts.take(), refusals: this.#refusals.take() }
+    return {
+      routes: this.#routeCounts.take(),
+      targets: this.#targetCounts.take(),
+      refusals: this.#refusals.take(),
+    }
   }
 
   async close(cut: boolean): Promise<void> {
@@ -211,6 +216,7 @@ class ProxyWorker implements WorkerMethods {
       counters: this.#counters,
       subjects: this.#subjects,
       routeCounts: this.#routeCounts,
+      targetCounts: this.#targetCounts,
       refusals: this.#refusals,
       pluginActivity: this.#pluginActivity,
       logger,

@@ -11,12 +11,13 @@
 // throws and gives it to `#fail`.
 import type { Duplex, Readable } from 'node:stream'
 import type { Clock } from '../base/clock.ts'
+import { serviceError } from '../base/cluster-activity.ts'
 import type { LogThrottle } from '../base/log-throttle.ts'
 import type { LogFields, Logger } from '../base/logger.ts'
-import type { RouteCounts } from '../base/traffic-counts.ts'
+import type { BusiestCounts } from '../base/traffic-counts.ts'
 import type { BodyLimit, ResponseObserver } from '../plugins/plugin.ts'
 import { BufferedResponse } from './buffered-response.ts'
-import { BodyRefused, http2Needed, PluginFailed, UpstreamFailed } from './errors.ts'
+import { BodyRefused, http2Needed, PluginFailed, statusOf, UpstreamFailed } from './errors.ts'
 import { passableTrailers, upstreamResponseHeaders } from './header-forwarding.ts'
 import { Headers } from './headers.ts'
 import type { Reply, ReplyObserver } from './inbound/inbound.ts'
@@ -27,7 +28,7 @@ import type { PipedResponse } from './piped-body.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyCounters } from './proxy-counters.ts'
 import type { ProxyRequest } from './proxy-request.ts'
-import type { RecentRefusals } from './recent-refusals.ts'
+import { type Cause, type RecentRefusals, reasonOf } from './recent-refusals.ts'
 import { type Client, type GatewayResponse, http2Version, type IncomingRequest } from './request.ts'
 import type { RequestResolver, Resolution } from './request-resolver.ts'
 import { isBodilessStatus } from './response-encoding.ts'
@@ -44,7 +45,9 @@ export interface ActiveRequestDeps {
   readonly heldBytesMax: number
   readonly counters: ProxyCounters
   readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
-  readonly routeCounts: RouteCounts
+  readonly routeCounts: BusiestCounts
+  /** By the id of the address. Each attempt counts, up to the head of its response. */
+  readonly targetCounts: BusiestCounts<number>
   readonly refusals: RecentRefusals
   readonly clock: Clock
   readonly logger: Logger
@@ -83,6 +86,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   #upstreamStatus: number | undefined
   readonly #startedAt: number
   #sentAt: number | undefined
+  /** The newest attempt began then, unless it is the first. */
+  #retriedAt: number | undefined
   #headAt: number | undefined
 
   constructor(deps: ActiveRequestDeps, incoming: IncomingRequest, reply: Reply) {
@@ -105,7 +110,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     return this.#abortController.signal
   }
 
-  #onResolved({ match, request, steps, response, plugin }: Resolution): void {
+  #onResolved({ match, request, steps, response, plugin, error }: Resolution): void {
     this.#isResolved = true
     this.#match = match
     this.#request = request
@@ -113,7 +118,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     try {
       if (match && !match.answer) this.#deps.counters.add('routed', 1)
       if (!this.#reply.isOpen) this.#finish()
-      else if (response) this.#respond(response, plugin)
+      else if (response) this.#respond(response, { plugin, reason: reasonOf(error) })
       else if (request?.bodyLimit && request.isOverLimit)
         this.#respond(this.#bodyRefusal(request.bodyLimit.answer))
       else if (match && request) this.#forward(match, request)
@@ -129,7 +134,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       // A route may do without a service.
       if (response.status === 500)
         this.#log('error', 'requests answered 500: the upstream_url of their API cannot be used')
-      this.#respond(response)
+      this.#respond(response, { reason: 'no-service' })
       return
     }
     if (upstream.isGrpc && !upstream.service && this.#incoming.httpVersion !== http2Version) {
@@ -147,7 +152,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       this.#exchange = this.#deps.outbound.send(outgoing, this)
     } catch (error) {
       this.#log('warn', 'a request cannot be encoded for its upstream', { error })
-      this.#respond(this.#wording.errorPage(error, this.#incoming, this.#request))
+      this.#respondWithError(error)
     }
   }
 
@@ -201,6 +206,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
           `the upstream responded with status ${status}, unknown to HTTP/2`,
         )
       const response = this.#runHeadersPhase(status, this.#receiveHead(status, headers))
+      if (status >= 500 && response.status >= 500)
+        this.#recordRefusal(response.status, response.headers, { reason: serviceError })
       const reason = response.status === status ? upstreamReason : undefined
       // A plugin has changed the method: the client waits for a body that does not come.
       if (this.#outgoing?.method === 'HEAD' && this.#incoming.method !== 'HEAD') response.dropBody()
@@ -259,7 +266,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   }
 
   onRetry(error: UpstreamFailed, upstream: Upstream): void {
-    this.#guard(() => this.#logUpstreamFailure(error, upstream))
+    this.#guard(() => {
+      this.#logUpstreamFailure(error, upstream)
+      this.#countFailedAttempt(error, upstream)
+      this.#retriedAt = this.#deps.clock.monotonic()
+    })
   }
 
   onFailure(error: UpstreamFailed): void {
@@ -268,8 +279,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       this.#bodyTransform = undefined
       this.#deps.counters.countFailure(error.reason)
       this.#logUpstreamFailure(error, this.#outgoing?.upstream)
-      if (this.#status === undefined)
-        this.#respond(this.#wording.errorPage(error, this.#incoming, this.#request))
+      if (this.#headAt === undefined) this.#countFailedAttempt(error, this.#outgoing?.upstream)
+      if (this.#status === undefined) this.#respondWithError(error)
       // Part of the response is sent. Closing the connection is the only way to say that the rest is missing.
       else this.#reply.abort()
     })
@@ -311,7 +322,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       if (this.#status === undefined) {
         const page = this.#wording.errorPage(error, this.#incoming, this.#request)
         const { body, headers } = this.#wording.encode(page, this.#context)
-        this.#recordRefusal(page.status, headers, plugin)
+        this.#recordRefusal(page.status, headers, { plugin, reason: reasonOf(error) })
         this.#sendWhole(new MutableResponse(page.status, headers), body)
       } else {
         this.#reply.abort()
@@ -326,19 +337,41 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     this.#exchange?.abort()
   }
 
+  #respondWithError(error: unknown): void {
+    this.#respond(this.#wording.errorPage(error, this.#incoming, this.#request), { reason: reasonOf(error) })
+  }
+
   /** Sends a response of the gateway or of a plugin. */
-  #respond(gatewayResponse: GatewayResponse, plugin?: string): void {
+  #respond(gatewayResponse: GatewayResponse, cause: Cause = {}): void {
     const { body, headers } = this.#wording.encode(gatewayResponse, this.#context)
-    this.#recordRefusal(gatewayResponse.status, headers, plugin)
+    this.#recordRefusal(gatewayResponse.status, headers, cause)
     const response = this.#runHeadersPhase(gatewayResponse.status, headers)
     if (response.isBodyChanged && body.length > 0) void this.#sendChanged(response, body)
     else this.#sendWhole(response, response.isBodyDropped ? noBytes : body)
   }
 
-  #recordRefusal(status: number, headers: Headers, plugin: string | undefined): void {
+  #recordRefusal(status: number, headers: Headers, { plugin, reason }: Cause): void {
     if (status < 400) return
-    const id = headers.get('x-kong-request-id')
-    this.#deps.refusals.record({ incoming: this.#incoming, id, route: this.#request?.route, status, plugin })
+    this.#deps.refusals.record({
+      incoming: this.#incoming,
+      id: headers.get('x-kong-request-id'),
+      route: this.#request?.route,
+      consumer: this.#request?.consumer,
+      attempt: this.#exchange?.attempts.at(-1),
+      status,
+      plugin,
+      reason,
+    })
+  }
+
+  #countFailedAttempt(error: UpstreamFailed, upstream: Upstream | undefined): void {
+    if (!upstream?.target) return
+    const { targetCounts, clock } = this.#deps
+    targetCounts.count(upstream.target.id, statusOf(error), clock.monotonic() - this.#attemptedAt)
+  }
+
+  get #attemptedAt(): number {
+    return this.#retriedAt ?? (this.#sentAt as number)
   }
 
   #buffer(response: MutableResponse, reason: string | undefined): void {
@@ -400,6 +433,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     this.#headAt = this.#deps.clock.monotonic()
     this.#upstreamStatus = status
     this.#deps.counters.observeLatency('upstream', this.#headAt - sentAt)
+    const target = this.#outgoing?.upstream.target
+    if (target) this.#deps.targetCounts.count(target.id, status, this.#headAt - this.#attemptedAt)
     const headers = upstreamResponseHeaders(status, upstreamHeaders)
     this.#observers = this.#request?.responseObservers ?? []
     for (const observer of this.#observers) observer.onHead(status, headers)

@@ -5,7 +5,7 @@ import type { Deadline } from '../base/deadline.ts'
 import { LogThrottle } from '../base/log-throttle.ts'
 import { type Logger, silentLogger } from '../base/logger.ts'
 import type { RequestExplanation } from '../base/request-explanation.ts'
-import { RouteCounts } from '../base/traffic-counts.ts'
+import { BusiestCounts } from '../base/traffic-counts.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Plugin, PluginHost } from '../plugins/plugin.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './active-request.ts'
@@ -59,7 +59,8 @@ export interface ProxyOptions {
   /** Default: requests are not counted by API, route and service. */
   readonly subjects?: Readonly<Record<SubjectKind, SubjectCounters>> | undefined
   /** Default: objects that no one else reads. */
-  readonly routeCounts?: RouteCounts
+  readonly routeCounts?: BusiestCounts
+  readonly targetCounts?: BusiestCounts<number>
   readonly refusals?: RecentRefusals
   /** Default: plugin activity is not published. */
   readonly pluginActivity?: PluginActivityTracker | undefined
@@ -116,7 +117,8 @@ export function createProxy(options: ProxyOptions): Gateway {
     routing,
     counters: new ProxyCounters(options.counters),
     subjects: options.subjects ?? forEachKind(() => new SubjectCounters()),
-    routeCounts: options.routeCounts ?? new RouteCounts(),
+    routeCounts: options.routeCounts ?? new BusiestCounts(),
+    targetCounts: options.targetCounts ?? new BusiestCounts(),
     refusals: options.refusals ?? new RecentRefusals(),
     outbound,
     clock,

@@ -42,6 +42,8 @@ export interface Resolution {
   readonly response: GatewayResponse | undefined
   /** The plugin that gave the response, or failed. */
   readonly plugin?: string | undefined
+  /** What was thrown, if the response stands for that. */
+  readonly error?: unknown
 }
 
 export interface RequestResolverDeps extends OpenOptions {
@@ -62,7 +64,7 @@ export class RequestResolver {
 
   /** Never throws nor rejects: an error becomes a response. Synchronous when the catalog has all rows in memory. */
   resolve(incoming: IncomingRequest, client: Client): Resolution | Promise<Resolution> {
-    const onError = (error: unknown) => unrouted(this.#errorResponse(error))
+    const onError = (error: unknown) => ({ ...unrouted(this.#errorResponse(error)), error })
     try {
       const resolution = this.#resolve(incoming, client)
       return resolution instanceof Promise ? resolution.catch(onError) : resolution
@@ -125,14 +127,16 @@ export class RequestResolver {
     if (answer)
       return andThen(match.plugins(view), ({ steps }) => ({ match, request, steps, response: answer }))
     const phase = new AccessPhase(view, match, request)
-    const resolve = (response: GatewayResponse | undefined) => ({
+    const resolve = (response: GatewayResponse | undefined, error?: unknown) => ({
       match,
       request,
       steps: phase.steps,
       response,
       plugin: response && phase.current,
+      error,
     })
-    const onError = (error: unknown) => resolve(this.#errorResponse(error, match, request, phase.current))
+    const onError = (error: unknown) =>
+      resolve(this.#errorResponse(error, match, request, phase.current), error)
     try {
       const response = phase.start()
       return response instanceof Promise ? response.then(resolve).catch(onError) : resolve(response)

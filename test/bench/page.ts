@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Page } from 'playwright-core'
 import { systemClock } from '../../src/base/clock.ts'
-import { RouteCounts } from '../../src/base/traffic-counts.ts'
+import { BusiestCounts } from '../../src/base/traffic-counts.ts'
 import { minuteMs, TrafficSamples } from '../../src/node/activity/traffic-samples.ts'
 import { markdownTable, median } from '../support/measure.ts'
 import { link, PageCluster, tokens } from '../support/page.ts'
@@ -108,7 +108,7 @@ async function measureSamples(): Promise<number> {
   for (let minute = 1; minute <= 90; minute++) {
     samples.update(minute * minuteMs, totals)
     for (let worker = 0; worker < 2; worker++) {
-      const routes = new RouteCounts()
+      const routes = new BusiestCounts()
       for (let i = 0; i < 1000; i++) routes.count(randomUUID(), 200, 1)
       samples.addRoutes(structuredClone(routes.take()))
     }

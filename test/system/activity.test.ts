@@ -1,6 +1,7 @@
 // One node answers for all: their changes, traffic, refused requests and targets.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
+import { freePort } from '../support/free-port.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
@@ -87,18 +88,58 @@ describe('activity of a cluster', () => {
         scheme: 'http',
       },
       ...{ host: new URL(two.proxy).host, path: '/shop/last', route: { id: route, name: 'shop' } },
-      ...{ status: 401, plugin: 'key-auth' },
+      ...{ status: 401, plugin: 'key-auth', reason: null, address: null, consumer: null },
     })
     expect(data.find(({ status }: JsonObject) => status === 404)).to.include({ route: null, plugin: null })
   })
 
-  it('keeps the last 100 refused requests of a node, with paths of bounded length', async () => {
+  it('lists the errors of services on request, with the address and the consumer', async () => {
+    const { data } = await read('/cluster/refusals?service_errors=true')
+    const failed = data.filter(({ status }: JsonObject) => status === 503)
+    expect(failed).to.have.lengthOf(2)
+    expect(failed[0]).to.nested.include({
+      path: '/shop/fail',
+      reason: 'service-error',
+      address: new URL(group.upstream.url).host,
+      'consumer.name': 'bob',
+    })
+    expect(JSON.stringify(data)).to.not.include('right')
+  })
+
+  it('keeps the reason and the address of a request whose service is down', async () => {
+    const address = `127.0.0.1:${await freePort()}`
+    await post(one, '/services', { name: 'down', url: `http://${address}` })
+    await post(one, '/services/down/routes', { paths: ['/down'] })
+    await two.call('/down')
+    expect((await read('/cluster/refusals')).data[0]).to.include({ status: 502, reason: 'refused', address })
+  })
+
+  it('keeps 100 requests of a node, the last of each route and status among them, with bounded paths', async () => {
     await Promise.all(Array.from({ length: 130 }, (_, i) => two.call(`/${i}/${'x'.repeat(5000)}`)))
-    const { data } = await read('/cluster/refusals')
+    const { data } = await read('/cluster/refusals?service_errors=true')
     const lengths = data
       .filter(({ node }: JsonObject) => node === names[1])
-      .map(({ path }: { path: string }) => path.length)
-    expect(lengths).to.deep.equal(Array(100).fill(500))
+      .map(({ path, status }: { path: string; status: number }) => (status === 404 ? path.length : status))
+    expect(lengths).to.deep.equal([...Array(97).fill(500), 502, 401, 503])
+  })
+
+  it('counts the attempts and errors of each target without health checks', async () => {
+    const { id } = (await post(one, '/upstreams', { name: 'unchecked' })).body
+    const [alive, dead] = [new URL(group.upstream.url).host, `127.0.0.1:${await freePort()}`]
+    for (const target of [alive, dead]) await post(one, '/upstreams/unchecked/targets', { target })
+    await post(one, '/services', { name: 'unchecked', host: 'unchecked' })
+    await post(one, '/services/unchecked/routes', { paths: ['/unchecked'] })
+    for (const node of [one, one, two, two]) expect((await node.call('/unchecked')).status).to.equal(200)
+
+    const { data } = await read(`/cluster/targets?upstream=${id}`)
+    const [served, failed] = [alive, dead].map(
+      (name) => data.find(({ target }: JsonObject) => target === name).recent,
+    )
+    expect(served).to.include({ requests: 4, errors: 0 })
+    expect(Math.min(served.requests_per_s, served.p50_ms)).to.be.above(0)
+    expect(failed.errors).to.be.above(0).and.equal(failed.requests)
+    expect((await read('/cluster/upstreams')).data[0]).to.deep.include({ unhealthy: [], failing: [dead] })
+    await one.askGateway('DELETE', '/upstreams/unchecked')
   })
 
   it('counts open requests', async () => {
@@ -130,7 +171,7 @@ describe('activity of a cluster', () => {
     expect((await stateOf()).outages[0]).to.include({ to: null, by: 'request', failure: 'http' })
     expect((await stateOf()).last_failure).to.include({ node: names[1], by: 'request', reason: 'status 500' })
     expect((await read('/cluster/upstreams')).data).to.deep.equal([
-      { id, name: 'pool', targets: 1, unhealthy: [target] },
+      { id, name: 'pool', targets: 1, unhealthy: [target], failing: [] },
     ])
   })
 
@@ -141,6 +182,7 @@ describe('activity of a cluster', () => {
       'traffic?route=shop',
       'targets',
       'refusals?a=1',
+      'refusals?service_errors=perhaps',
     ])
       expect((await one.askGateway('GET', `/cluster/${path}`)).status, path).to.equal(400)
   })

@@ -15,7 +15,7 @@ import type { Json, JsonObject } from '../../base/json.ts'
 import { ValidationError } from '../../entities/errors.ts'
 import { isUuid } from '../../entities/uuid.ts'
 import type { Transaction, TransactionPage, TransactionRequest } from '../../event-log/transactions.ts'
-import { parseInteger, parsePosition } from '../event-query.ts'
+import { parseFlag, parseInteger, parsePosition } from '../event-query.ts'
 import { parseWords } from '../parameters.ts'
 import type { Redaction } from '../redaction.ts'
 import { send } from '../reply.ts'
@@ -45,7 +45,7 @@ export interface ActivityView {
   /** @param route  its id; undefined for all requests */
   traffic(route: string | undefined): Promise<Traffic>
   routeTraffic(): Promise<RouteTrafficList>
-  refusals(): Promise<RefusalList>
+  refusals(withServiceErrors: boolean): Promise<RefusalList>
   upstreams(): Promise<UpstreamList>
   /** @param upstream  its id */
   targets(upstream: string): Promise<TargetList>
@@ -114,6 +114,11 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
       read: () => activity.routeTraffic(),
     }),
     report('/cluster/refusals', 'The last 100 requests that each node has refused, newest first', {
+      parameters: [
+        queryParameter('service_errors', 'also the responses of services with a status from 500', {
+          type: 'boolean',
+        }),
+      ],
       members: {
         data: listOf(
           objectOf({
@@ -127,13 +132,18 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
               path: text,
             },
             ...{ route: nullable('object'), status: count, plugin: nullable('string') },
+            ...{ reason: nullable('string'), address: nullable('string'), consumer: nullable('object') },
           }),
         ),
       },
-      read: () => activity.refusals(),
+      read: ({ service_errors }) => activity.refusals(parseFlag('service_errors', service_errors)),
     }),
     report('/cluster/upstreams', 'All upstreams, with the targets that a node finds unhealthy', {
-      members: { data: listOf(objectOf({ id: text, name: text, targets: count, unhealthy: listOf(text) })) },
+      members: {
+        data: listOf(
+          objectOf({ id: text, name: text, targets: count, unhealthy: listOf(text), failing: listOf(text) }),
+        ),
+      },
       read: () => activity.upstreams(),
     }),
     report('/cluster/targets', 'The targets of an upstream as all nodes see them', {
@@ -144,6 +154,7 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
             {
               ...{ id: text, target: text, address: nullable('string'), weight: count, open_requests: count },
               ...{ since: time, unhealthy_on: listOf(text), outages: listOf({ type: 'object' }) },
+              recent: { ...objectOf(recent), description: 'the attempts of the last 5 minutes' },
             },
             { last_failure: objectOf({ at: time, node: text, by: text, failure: text, reason: text }) },
           ),

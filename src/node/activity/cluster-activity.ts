@@ -2,7 +2,6 @@
 import type { ActivityView, ChangePage } from '../../admin-server/routes/activity.ts'
 import type { Clock } from '../../base/clock.ts'
 import {
-  type AddressFailure,
   errorShareMax,
   type MemberList,
   type MemberState,
@@ -22,7 +21,12 @@ import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
 import type { Member } from '../../cluster/membership/member.ts'
 import type { Transaction, TransactionPage, TransactionRequest } from '../../event-log/transactions.ts'
 import { latencyBoundsMs } from '../../proxy/proxy-counters.ts'
-import { type ActivityMethod, type ActivityReply, activityReplies } from './node-activity.ts'
+import {
+  type ActivityMethod,
+  type ActivityQuestion,
+  type ActivityReply,
+  activityReplies,
+} from './node-activity.ts'
 import type { RecentCounts } from './traffic-samples.ts'
 
 export interface ClusterActivityDeps {
@@ -79,7 +83,7 @@ export class ClusterActivity implements ActivityView {
   }
 
   async traffic(route: string | undefined): Promise<Traffic> {
-    const { replies, unanswered } = await this.#ask('traffic', route)
+    const { replies, unanswered } = await this.#ask('traffic', route === undefined ? {} : { id: route })
     const all = replies.map(([, reply]) => reply)
     const bounds = route === undefined ? latencyBoundsMs : routeBoundsMs
     const byMinute = Map.groupBy(
@@ -112,8 +116,8 @@ export class ClusterActivity implements ActivityView {
     return { data: data.sort(byUrgency), unanswered }
   }
 
-  async refusals(): Promise<RefusalList> {
-    const { replies, unanswered } = await this.#ask('refusals')
+  async refusals(withServiceErrors: boolean): Promise<RefusalList> {
+    const { replies, unanswered } = await this.#ask('refusals', { withServiceErrors })
     const data = replies.flatMap(([node, refusals]) => refusals.map((refusal) => ({ ...refusal, node })))
     return { data: data.reverse().sort((one, other) => other.at - one.at), unanswered }
   }
@@ -126,44 +130,29 @@ export class ClusterActivity implements ActivityView {
     )
     const data = this.#deps.upstreams().map((upstream) => {
       const unhealthy = new Set(views.get(upstream.id)?.flatMap(({ unhealthy }) => unhealthy))
-      return { ...upstream, unhealthy: [...unhealthy] }
+      const failing = new Set(views.get(upstream.id)?.flatMap(({ failing }) => failing))
+      return { ...upstream, unhealthy: [...unhealthy], failing: [...failing.difference(unhealthy)] }
     })
     return { data, unanswered }
   }
 
   async targets(upstream: string): Promise<TargetList> {
-    const { replies, unanswered } = await this.#ask('targets', upstream)
+    const { replies, unanswered } = await this.#ask('targets', { id: upstream })
     const all = replies.flatMap(([node, addresses]) => addresses.map((address) => ({ ...address, node })))
     const data = [...Map.groupBy(all, ({ target, address }) => `${target} ${address}`).values()].map(
-      (views) => {
-        const unhealthy = views.filter(({ isHealthy }) => !isHealthy)
-        const { id, target, address, weight, since, outages } = (unhealthy[0] ??
-          views[0]) as (typeof all)[number]
-        const open_requests = views.reduce((sum, { open }) => sum + open, 0)
-        return {
-          id,
-          target,
-          address,
-          weight,
-          open_requests,
-          since,
-          unhealthy_on: unhealthy.map(({ node }) => node),
-          outages,
-          ...lastFailureOf(unhealthy.length > 0 ? unhealthy : views),
-        }
-      },
+      mergeViews,
     )
     return { data, nodes: replies.length, unanswered }
   }
 
   async #ask<Method extends ActivityMethod>(
     method: Method,
-    id?: string,
+    question: ActivityQuestion = {},
   ): Promise<Replies<ActivityReply<Method>>> {
     const { cluster } = this.#deps
     const replies: [string, ActivityReply<Method>][] = []
     const unanswered: string[] = []
-    for (const [node, reply] of await cluster.ask(method, id === undefined ? {} : { id }, quickly)) {
+    for (const [node, reply] of await cluster.ask(method, question, quickly)) {
       const parsed = 'value' in reply ? activityReplies[method].safeParse(reply.value).data : undefined
       if (!parsed) unanswered.push(node)
       else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
@@ -192,9 +181,28 @@ function timesOf({ position, event }: Transaction, replies: Replies<readonly Arr
   return { writer: written?.node ?? null, nodes }
 }
 
-function lastFailureOf(
-  views: readonly { readonly node: string; readonly lastFailure?: AddressFailure }[],
-): Pick<TargetState, 'last_failure'> {
+type AddressView = ActivityReply<'targets'>[number] & { readonly node: string }
+
+/** @param views  of one address, by each node that has it */
+function mergeViews(views: readonly AddressView[]): TargetState {
+  const unhealthy = views.filter(({ isHealthy }) => !isHealthy)
+  const { id, target, address, weight, since, outages } = (unhealthy[0] ?? views[0]) as AddressView
+  const counts = views.map(({ recent }) => recent)
+  return {
+    id,
+    target,
+    address,
+    weight,
+    open_requests: views.reduce((sum, { open }) => sum + open, 0),
+    since,
+    unhealthy_on: unhealthy.map(({ node }) => node),
+    outages,
+    recent: sumRecent(counts, routeBoundsMs),
+    ...lastFailureOf(unhealthy.length > 0 ? unhealthy : views),
+  }
+}
+
+function lastFailureOf(views: readonly AddressView[]): Pick<TargetState, 'last_failure'> {
   const failures = views.flatMap(({ node, lastFailure }) => (lastFailure ? { ...lastFailure, node } : []))
   const [newest] = failures.sort((one, other) => other.at - one.at)
   return newest ? { last_failure: newest } : {}

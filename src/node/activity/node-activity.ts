@@ -1,20 +1,29 @@
 // This node's answers when another one asks about its traffic, refused requests, changes and targets.
 import { z } from 'zod'
 import type { HealthMonitor } from '../../balancing/health-monitor.ts'
+import type { AddressReport } from '../../balancing/monitored-upstream.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { RefusedRequest } from '../../base/cluster-activity.ts'
+import { hasManyErrors, type RefusedRequest, serviceError } from '../../base/cluster-activity.ts'
 import type { NodeLoad } from '../../base/node-reports.ts'
 import { countsOf, figuresOf } from '../../base/traffic-counts.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { type Arrival, arrival } from '../../cluster/delivery/recent-arrivals.ts'
-import { refusalsMax } from '../../proxy/recent-refusals.ts'
+import { keepRecent } from '../../proxy/recent-refusals.ts'
 import type { WorkerPool } from '../worker-pool.ts'
 import type { WorkerActivity } from '../worker-protocol.ts'
-import { minuteMs, nodeTraffic, routeTraffic, type Totals, TrafficSamples } from './traffic-samples.ts'
+import {
+  minuteMs,
+  nodeTraffic,
+  recentCounts,
+  routeTraffic,
+  type Totals,
+  TrafficSamples,
+} from './traffic-samples.ts'
 
 const name = z.string().nullable()
+const reference = z.object({ id: z.string(), name }).nullable()
 
-/** The replies by method. Wire format: fields may only be added. */
+/** The replies by method. Wire format: fields may only be added, with a default for the replies of older nodes. */
 export const activityReplies = {
   arrivals: z.array(arrival).readonly(),
   traffic: nodeTraffic,
@@ -29,11 +38,18 @@ export const activityReplies = {
         host: z.string(),
         path: z.string(),
       },
-      ...{ route: z.object({ id: z.string(), name }).nullable(), status: z.int(), plugin: name },
+      ...{ route: reference, status: z.int(), plugin: name },
+      ...{ reason: name.default(null), address: name.default(null), consumer: reference.default(null) },
     }),
   ),
   upstreams: z.array(
-    z.object({ id: z.string(), name: z.string(), targets: z.int(), unhealthy: z.array(z.string()) }),
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      targets: z.int(),
+      unhealthy: z.array(z.string()),
+      failing: z.array(z.string()).default([]),
+    }),
   ),
   targets: z.array(
     z.object({
@@ -45,14 +61,20 @@ export const activityReplies = {
       lastFailure: z
         .object({ at: z.number(), by: z.string(), failure: z.string(), reason: z.string() })
         .exactOptional(),
+      recent: recentCounts.default({ counts: [], perSecond: 0 }),
     }),
   ),
 }
 export type ActivityMethod = keyof typeof activityReplies
 export type ActivityReply<Method extends ActivityMethod> = z.infer<(typeof activityReplies)[Method]>
 
-/** Names a route or an upstream. */
-const subject = z.object({ id: z.string().exactOptional() })
+const question = z.object({
+  /** Names a route or an upstream. */
+  id: z.string().exactOptional(),
+  /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
+  withServiceErrors: z.boolean().exactOptional(),
+})
+export type ActivityQuestion = z.infer<typeof question>
 
 export interface NodeActivityDeps {
   readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collectActivity'>
@@ -103,26 +125,41 @@ export class NodeActivity {
   }
 
   async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
-    const { id } = subject.parse(params)
+    const { id, withServiceErrors } = question.parse(params)
+    if (method === 'arrivals') return this.#deps.arrivals()
+    await this.#collect()
     switch (method) {
-      case 'arrivals':
-        return this.#deps.arrivals()
       case 'upstreams':
         // All of 10,000 upstreams would exceed a frame.
-        return this.upstreams().filter(({ unhealthy }) => unhealthy.length > 0)
+        return this.upstreams().filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
       case 'targets':
-        return this.#deps.upstreams.find(id ?? '')?.addressReports ?? []
+        return this.#targets(id ?? '')
+      case 'refusals':
+        return this.#refusals.filter(({ reason }) => withServiceErrors || reason !== serviceError)
+      case 'traffic':
+        return this.#samples.read(id)
+      case 'route-traffic':
+        return this.#samples.readRoutes()
     }
-    await this.#collect()
-    if (method === 'refusals') return this.#refusals
-    return method === 'traffic' ? this.#samples.read(id) : this.#samples.readRoutes()
   }
 
   upstreams(): ActivityReply<'upstreams'> {
-    return [...this.#deps.upstreams.upstreams].map(({ id, name, state, addressReports }) => {
-      const unhealthy = addressReports.filter(({ isHealthy }) => !isHealthy).map(({ target }) => target)
-      return { id, name, targets: state.targets, unhealthy: [...new Set(unhealthy)] }
-    })
+    const trafficOf = this.#samples.readTargets()
+    const isFailing = ({ addressId, weight }: AddressReport) =>
+      weight > 0 && hasManyErrors(figuresOf(trafficOf(addressId).counts, []))
+    return [...this.#deps.upstreams.upstreams].map(({ id, name, state, addressReports }) => ({
+      id,
+      name,
+      targets: state.targets,
+      unhealthy: targetsOf(addressReports.filter(({ isHealthy }) => !isHealthy)),
+      failing: targetsOf(addressReports.filter(isFailing)),
+    }))
+  }
+
+  #targets(upstream: string): ActivityReply<'targets'> {
+    const trafficOf = this.#samples.readTargets()
+    const reports = this.#deps.upstreams.find(upstream)?.addressReports ?? []
+    return reports.map(({ addressId, ...report }) => ({ ...report, recent: trafficOf(addressId) }))
   }
 
   /** The part of a worker that does not respond is added once it continues. */
@@ -131,9 +168,10 @@ export class NodeActivity {
     this.#samples.update(this.#deps.clock.now(), this.#totals())
   }
 
-  #add({ routes, refusals }: WorkerActivity): void {
+  #add({ routes, targets, refusals }: WorkerActivity): void {
     this.#samples.addRoutes(routes)
-    this.#refusals = [...this.#refusals, ...refusals].sort((a, b) => a.at - b.at).slice(-refusalsMax)
+    this.#samples.addTargets(targets)
+    this.#refusals = keepRecent([...this.#refusals, ...refusals].sort((a, b) => a.at - b.at))
   }
 
   #totals(): Totals {
@@ -146,4 +184,9 @@ export class NodeActivity {
       gatewayBuckets: counters.latency('proxy').counts,
     }
   }
+}
+
+/** A target can have several addresses. */
+function targetsOf(reports: readonly AddressReport[]): string[] {
+  return [...new Set(reports.map(({ target }) => target))]
 }

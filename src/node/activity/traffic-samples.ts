@@ -1,9 +1,10 @@
-// The traffic of this node in the last hour: a sample a minute, for all requests and for the busiest routes.
+// The traffic of this node in the last hour: a sample a minute, for all requests and for the busiest routes. Those of targets
+// are kept for the recent minutes only.
 import { z } from 'zod'
 import {
+  BusiestCounts,
   type Counts,
-  RouteCounts,
-  type RouteEntry,
+  type CountsEntry,
   requestsIn,
   routeCountsLength,
   sumCounts,
@@ -18,7 +19,7 @@ const rateMinutes = 2
 const counts = z.array(z.number()).readonly()
 
 /** Wire formats: fields may only be added. */
-const recentCounts = z.object({ counts, perSecond: z.number() })
+export const recentCounts = z.object({ counts, perSecond: z.number() })
 export type RecentCounts = z.infer<typeof recentCounts>
 
 export const nodeTraffic = z.object({
@@ -42,11 +43,15 @@ interface Sample extends Totals {
   readonly at: number
   readonly seconds: number
   readonly routes: Pick<PackedRoutes, 'get' | 'busiest'>
+  readonly targets: Pick<BusiestCounts<number>, 'get'>
 }
+
+const noTargets: Sample['targets'] = new Map()
 
 export class TrafficSamples {
   #samples: Sample[] = []
-  readonly #routes = new RouteCounts()
+  readonly #routes = new BusiestCounts()
+  readonly #targets = new BusiestCounts<number>()
   /** Start of the current sample, and the totals then. */
   #start: { readonly ms: number; readonly totals: Totals }
   #end: { readonly ms: number; readonly totals: Totals }
@@ -57,8 +62,12 @@ export class TrafficSamples {
     this.#end = this.#start
   }
 
-  addRoutes(routes: readonly RouteEntry[]): void {
+  addRoutes(routes: readonly CountsEntry[]): void {
     for (const entry of routes) this.#routes.add(entry)
+  }
+
+  addTargets(targets: readonly CountsEntry<number>[]): void {
+    for (const entry of targets) this.#targets.add(entry)
   }
 
   /**
@@ -68,8 +77,10 @@ export class TrafficSamples {
   update(nowMs: number, totals: Totals): void {
     this.#end = { ms: nowMs, totals }
     if (minuteOf(nowMs) !== minuteOf(this.#start.ms)) {
-      this.#samples.push({ ...this.#current, routes: new PackedRoutes(this.#routes.take()) })
+      const routes = new PackedRoutes(this.#routes.take())
+      this.#samples.push({ ...this.#current, routes, targets: new Map(this.#targets.take()) })
       this.#start = this.#end
+      this.#forgetTargetsBefore(minuteOf(nowMs) - (recentMinutes - 1) * minuteMs)
     }
     // The clock can be set in both directions.
     const isKept = ({ at }: Sample) => at < minuteOf(nowMs) && at > nowMs - minutesMax * minuteMs
@@ -103,15 +114,27 @@ export class TrafficSamples {
       .map(([id, counts]) => ({ id, counts, perSecond: this.#rateOf(newest.get(id) ?? []) }))
   }
 
-  #sumRoutes(minutes: number): RouteCounts {
-    const sum = new RouteCounts()
+  /** Returns a function for the recent traffic of an address, by the id that this node has given to it. */
+  readTargets(): (id: number | null) => RecentCounts {
+    const [recent, newest] = [this.#last(recentMinutes), this.#last(rateMinutes)]
+    const seconds = secondsOf(newest)
+    const sum = (samples: readonly Sample[], id: number | null) =>
+      id === null ? [] : sumCounts(samples.map(({ targets }) => targets.get(id) ?? []))
+    return (id) => ({ counts: sum(recent, id), perSecond: requestsIn(sum(newest, id)) / seconds })
+  }
+
+  #forgetTargetsBefore(ms: number): void {
+    this.#samples = this.#samples.map((one) => (one.at < ms ? { ...one, targets: noTargets } : one))
+  }
+
+  #sumRoutes(minutes: number): BusiestCounts {
+    const sum = new BusiestCounts()
     for (const { routes } of this.#last(minutes)) for (const entry of routes.busiest()) sum.add(entry)
     return sum
   }
 
   #rateOf(counts: Counts): number {
-    const seconds = this.#last(rateMinutes).reduce((sum, { seconds }) => sum + seconds, 0)
-    return requestsIn(counts) / Math.max(1, seconds)
+    return requestsIn(counts) / secondsOf(this.#last(rateMinutes))
   }
 
   #last(minutes: number): Sample[] {
@@ -128,8 +151,15 @@ export class TrafficSamples {
       counts: growth('counts'),
       gatewayBuckets: growth('gatewayBuckets'),
       routes: this.#routes,
+      targets: this.#targets,
     }
   }
+}
+
+/** At least 1, so that the first request gives no absurd rate. */
+function secondsOf(samples: readonly Sample[]): number {
+  const total = samples.reduce((sum, { seconds }) => sum + seconds, 0)
+  return Math.max(1, total)
 }
 
 function minuteOf(ms: number): number {
@@ -144,7 +174,7 @@ class PackedRoutes {
   readonly #ids: Buffer
   readonly #counts: Uint32Array
 
-  constructor(entries: readonly RouteEntry[]) {
+  constructor(entries: readonly CountsEntry[]) {
     this.#ids = Buffer.alloc(entries.length * idBytes)
     this.#counts = new Uint32Array(entries.length * routeCountsLength)
     for (const [i, [id, counts]] of entries.entries()) {
@@ -160,7 +190,7 @@ class PackedRoutes {
     return at < 0 || id.length !== idBytes ? undefined : this.#countsAt(at / idBytes)
   }
 
-  busiest(): RouteEntry[] {
+  busiest(): CountsEntry[] {
     return Array.from({ length: this.#ids.length / idBytes }, (_, i) => {
       const hex = this.#ids.toString('hex', i * idBytes, (i + 1) * idBytes)
       return [hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'), this.#countsAt(i)]

@@ -1,15 +1,15 @@
 import { expect } from 'chai'
 import {
+  BusiestCounts,
   figuresOf,
   quantileOf,
-  RouteCounts,
   routeBoundsMs,
   routesMax,
 } from '../../../src/base/traffic-counts.ts'
 
 describe('counts of routes', () => {
   it('tell errors from client errors, and estimate the latency', () => {
-    const counts = new RouteCounts()
+    const counts = new BusiestCounts()
     for (const status of [200, 399, 400, 499, 500]) counts.count('a', status, 15)
     expect(figuresOf(counts.get('a') ?? [], routeBoundsMs)).to.deep.equal({
       ...{ requests: 5, errors: 1, client_errors: 2 },
@@ -18,7 +18,7 @@ describe('counts of routes', () => {
   })
 
   it('keep a route that gets busy among 100,000 quiet ones, and bound the others', () => {
-    const counts = new RouteCounts()
+    const counts = new BusiestCounts()
     for (let i = 0; i < 100_000; i++) {
       counts.count(`quiet ${i}`, 200, 1)
       if (i >= 50_000 && i % 100 === 0) counts.count('busy', 200, 1)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { countsOf, RouteCounts, requestsIn } from '../../../../src/base/traffic-counts.ts'
+import { BusiestCounts, countsOf, requestsIn } from '../../../../src/base/traffic-counts.ts'
 import { minuteMs, TrafficSamples } from '../../../../src/node/activity/traffic-samples.ts'
 
 describe('traffic samples', () => {
@@ -11,9 +11,10 @@ describe('traffic samples', () => {
     const samples = new TrafficSamples(0, totalsOf(0))
     let total = 0
     for (let minute = 1; minute <= minutes; minute++) {
-      const routes = new RouteCounts()
+      const routes = new BusiestCounts()
       for (const id of [other, ...Array(minute).fill(one)]) routes.count(id, 200, 1)
       samples.addRoutes(routes.take())
+      samples.addTargets([[7, countsOf(0, 0, [minute])]])
       total += minute + 1
       samples.update(minute * minuteMs, totalsOf(total))
     }
@@ -28,6 +29,13 @@ describe('traffic samples', () => {
     expect(requestsOf(samples, one)).to.deep.equal([1, 2, 3, 0])
     expect(requestsOf(samples, other)).to.deep.equal([1, 1, 1, 0])
     expect(requestsOf(samples, '00000000-0000-0000-0000-000000004000')).to.deep.equal([0, 0, 0, 0])
+  })
+
+  it('have the recent requests of each target', () => {
+    const trafficOf = samplesAfter(10).samples.readTargets()
+    expect(requestsIn(trafficOf(7).counts)).to.equal(7 + 8 + 9 + 10)
+    expect(trafficOf(7).perSecond).to.equal(10 / 60)
+    expect(trafficOf(8)).to.deep.equal({ counts: [], perSecond: 0 })
   })
 
   it('cover one hour, count five minutes as recent, and two for the rate', () => {
