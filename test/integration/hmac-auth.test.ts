@@ -16,6 +16,7 @@ import { signatureOf, signedByDate, signingHeader } from '../support/signing.ts'
 const unverifiable = 'HMAC signature cannot be verified'
 const noDate = `${unverifiable}, a valid date or x-date header is required for HMAC Authentication`
 const mismatch = 'HMAC signature does not match'
+const longAgo = 'Mon, 01 Jan 2024 00:00:00 GMT'
 
 describe('hmac-auth', () => {
   let upstream: Upstream
@@ -195,17 +196,30 @@ describe('hmac-auth', () => {
     })
   })
 
-  it('accepts x-date, and needs one valid date, signed or not [contract 227, 230-233]', async () => {
+  it('accepts x-date, and needs no second valid date [contract 227, 230, 231]', async () => {
     const over = (headers: string, text: string) => signingHeader('bobs', headers, sign(text))
     const bad = 'wrong date'
     const cases: Record<string, string>[] = [
       { 'x-date': date, authorization: over('x-date', `x-date: ${date}`) },
       { 'x-date': bad, date, authorization: over('content-md5', 'content-md5:') },
       { 'x-date': bad, date, authorization: over('date', `date: ${date}`) },
-      { 'x-date': bad, date, authorization: over('x-date', `x-date: ${bad}`) },
-      { 'x-date': date, date: bad, authorization: over('date', `date: ${bad}`) },
+      { 'x-date': date, date: bad, authorization: over('date x-date', `date: ${bad}\nx-date: ${date}`) },
     ]
     for (const headers of cases) expect((await send(headers)).status, JSON.stringify(headers)).equal(200)
+  })
+
+  it('refuses a signed date that is not recent beside a recent one that is not signed [contract 232, 233]', async () => {
+    for (const [name, other] of [
+      ['date', 'x-date'],
+      ['x-date', 'date'],
+      ['Date', 'x-date'],
+    ] as const) {
+      for (const signed of [longAgo, 'wrong date']) {
+        const authorization = signingHeader('bobs', name, sign(`${name}: ${signed}`))
+        const answered = await send({ [name]: signed, [other]: date, authorization })
+        expect(told(answered), `${name}: ${signed}`).deep.equal(refused(noDate))
+      }
+    }
   })
 
   it('refuses a wrong, truncated, extended or malformed signature', async () => {
@@ -384,6 +398,13 @@ describe('hmac-auth for a route', () => {
     const config = { ...(plugin.config as JsonObject), algorithms: ['hmac-sha512'] }
     setup.put('plugins', { ...plugin, config })
     expect(await outcome({ authorization })).equal(unverifiable)
+  })
+
+  it('refuses an enforced date that is old or missing, although Date is recent', async () => {
+    await setup.add('hmac-auth', { enforce_headers: ['x-date'] })
+    const authorization = sign('sha256', 'x-date', `x-date: ${longAgo}`)
+    expect(await outcome({ 'x-date': longAgo, authorization })).equal(noDate)
+    expect(await outcome({ authorization: sign('sha256', 'x-date', 'x-date:') })).equal(noDate)
   })
 
   it('compares the body with its digest', async () => {

@@ -27,26 +27,6 @@ export function parseHttpDate(text: string, now: number): number | undefined {
   return date.toUTCString().endsWith(standard) ? date.getTime() : undefined
 }
 
-/** Caches the last date, since the requests of one second share it. */
-export class HttpDateCache {
-  #text: string | undefined
-  #date: number | undefined
-
-  parse(text: string, now: number): number | undefined {
-    if (text === this.#text) return this.#date
-    const date = parseHttpDate(text, now)
-    // The meaning of a two-digit year depends on `now`.
-    if (text.length === usualChars) {
-      this.#text = text
-      this.#date = date
-    }
-    return date
-  }
-}
-
-/** Only the standard format has this length. */
-export const usualChars = 'Sun, 06 Nov 1994 08:49:37 GMT'.length
-
 function yearOf(digits: number, now: number): number {
   const thisYear = new Date(now).getUTCFullYear()
   const year = thisYear - (thisYear % 100) + digits

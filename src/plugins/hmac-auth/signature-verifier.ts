@@ -5,9 +5,8 @@ import type { Lookup, View } from '../../catalog/catalog.ts'
 import type { Entity } from '../../entities/define.ts'
 import { findCredential } from '../authorization.ts'
 import { andThen, type PluginRequest } from '../plugin.ts'
-import { HttpDateCache } from './http-date.ts'
-import type { Signed } from './signature.ts'
-import { SignatureCache } from './signature-cache.ts'
+import { parseHttpDate } from './http-date.ts'
+import { isSignedWith, parseSignature, type Signed } from './signature.ts'
 
 export interface SignatureRules {
   /** Largest difference between the date of a request and the clock of the node. */
@@ -23,8 +22,7 @@ export class SignatureVerifier {
   readonly #clock: Clock
   readonly #entity: Entity
   readonly #byUsername: Lookup
-  readonly #signatures: SignatureCache
-  readonly #dates = new HttpDateCache()
+  readonly #readsAlgorithms: boolean
 
   /**
    * @param entity           its first lookup is by user name
@@ -34,36 +32,23 @@ export class SignatureVerifier {
     this.#clock = clock
     this.#entity = entity
     this.#byUsername = entity.lookups[0] as Lookup
-    this.#signatures = new SignatureCache(readsAlgorithms)
+    this.#readsAlgorithms = readsAlgorithms
   }
 
   find(request: PluginRequest, rules: SignatureRules, catalog: View): Found | Promise<Found> {
-    return this.#findRepeated(request, rules, catalog) ?? this.#verify(request, rules, catalog)
-  }
-
-  /** Accepts the repetition of a verified request, with less work than `#verify`. Returns undefined for all others. */
-  #findRepeated({ headers, incoming }: PluginRequest, rules: SignatureRules, catalog: View): Row | undefined {
-    const values = headers.all('authorization')
-    if (values.length !== 1 || headers.has('proxy-authorization')) return undefined
-    const repetition = this.#signatures.repetitionOf(values[0] as string, incoming)
-    if (!repetition) return undefined
-    const { signed, credential, dateMs } = repetition
-    if (!this.#isNear(dateMs, rules.skewSeconds) || rules.accepts?.(signed) === false) return undefined
-    if (catalog.one(this.#entity, this.#byUsername, signed.username) !== credential) return undefined
-    if (rules.isHidden) headers.remove('authorization')
-    return credential
-  }
-
-  #verify(request: PluginRequest, rules: SignatureRules, catalog: View): Found | Promise<Found> {
-    const isTimely = this.#isDated(request, rules.skewSeconds)
-    let reason = isTimely ? unverifiable : noDate
+    const recent = dateNames.filter((name) => this.#isRecent(request.headers.all(name), rules.skewSeconds))
+    let reason = recent.length > 0 ? unverifiable : noDate
     const found = findCredential(request, rules.isHidden, (value) => {
-      const signed = isTimely ? this.#signatures.read(value) : undefined
+      const signed = parseSignature(value, this.#readsAlgorithms)
       if (!signed || rules.accepts?.(signed) === false) return null
+      if (!isTimely(signed, recent)) {
+        reason = noDate
+        return null
+      }
       return andThen(catalog.one(this.#entity, this.#byUsername, signed.username), (credential) => {
         // Without a secret the key would be empty, and anyone could sign.
         if (!credential?.secret) return null
-        if (this.#signatures.isRight(value, signed, request.incoming, credential)) return credential
+        if (isSignedWith(String(credential.secret), signed, request.incoming)) return credential
         reason = mismatch
         return null
       })
@@ -71,22 +56,23 @@ export class SignatureVerifier {
     return found === undefined ? undefined : andThen(found, (credential): Found => credential ?? reason)
   }
 
-  /** Returns true if `X-Date` or `Date` is recent. It need not be signed. */
-  #isDated({ headers }: PluginRequest, skewSeconds: number): boolean {
-    return (
-      this.#isRecent(headers.all('x-date'), skewSeconds) || this.#isRecent(headers.all('date'), skewSeconds)
-    )
-  }
-
   #isRecent(values: readonly string[], skewSeconds: number): boolean {
     if (values.length !== 1) return false
-    const dateMs = this.#dates.parse(values[0] as string, this.#clock.now())
-    return dateMs !== undefined && this.#isNear(dateMs, skewSeconds)
+    const nowMs = this.#clock.now()
+    const dateMs = parseHttpDate(values[0] as string, nowMs)
+    return dateMs !== undefined && Math.abs(nowMs - dateMs) <= skewSeconds * 1000
   }
+}
 
-  #isNear(dateMs: number, skewSeconds: number): boolean {
-    return Math.abs(this.#clock.now() - dateMs) <= skewSeconds * 1000
-  }
+const dateNames = ['x-date', 'date']
+
+/**
+ * Where a signature covers dates, only these count: anyone can add a recent one to an old request.
+ * @param recent  names of the headers that have a recent date
+ */
+function isTimely({ headers }: Signed, recent: readonly string[]): boolean {
+  const signed = headers.map((name) => name.toLowerCase()).filter((name) => dateNames.includes(name))
+  return signed.length > 0 ? signed.some((name) => recent.includes(name)) : recent.length > 0
 }
 
 export const unverifiable = 'HMAC signature cannot be verified'

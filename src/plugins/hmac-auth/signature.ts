@@ -50,30 +50,22 @@ const form =
  */
 const versions = ['1.1', '2.0', '2', '1.0'] as const
 
-/**
- * Returns the text that was signed with `secret`; undefined if the signature is wrong.
- * @param values  as `signedValues` returns them
- */
-export function verifiedText(
-  signed: Signed,
-  values: readonly (string | undefined)[],
-  secret: string,
-): string | undefined {
+/** Returns true if the request, as it was received, was signed with `secret`. */
+export function isSignedWith(secret: string, signed: Signed, incoming: PluginRequest['incoming']): boolean {
   const given = Buffer.from(signed.signature, 'base64')
   const digest = digests[(signed.algorithm ?? 'hmac-sha1') as keyof typeof digests]
+  const values = signedValues(incoming, signed)
   const hasLine = values.length > signed.headers.length
-  for (const version of hasLine ? versions : [versions[0]]) {
-    const text = signedText(signed, values, version)
-    if (verifyHmac(digest, secret, text, given)) return text
-  }
-  return undefined
+  return (hasLine ? versions : [versions[0]]).some((version) =>
+    verifyHmac(digest, secret, signedText(signed, values, version), given),
+  )
 }
 
 /**
  * Returns the value of each named header as received, repeated fields joined, undefined for missing ones. If
  * `request-line` names no header, the request line without its version comes last.
  */
-export function signedValues(
+function signedValues(
   incoming: PluginRequest['incoming'],
   { headers: names, algorithm }: Signed,
 ): (string | undefined)[] {
