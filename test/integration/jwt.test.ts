@@ -487,6 +487,15 @@ describe('jwt for a route', () => {
     expect(await outcome(lasting(60))).deep.equal(refused({ exp: 'token expired' }))
   })
 
+  it('refuses a cached token once the secret has changed', async () => {
+    await setup.add('jwt')
+    const row = addSecret({ key: 'changing' })
+    const token = bearer(signedToken({ iss: 'changing' }, secret))
+    for (let i = 0; i < 2; i++) expect(await outcome(token)).equal('bob')
+    setup.put('jwt_secrets', { ...row, secret: 'another' })
+    expect(await outcome(token)).deep.equal(refused({ message: 'Invalid signature' }))
+  })
+
   it('lets OPTIONS pass without run_on_preflight', async () => {
     await setup.add('jwt', { run_on_preflight: false })
     expect(await outcome({}, '/', 'OPTIONS')).equal(undefined)

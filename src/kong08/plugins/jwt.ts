@@ -58,9 +58,7 @@ export const jwt = definePlugin({
     const tokens = new TokenCache()
     return {
       access(request, config, { catalog }) {
-        const field = onlyField(request)
-        const cached = field === undefined ? undefined : tokens.cachedByHeader(field)
-        const token = cached ?? readToken(tokenOf(request, config), tokens)
+        const token = readToken(tokenOf(request, config), tokens)
         const claim = config.key_claim_name as string
         const key = Object.hasOwn(token.claims, claim) ? token.claims[claim] : undefined
         if (typeof key !== 'string') throw unauthorized(`No mandatory '${claim}' in claims`, challenge)
@@ -69,7 +67,6 @@ export const jwt = definePlugin({
           if (credential.algorithm !== token.algorithm) throw new Refusal(403, 'Invalid algorithm')
           const verify = verifierOf(credential, config.secret_is_base64 === true)
           if (!tokens.isSigned(token, verify)) throw new Refusal(403, 'Invalid signature')
-          if (field !== undefined && !cached) tokens.cacheHeader(field, token)
           checkTimes(token, config, clock)
           const gone = () => new Refusal(403, `Could not find consumer for '${claim}=${key}'`)
           return identifyOwner(request, credential, catalog, gone)
@@ -81,13 +78,6 @@ export const jwt = definePlugin({
 
 const byKey = jwtSecret.lookups[0] as Lookup
 const challenge = challengeOf('Bearer')
-
-/** Returns the `Authorization` value if no other place can hold a token. */
-function onlyField({ headers, query }: PluginRequest): string | undefined {
-  if (query !== undefined) return undefined
-  const values = headers.all('Authorization')
-  return values.length === 1 ? values[0] : undefined
-}
 
 /**
  * Returns the token of the first query parameter that has one, else of the header. @throws {Refusal} for none or

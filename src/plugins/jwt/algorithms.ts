@@ -1,7 +1,6 @@
 // Signature algorithms of tokens (RFC 7518, 3.1, and RFC 8037, 3.1).
 import { constants, createSecretKey, type KeyObject, verify as verifySignature } from 'node:crypto'
 import { verifyHmac } from '../mac.ts'
-import { toDer } from './elliptic-signature.ts'
 import { readPublicKey } from './public-key.ts'
 
 interface Family {
@@ -69,18 +68,11 @@ function sharedSecret({ digest }: Family, secret: Buffer): Verify {
 function signatureBy({ digest, key: kind, isPss }: Family, key: KeyObject): Verify {
   if (kind === 'ed25519')
     return (signed, signature) => verifySignature(null, Buffer.from(signed), key, signature)
-  if (isPss) {
-    const { RSA_PKCS1_PSS_PADDING: padding, RSA_PSS_SALTLEN_DIGEST: saltLength } = constants
-    const how = { key, padding, saltLength }
-    return (signed, signature) => verifySignature(digest, Buffer.from(signed), how, signature)
-  }
-  const numberBytes = kind === undefined || kind === 'rsa' ? undefined : numberBytesOf[kind]
-  return (signed, signature) => {
-    const given = numberBytes === undefined ? signature : toDer(signature, numberBytes)
-    // Passing the key with `dsaEncoding` takes Node twice as long as converting the signature.
-    return given !== undefined && verifySignature(digest, Buffer.from(signed), key, given)
-  }
+  const how = isPss ? { key, ...pss } : { key, ...joseNumbers }
+  return (signed, signature) => verifySignature(digest, Buffer.from(signed), how, signature)
 }
 
-/** Bytes of each of the two numbers of a signature (RFC 7518, 3.4). */
-const numberBytesOf = { prime256v1: 32, secp384r1: 48, secp521r1: 66 } as const
+const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
+
+/** An ECDSA signature is its two numbers in a row (RFC 7518, 3.4), not DER. RSA ignores the option. */
+const joseNumbers = { dsaEncoding: 'ieee-p1363' } as const

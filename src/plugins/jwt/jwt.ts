@@ -47,9 +47,7 @@ export const jwt = definePlugin({
     const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
 
     const findCredential = (request: PluginRequest, config: TokenConfig, catalog: View) => {
-      const field = soleHeader(request, config)
-      const cached = field === undefined ? undefined : tokens.cachedByHeader(field)
-      const token = cached ?? readToken(request, config, tokens)
+      const token = readToken(request, config, tokens)
       if (token instanceof Denial) return token
       const claim = config.key_claim_name ?? 'iss'
       const key = memberOf(token.claims, claim) ?? memberOf(token.header, claim)
@@ -61,7 +59,6 @@ export const jwt = definePlugin({
         const verify = verifierOf(credential, config.secret_is_base64)
         if (verify === unusable) return invalid('Invalid key/secret')
         if (!tokens.isSigned(token, verify)) return invalid('Invalid signature')
-        if (field !== undefined && !cached) tokens.cacheHeader(field, token)
         const faults = faultsOf(token, config, host.clock.now())
         if (faults) return new Denial(faults, invalidToken)
         request.callerToken = token.text
@@ -96,19 +93,6 @@ const invalidToken = 'error="invalid_token"'
 
 function invalid(message: string): Denial {
   return new Denial({ message }, invalidToken)
-}
-
-/** Returns the value of `Authorization` if no other place can have a token. */
-function soleHeader({ query, headers }: PluginRequest, config: TokenConfig): string | undefined {
-  const { uri_param_names, cookie_names, header_names } = config
-  if (header_names?.length !== 1 || !isAuthorization(header_names[0] as string)) return undefined
-  if (cookie_names?.length || (query !== undefined && uri_param_names?.length)) return undefined
-  const values = headers.all('authorization')
-  return values.length === 1 ? values[0] : undefined
-}
-
-function isAuthorization(name: string): boolean {
-  return name === 'authorization' || name.toLowerCase() === 'authorization'
 }
 
 /** Several places may have the same token, but not different ones: the upstream might read another one. */

@@ -1,53 +1,40 @@
+import QuickLRU from 'quick-lru'
 import { detachText } from '../../base/detach-text.ts'
-import { RecentTextCache } from '../recent-text-cache.ts'
 import type { Verify } from './algorithms.ts'
-import { isSigned, parseToken, type Token, TokenHeaderCache, type TokenRules } from './token.ts'
+import { isSigned, parseToken, type Token, type TokenRules } from './token.ts'
 
-/**
- * Total size of the cached tokens of a thread, and of their headers: some 10,000. Their claims take several times as
- * much.
- */
-const charsMax = 2 * 1024 * 1024
+/** The cache of a thread holds up to twice as many tokens. A usual one takes about 2 KB with its claims. */
+const tokensMax = 2500
+
+/** Longer tokens are rare, and are verified each time, so that the cache stays small. */
+const tokenCharsMax = 4096
 
 interface Known extends Token {
-  /** Verifier of the row whose key matched. */
-  verifiedBy: Verify | undefined
+  /** Verifier of the row whose key matched. A changed row has another one, so it verifies the token again. */
+  readonly verifiedBy?: Verify
 }
 
 /** Caches verified tokens, so that they are parsed and verified once. Each request checks the time claims itself. */
 export class TokenCache {
-  readonly #headers: TokenHeaderCache
-  readonly #known = new RecentTextCache<Known>(charsMax)
-  /** Keyed by header value. */
-  readonly #byHeader = new RecentTextCache<Known>(charsMax)
+  readonly #known = new QuickLRU<string, Known>({ maxSize: tokensMax })
+  readonly #rules: TokenRules | undefined
 
   constructor(rules?: TokenRules) {
-    this.#headers = new TokenHeaderCache(rules)
+    this.#rules = rules
   }
 
+  /** @throws {BadToken} with the reason */
   read(text: string): Known {
-    return this.#known.get(text) ?? { ...parseToken(text, this.#headers), verifiedBy: undefined }
-  }
-
-  /** Returns the token of a header value that was seen before. */
-  cachedByHeader(field: string): Known | undefined {
-    return this.#byHeader.get(field)
-  }
-
-  /** Caches the verified token of a header value. */
-  cacheHeader(field: string, token: Known): void {
-    const known = this.#known.get(token.text)
-    if (known) this.#byHeader.set(detachText(field), known)
+    return this.#known.get(text) ?? parseToken(text, this.#rules)
   }
 
   /** @param token  result of `read` */
   isSigned(token: Known, verify: Verify): boolean {
     if (token.verifiedBy === verify) return true
     if (!isSigned(token, verify)) return false
-    token.verifiedBy = verify
-    if (this.#known.get(token.text) !== token) {
+    if (token.text.length <= tokenCharsMax) {
       const text = detachText(token.text)
-      this.#known.set(text, { ...token, text })
+      this.#known.set(text, { ...token, text, verifiedBy: verify })
     }
     return true
   }

@@ -1,7 +1,6 @@
 // Parses JSON Web Tokens (RFC 7519, compact form of RFC 7515) strictly, so that a later reader can't interpret them
 // differently.
 import { isUtf8 } from 'node:buffer'
-import QuickLRU from 'quick-lru'
 import { isObject, type JsonObject } from '../../base/json.ts'
 import { type Algorithm, isAlgorithm, oldAlgorithmNames, type Verify } from './algorithms.ts'
 
@@ -23,36 +22,12 @@ const oldRules: TokenRules = { algorithms: oldAlgorithmNames, isAnyType: false }
 /** The token is malformed, or its algorithm is not supported. */
 export class BadToken extends Error {}
 
-/** Cached headers and their maximum length: a client library writes the same header into all its tokens. */
-const headersMax = 100
-const headerCharsMax = 200
-
-type TokenHeader = Pick<Token, 'algorithm' | 'header'>
-
-/** Headers contain no secrets and never expire. */
-export class TokenHeaderCache {
-  readonly #headers = new QuickLRU<string, TokenHeader>({ maxSize: headersMax })
-  readonly #rules: TokenRules
-
-  constructor(rules = oldRules) {
-    this.#rules = rules
-  }
-
-  read(text: string): TokenHeader {
-    const known = this.#headers.get(text)
-    if (known !== undefined) return known
-    const header = parseHeader(text, this.#rules)
-    if (text.length <= headerCharsMax) this.#headers.set(text, header)
-    return header
-  }
-}
-
 /** @throws {BadToken} with the reason */
-export function parseToken(text: string, known = new TokenHeaderCache()): Token {
+export function parseToken(text: string, rules = oldRules): Token {
   const parts = text.split('.')
   const [header = '', claims = '', signature = ''] = parts
   if (parts.length !== 3) throw new BadToken(`${parts.length} parts instead of 3`)
-  const token = { text, ...known.read(header), claims: parseObject(claims, 'claims') }
+  const token = { text, ...parseHeader(header, rules), claims: parseObject(claims, 'claims') }
   decode(signature, 'signature')
   return token
 }
@@ -62,7 +37,10 @@ export function isSigned({ text }: Token, verify: Verify): boolean {
   return verify(text.slice(0, end), Buffer.from(text.slice(end + 1), 'base64url'))
 }
 
-function parseHeader(text: string, { algorithms, isAnyType }: TokenRules): TokenHeader {
+function parseHeader(
+  text: string,
+  { algorithms, isAnyType }: TokenRules,
+): Pick<Token, 'algorithm' | 'header'> {
   const header = parseObject(text, 'header')
   const { typ = 'JWT', alg, crit } = header
   if (!isAnyType && (typeof typ !== 'string' || typ.toUpperCase() !== 'JWT'))
