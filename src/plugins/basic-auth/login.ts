@@ -9,25 +9,16 @@ import type { PasswordVerifier } from './password-verifier.ts'
 export type Login = Row | null | false
 
 export function findLogin(value: string, catalog: View, passwords: PasswordVerifier): Login | Promise<Login> {
+  const pair = parsePair(value)
+  if (!pair) return null
+  const { username, password } = pair
   const { entity } = passwords
-  const byUsername = entity.lookups[0] as Lookup
-  const readHeader = (): Login | Promise<Login> => {
-    const pair = parsePair(value)
-    if (!pair) return null
-    const { username, password } = pair
-    return andThen(catalog.one(entity, byUsername, username), (credential) =>
-      andThen(passwords.isRight(credential, username, password), (isRight) => {
-        if (!credential) return null
-        if (!isRight) return false
-        passwords.cacheLogin(value, username, credential)
-        return credential
-      }),
-    )
-  }
-  const login = passwords.cachedLogin(value)
-  if (login === undefined) return readHeader()
-  return andThen(catalog.one(entity, byUsername, login.username), (credential) =>
-    passwords.isCurrent(credential, login) ? credential : readHeader(),
+  return andThen(catalog.one(entity, entity.lookups[0] as Lookup, username), (credential) =>
+    // An unknown user takes as long as a wrong password.
+    andThen(passwords.isRight(credential, username, password), (isRight) => {
+      if (!credential) return null
+      return isRight ? credential : false
+    }),
   )
 }
 

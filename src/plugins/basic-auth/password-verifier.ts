@@ -1,7 +1,6 @@
 // Verifies passwords in one worker thread. Results are cached, as a hash is slow by design.
 import QuickLRU from 'quick-lru'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
-import { detachText } from '../../base/detach-text.ts'
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Entity } from '../../entities/define.ts'
@@ -19,15 +18,7 @@ const waitersMax = 250
 /** Cached results per thread, some 200 bytes each. */
 const cachedMax = 10_000
 
-/** A verified header. */
-interface CachedLogin {
-  readonly username: string
-  readonly stored: string
-}
-
 export class PasswordVerifier {
-  /** Keyed digests of headers. */
-  readonly #logins = new QuickLRU<string, CachedLogin>({ maxSize: cachedMax })
   /** Keyed digests of hash, name and password, so that memory holds no password. */
   readonly #results = new QuickLRU<string, boolean>({ maxSize: cachedMax })
   readonly #pending = new Map<string, Promise<boolean>>()
@@ -46,23 +37,6 @@ export class PasswordVerifier {
 
   get entity(): Entity {
     return this.#table.entity
-  }
-
-  /** Returns the login that the header proved before. It is valid for a credential that `isCurrent` accepts. */
-  cachedLogin(header: string): CachedLogin | undefined {
-    return this.#logins.get(this.#digest.of(header))
-  }
-
-  /** Returns false if the password changed since. */
-  isCurrent(credential: Row | null, { stored }: CachedLogin): boolean {
-    return credential !== null && hashOf(credential) === stored
-  }
-
-  /** Caches a header that proved the password of `credential`. */
-  cacheLogin(header: string, username: string, credential: Row): void {
-    const stored = hashOf(credential)
-    // A slice would keep the header with the password in memory.
-    if (stored !== '') this.#logins.set(this.#digest.of(header), { username: detachText(username), stored })
   }
 
   /**
