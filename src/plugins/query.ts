@@ -11,27 +11,6 @@ export function withoutParameter(query: string | undefined, name: string): strin
   return kept.length === 0 ? undefined : kept.join('&')
 }
 
-/**
- * Percent-encodes a query string or form again, as the URL standard does (5.2). Invalid UTF-8 keeps its bytes.
- * @param blank  `+` or `%20`
- */
-export function reencoded(text: string, blank: string): string {
-  const encodeByte = (written: string) => {
-    if (written === '+') return blank
-    const byte = written.length === 1 ? written : String.fromCharCode(Number.parseInt(written.slice(1), 16))
-    if (byte === ' ') return blank
-    return /[\w*.-]/.test(byte) ? byte : `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
-  }
-  const encodeText = (text: string) => text.replace(/%[\da-f]{2}|[^\w*.-]/gi, encodeByte)
-  return parts(text)
-    .filter(Boolean)
-    .map((part) => {
-      const [name = '', value = ''] = part.split(/=(.*)/s, 2)
-      return `${encodeText(name)}=${encodeText(value)}`
-    })
-    .join('&')
-}
-
 export class Parameters {
   #parts: string[]
   #isChanged = false

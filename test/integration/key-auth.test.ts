@@ -118,11 +118,10 @@ describe('key-auth', () => {
       expect(headers).include({ 'x-other': 'stays' })
     })
 
-    it('removes the key parameter with hide_credentials, and keeps the values of the others [contract 167]', async () => {
+    it('removes the key parameter with hide_credentials, and keeps the bytes of the others [contract 167]', async () => {
       configure({ hide_credentials: true })
-      const rest = 'x=%2f%e9&&y&z=%ZZ|+%20%41'
-      const encoded = model.isApi ? rest : 'x=%2F%E9&y=&z=%25ZZ%7C++A'
-      expect(seen(await get(`/a?apikey=right&${rest}`)).url).equal(`/a?${encoded}`)
+      const rest = 'x=%2f%e9&&y&z=%ZZ|+%20%41&a[]=1&c=1;d=3'
+      expect(seen(await get(`/a?apikey=right&${rest}`)).url).equal(`/a?${rest}`)
       expect(seen(await get(`/a?${rest}`, 'apikey', 'right')).url).equal(`/a?${rest}`)
       expect(seen(await get('/a?apikey=right')).url).equal('/a')
       expect(seen(await get('/a?%61pikey=right&b=')).url).equal('/a?b=')
@@ -217,7 +216,7 @@ describe('key-auth', () => {
     const multipart = 'multipart/form-data; boundary=X'
     const part = (name: string) => `--X\r\nContent-Disposition: form-data; name="${name}"\r\n\r\nright\r\n`
     const bodies: [type: string, body: string, left: string][] = [
-      [form, 'a=1&apikey=right&b=x+y', 'a=1&b=x%20y'],
+      [form, 'flag&a[]=1&apikey=right&b=x+y%20z', 'flag&a[]=1&b=x+y%20z'],
       ['application/json', '{"apikey":"right","a":[1, 1.0]}', '{"a":[1, 1.0]}'],
       [multipart, `${part('apikey')}${part('b')}--X--`, `${part('b')}--X--`],
     ]

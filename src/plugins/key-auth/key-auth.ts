@@ -5,7 +5,6 @@ import { flag, header, list, record, required } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../plugin.ts'
-import { Parameters, reencoded } from '../query.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
 import { bodyReader, type NamedValues } from '../transforming/named-values.ts'
 import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
@@ -56,19 +55,9 @@ interface KeyConfig {
   readonly hide_credentials: boolean
 }
 
-/** Kong 3 percent-encodes the query string again after it has removed the API key. */
-const inEncodedQuery: KeyPlace = {
-  values: inQuery.values,
-  remove(request, name) {
-    if (inQuery.values(request, name).length === 0) return
-    inQuery.remove(request, name)
-    request.query &&= reencoded(request.query, '+')
-  },
-}
-
 const placesOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
   ...(key_in_header ? [inHeaders] : []),
-  ...(key_in_query ? [inEncodedQuery] : []),
+  ...(key_in_query ? [inQuery] : []),
 ])
 
 function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | Promise<Key | undefined> {
@@ -100,7 +89,6 @@ function takeWithBody(
     : []
   const key = takeKey(request, config.key_names, [...placesOf(config), ...inBody], config.hide_credentials)
   const changed = body?.bytes()
-  if (changed)
-    request.setBody(body instanceof Parameters ? Buffer.from(reencoded(body.text ?? '', '%20')) : changed)
+  if (changed) request.setBody(changed)
   return key
 }
