@@ -379,6 +379,12 @@ describe('jwt', () => {
       expect((await send(text)).status).equal(401)
     })
 
+    it('accepts the types that identity providers give to access tokens', async () => {
+      for (const typ of ['at+jwt', 'application/at+JWT', 'JOSE', 'application/jwt'])
+        expect((await send(craft({ ...good, typ }, { iss: 'bobs' }))).status, typ).equal(200)
+      expect((await send(craft({ ...good, typ: 'logout+jwt' }, { iss: 'bobs' }))).status).equal(401)
+    })
+
     it('accepts any spelling of typ, and a missing one [contract 257]', async () => {
       for (const header of [{ alg: 'HS256' }, { ...good, typ: 'jwt' }, { ...good, typ: 'Jwt' }])
         expect((await send(craft(header, { iss: 'bobs' }))).status).equal(200)

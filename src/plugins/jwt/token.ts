@@ -13,9 +13,12 @@ export interface Token {
 
 export interface TokenRules {
   readonly algorithms: readonly Algorithm[]
-  /** Whether the member `typ` may be other than `JWT`, as it is in access tokens (RFC 9068, 2.1). */
+  /** Whether the member `typ` may name any kind of token, and not only those of `usualTypes`. */
   readonly isAnyType: boolean
 }
+
+/** Plain tokens, access tokens (RFC 9068, 2.1) and any compact signature; `application/` is optional (RFC 7515, 4.1.9). */
+const usualTypes = /^(?:application\/)?(?:jwt|at\+jwt|jose)$/i
 
 const oldRules: TokenRules = { algorithms: oldAlgorithmNames, isAnyType: false }
 
@@ -43,8 +46,7 @@ function parseHeader(
 ): Pick<Token, 'algorithm' | 'header'> {
   const header = parseObject(text, 'header')
   const { typ = 'JWT', alg, crit } = header
-  if (!isAnyType && (typeof typ !== 'string' || typ.toUpperCase() !== 'JWT'))
-    throw new BadToken('invalid typ')
+  if (!isAnyType && (typeof typ !== 'string' || !usualTypes.test(typ))) throw new BadToken('invalid typ')
   if (!isAlgorithm(alg) || !algorithms.includes(alg)) throw new BadToken('invalid alg')
   // `crit` lists extensions that a reader must support (RFC 7515, 4.1.11).
   if (crit !== undefined) throw new BadToken('crit is not supported')
