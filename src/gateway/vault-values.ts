@@ -48,18 +48,20 @@ export interface VaultValue {
 
 /**
  * `{vault://env/my-key}` is $MY_KEY, `{vault://env/my-key/id}` the member `id` of its JSON.
- * @param findVault  returns the vault with a prefix. Its `config` can have one for the names of variables
+ * @param findVault  returns the vault with a prefix. Its `config` can have one for the names of variables, which
+ *                   `?prefix=` in the reference replaces
  */
 export function readReference(
   reference: string,
   findVault: (prefix: string) => Row | undefined,
   environment: Readonly<Record<string, string | undefined>>,
 ): VaultValue {
-  const { host = '', pathname = '' } = URL.parse(reference.slice(1, -1)) ?? {}
+  const { host = '', pathname = '', searchParams } = URL.parse(reference.slice(1, -1)) ?? {}
   const config = host === 'env' ? {} : findVault(host)?.config
   const [, name = '', member] = pathname.split('/')
   if (!isObject(config) || name === '') return { variable: undefined, value: undefined }
-  const variable = `${config.prefix ?? ''}${name}`.toUpperCase().replaceAll('-', '_')
+  const prefix = searchParams?.get('prefix') ?? config.prefix ?? ''
+  const variable = `${prefix}${name}`.toUpperCase().replaceAll('-', '_')
   const value = environment[variable]
   return { variable, value: member && value !== undefined ? memberOf(value, member) : value }
 }

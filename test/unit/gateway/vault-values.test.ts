@@ -19,6 +19,9 @@ describe('readReference', () => {
       ['plain/my-key', 'k'],
       ['app/my-key', 'of app'],
       ['env/pair/cert', 'c'],
+      ['env/my-key?prefix=app_', 'of app'],
+      ['plain/my-key?prefix=app-', 'of app'],
+      ['app/my-key?prefix=', 'k'],
     ] as const)
       expect(read(path).value, path).to.equal(value)
   })
