@@ -1,4 +1,5 @@
 // The core's migrations. Listed explicitly instead of read from the directory, so exactly the imported ones run.
+
 import type { Migration } from 'kysely/migration'
 import * as log from './0001_log.ts'
 import * as entities from './0002_entities.ts'
@@ -13,6 +14,7 @@ import * as datastoreIdentity from './datastore-identity.ts'
 import * as gateway from './gateway.ts'
 import * as hostCollation from './host-collation.ts'
 import * as requiredVersions from './required-versions.ts'
+import * as secretReferences from './secret-references.ts'
 import * as upstreams from './upstreams.ts'
 
 /** Executed in the order of their names, so a new one must sort last. */
@@ -41,4 +43,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0005_applied_file': appliedFile,
   '0006_credentials': credentials,
   '0007_bulk_speed': bulkSpeed,
+  '0008_secret_references': secretReferences,
 }

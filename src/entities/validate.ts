@@ -2,12 +2,14 @@
 // attributes,
 // `required` and its own check, in this order; unknown attributes and rules over several follow. All errors are
 // reported at once.
+
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import { coerce, toTable } from './coerce.ts'
 import type { Entity, Field, Fields } from './define.ts'
 import { ValidationError, type ValidationIssues } from './errors.ts'
+import { isMeantAsReference, takesNoReference } from './reference-text.ts'
 import { trimList, trimTexts } from './trimming.ts'
 import { notUuid } from './uuid.ts'
 
@@ -119,6 +121,7 @@ function reportNotAllowed(name: string, field: Field, value: Json, scope: Scope)
     const allowed = field.enum?.map((word) => `"${word}"`).join(', ')
     report(scope, name, `"${text}" is not allowed. Allowed values are: ${allowed}`)
   }
+  if (field.secret && isMeantAsReference(value)) report(scope, name, `${name} ${takesNoReference}`)
   if (field.whole && !Number.isInteger(value))
     report(scope, name, `${name} must be a whole number, got ${value}`)
   if (field.pattern && !new RegExp(field.pattern).test(String(value))) {

@@ -1,5 +1,7 @@
 // The texts and error bodies of Kong 3.9's Admin API. Clients search them for words, so they are told as Kong tells them.
+
 import type { Json, JsonObject } from '../base/json.ts'
+import { takesNoReference } from '../entities/reference-text.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
 import { replacementOf } from './plugin-replacements.ts'
 
@@ -103,6 +105,8 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
     'the provided certificates were both of the same type',
   'plugin-name': (name) =>
     `plugin '${name}' not enabled; ${replacementOf(String(name)) ?? "add it to the 'plugins' configuration property"}`,
+  'secret-reference': () => takesNoReference,
+  'partial-reference': () => 'a vault reference must be the whole value, such as {vault://env/name}',
   'vault-name': (name) => `vault '${name}' is not installed`,
   'sni-repeated': (name) => `${name} is duplicated`,
   'sni-taken': (name, certificate) => `${name} already associated with existing certificate '${certificate}'`,

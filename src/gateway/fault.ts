@@ -70,6 +70,8 @@ export interface FaultValues {
   'certificate-expired': []
   'no-authority': []
   jwk: []
+  'secret-reference': []
+  'partial-reference': []
   pem: [kind: 'public' | 'private']
   // Rules of one entity.
   protocol: [name: Json]

@@ -1,6 +1,6 @@
 // The words that the entities' tables are written in.
 import { Fault } from './fault.ts'
-import { headerName, path, serverName, tag } from './formats.ts'
+import { headerName, path, serverName, tag, withoutPartialReference } from './formats.ts'
 import { LuaPattern } from './lua-pattern.ts'
 import type { Constraints, EntityCheck, Field, Fields, FieldType } from './schema.ts'
 
@@ -77,6 +77,9 @@ export const credential: Fields = {
   ...unchanging,
   consumer: to('consumers', { ...required, on_delete: 'cascade' }),
 }
+
+/** The secret with which a consumer signs. Nodes before 0.3.0 cannot read it from a vault (migrations/secret-references.ts). */
+export const sharedSecret = text({ auto: true, referenceable: true, format: withoutPartialReference })
 
 const { tags: __, ...untagged } = unchanging
 

@@ -3,6 +3,7 @@ import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } fr
 import { faultOfRange } from '../base/address-list.ts'
 import { describeError } from '../base/errors.ts'
 import type { Json } from '../base/json.ts'
+import { isMeantAsReference } from '../entities/reference-text.ts'
 import { Fault } from './fault.ts'
 import { type Host, parseHost } from './host.ts'
 import { faultOfRegex } from './regex.ts'
@@ -106,6 +107,15 @@ export const redirectUri: Format = (value) => {
 export function isVaultReference(value: Json): boolean {
   return typeof value === 'string' && /^\{vault:\/\/.+\}$/s.test(value)
 }
+
+/** For a secret that no vault can supply, because requests are looked up by it or its hash is stored. */
+export function literalSecret(value: Json): Fault | undefined {
+  return isMeantAsReference(value) ? new Fault('secret-reference') : undefined
+}
+
+/** For a secret that takes references. Formats see only the values that are not one. */
+export const withoutPartialReference: Format = (value) =>
+  isMeantAsReference(value) ? new Fault('partial-reference') : undefined
 
 function parseOr<T>(parse: () => T): T | string {
   try {

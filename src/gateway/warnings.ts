@@ -1,5 +1,7 @@
 // Finds values that are valid, but will not do what their author means. A write stores them, and says so.
+
 import { isObject, type Json, type Row } from '../base/json.ts'
+import { isMeantAsReference } from '../entities/reference-text.ts'
 import { isVaultReference } from './formats.ts'
 import type { Field, Fields } from './schema.ts'
 
@@ -15,7 +17,7 @@ export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[]
   const visit = (field: Field | undefined, value: Json, path: Warning['path']): void => {
     if (!field || value === null) return
     if (field.referenceable && isVaultReference(value)) return
-    const message = field.warn?.(value, nowMs)
+    const message = warnOfReference(field, value) ?? field.warn?.(value, nowMs)
     if (message !== undefined) warnings.push({ path, message })
     if (Array.isArray(value)) {
       for (const [index, element] of value.entries()) visit(field.elements, element, [...path, index])
@@ -26,6 +28,13 @@ export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[]
   }
   visit({ type: 'record', fields }, row, [])
   return warnings
+}
+
+function warnOfReference({ referenceable }: Field, value: Json): string | undefined {
+  if (typeof value !== 'string' || !isMeantAsReference(value)) return undefined
+  return referenceable
+    ? 'the vault reference is not replaced, as it is not the whole value'
+    : 'the vault reference is not replaced, as this field takes none: write the value itself'
 }
 
 export function describeWarning({ path, message }: Warning): string {

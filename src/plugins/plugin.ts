@@ -308,11 +308,21 @@ export interface AccessTools {
   readonly catalog: View
   /** The plugin's row: `id`, and what it is configured for in `route` and `service`, for APIs in `api_id`. */
   readonly plugin: Row
+  /** Undefined for a request that an API has matched: APIs have no vaults. */
+  readonly vaults?: VaultValues | undefined
   /**
    * Set if nothing but the answer is wanted: nothing may be sent, written or counted. Takes the reason, e.g. `413 of 900
    * used this minute`.
    */
   readonly explain?: (reason: string) => void
+}
+
+export interface VaultValues {
+  /**
+   * Returns `record` with values in place of the references in its `referenceable` fields, and null for a missing value.
+   * @param owner  its `name` and `id` are logged if a value is missing
+   */
+  fill(record: JsonObject, fields: ShapeFields, owner: Row): JsonObject
 }
 
 /** The record of a completed request (docs/plugins.md). */
@@ -355,6 +365,11 @@ export class Refusal extends Error {
     this.hasBody = typeof body !== 'string'
     this.answer = { status, body: typeof body === 'string' ? { message: body } : body, headers }
   }
+}
+
+/** Refuses a request that this node cannot check, because a secret refers to a vault and has no value. */
+export function secretMissing(): Refusal {
+  return new Refusal(503, 'A secret that this request needs is not available')
 }
 
 type Optional = 'priority' | 'perConsumer' | 'entities' | 'migrations'

@@ -63,10 +63,11 @@ export class AccessPhase {
     phases,
     config,
     row,
+    vaults,
   }: PluginStep): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     if (!phases.access) return undefined
     const before = this.#request.consumer
-    const answer = phases.access(this.#request, config, { catalog: this.#view, plugin: row })
+    const answer = phases.access(this.#request, config, { catalog: this.#view, plugin: row, vaults })
     return andThen(answer, (answer) => {
       const { consumer } = this.#request
       if (answer || !consumer || consumer === before) return answer

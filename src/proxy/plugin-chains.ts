@@ -1,10 +1,12 @@
 // The open plugins of one worker, and the order in which they run (docs/plugins.md). Each phase gets the `config` of
 // the row that applies: routing/plugin-scopes.ts selects it for a route, kong08/routing/api-plugins.ts for an API.
+
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../base/json.ts'
 import { trimTable } from '../entities/trimming.ts'
 import { fillRow } from '../gateway/row.ts'
-import type { Phases, Plugin, PluginHost } from '../plugins/plugin.ts'
+import { findUnusableSetting } from '../gateway/unusable-secrets.ts'
+import { type Phases, type Plugin, type PluginHost, secretMissing } from '../plugins/plugin.ts'
 import { PluginFailed } from './errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
 import type { Vaults } from './routing/vaults.ts'
@@ -23,6 +25,8 @@ export interface PluginStep extends OpenedPlugin {
   /** Of the configuration. */
   readonly row: Row
   readonly config: JsonObject
+  /** Undefined for APIs. */
+  readonly vaults: Vaults | undefined
 }
 
 /** The steps of a list of rows, in order. */
@@ -100,23 +104,35 @@ export class PluginChains {
     const steps: PluginStep[] = []
     let missing: string | undefined
     for (const row of rows) {
-      const { name, config } = row
+      const { name } = row
       const installed = this.#installed.get(name as string)
       if (!installed) {
         missing ??= name as string
         continue
       }
-      const complete = completeConfig(installed, config as JsonObject)
-      const fields = installed.plugin.schema?.fields.config?.fields
-      steps.push({
-        ...installed,
-        row,
-        config: fields && vaults ? vaults.fill(complete, fields, row) : complete,
-      })
+      steps.push(makeStep(installed, row, vaults))
     }
     if (steps.length === 0 && missing === undefined) return emptyChain
     return { steps: steps.sort((a, b) => a.order - b.order), missing }
   }
+}
+
+function makeStep(installed: OpenedPlugin, row: Row, vaults: Vaults | undefined): PluginStep {
+  const { plugin, phases } = installed
+  const complete = completeConfig(installed, row.config as JsonObject)
+  const fields = plugin.schema?.fields.config?.fields
+  const config = fields && vaults ? vaults.fill(complete, fields, row) : complete
+  // Limits need their secret only to count, and `fault_tolerant` decides what happens if they can't.
+  const isGuard = phases.access !== undefined && config.fault_tolerant === undefined
+  const isClosed = isGuard && findUnusableSetting(fields ?? plugin.config, complete, config) !== undefined
+  return { ...installed, phases: isClosed ? withoutSecret : phases, row, config, vaults }
+}
+
+/** Stands in for a guard that lacks its secret: it might accept an empty one, or the text of the reference. */
+const withoutSecret: Phases = {
+  access() {
+    throw secretMissing()
+  },
 }
 
 /**

@@ -326,6 +326,10 @@ describe('event log', () => {
       'refuse_old_node',
       'require_version',
       'require_version_after',
+      'require_version_on_delete',
+      'require_version_on_insert',
+      'require_version_on_undo',
+      'require_version_on_update',
     ])
   })
 

@@ -75,6 +75,28 @@ describe('oauth2 for a route', () => {
     ask(gateway.port, '/', { headers: ['Host', host, 'Authorization', `Bearer ${shown}`, ...headers] })
   const seen = ({ body }: RawResponse) => (JSON.parse(body) as Seen).headers
 
+  it('accepts the text of a vault reference neither as the secret of a client nor as a token', async () => {
+    const reference = '{vault://env/a}'
+    const hashed = { client_secret: await hashSecret(reference, systemRandom), hash_secret: true }
+    addClient({ client_id: 'hashed', ...hashed })
+    const closed = addClient({ client_id: 'plain', client_secret: reference })
+    for (const client_id of ['hashed', 'plain']) {
+      const [, { error }] = await token({ ...byPassword, client_id, client_secret: reference })
+      expect(error, client_id).equal('invalid_client')
+    }
+
+    configure({ global_credentials: true })
+    const other = { client_id: 'other', client_secret: 'secret' }
+    const grant = { credential: addClient(other).id as string, service: null, expires_in: 0 }
+    gateway.add('oauth2_tokens', { ...grant, access_token: reference })
+    gateway.add('oauth2_tokens', { ...grant, access_token: 'right', refresh_token: reference })
+    gateway.add('oauth2_tokens', { ...grant, access_token: 'of-closed', credential: closed.id as string })
+    const responses = await Promise.all(['right', reference, 'of-closed'].map((shown) => use(shown)))
+    expect(responses.map(({ status }) => status)).deep.equal([200, 401, 401])
+    const [status] = await token({ ...other, grant_type: 'refresh_token', refresh_token: reference })
+    expect(status).equal(400)
+  })
+
   it('accepts a code with a challenge from its owner alone', async () => {
     expect(await exchange({ code: await newCode(challenge) })).equal('invalid_grant')
     expect(await exchange({ code: await newCode(challenge), code_verifier: 'w'.repeat(43) })).equal(

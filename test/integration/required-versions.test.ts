@@ -107,6 +107,54 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal([])
   })
 
+  describe('for a secret that refers to a vault', () => {
+    const reference = '{vault://env/a}'
+    const addSecret = (secret: string, algorithm = 'HS256') =>
+      owned.query(
+        'insert into gateway_jwt_secrets (consumer, secret, algorithm) select id, $1, $2 from gateway_consumers',
+        [secret, algorithm],
+      )
+    const change = (values: string) => owned.query(`update gateway_jwt_secrets set ${values}`)
+    const isRequired = async () => (await requirements()).includes('requires-0.3.0')
+    beforeEach(() => add('a'))
+
+    it('prevent a row that has one or gets one, unless the row does not use its secret', async () => {
+      await register('old', '0.2.0')
+      const message =
+        'nodes with a version before 0.3.0 cannot serve a vault reference as the secret of gateway_jwt_secrets: old'
+      expect(await refusal(addSecret(reference))).to.include({ message })
+      await addSecret(reference, 'RS256')
+      expect(await refusal(change(`algorithm = 'HS256'`))).to.include({ message })
+      await change(`algorithm = 'HS256', secret = 'plain'`)
+      expect(await refusal(change(`secret = '${reference}'`))).to.include({ message })
+      expect(await isRequired()).to.equal(false)
+    })
+
+    it('do not prevent other changes of a row that was there before the rule', async () => {
+      await addSecret(reference)
+      await owned.query(`delete from migrations_core where name = 'requires-0.3.0'`)
+      await register('old', '0.2.0')
+      await change(`tags = '["a"]'`)
+      expect(await isRequired()).to.equal(false)
+    })
+
+    it('may register again once the last one is replaced', async () => {
+      await addSecret(reference)
+      await addSecret('{vault://env/b}')
+      await change(`secret = 'plain' where secret = '${reference}'`)
+      expect((await refusal(register('old', '0.2.0'))).message).to.include('requires troop 0.3.0 or newer')
+      await change(`secret = 'plain'`)
+      await register('old', '0.2.0')
+    })
+
+    it('are released for both versions by one deletion', async () => {
+      await addSecret(reference)
+      expect(await requirements()).to.have.members(['requires-0.2.0', 'requires-0.3.0'])
+      await remove('a')
+      expect(await requirements()).to.deep.equal([])
+    })
+  })
+
   it('are kept away by a record that is no migration', async () => {
     await add('a')
     const listed = await listMigrations(database.primary, ownModules)

@@ -79,13 +79,13 @@ describe('standard-webhooks', () => {
     expect([status, plugin.upstream.seen.at(-1)?.body]).deep.equal([200, '{"via":"troop"}'])
   })
 
-  it('reads the secret from the environment, and responds with 500 without it', async () => {
+  it('reads the secret from the environment, and responds with 503 without it', async () => {
     process.env.TROOP_TEST_SECRET = 's3cret'
     await plugin.configure({ secret_v1: '{vault://env/troop-test-secret}' })
     expect(await post(sign('s3cret', '{"ä":1}'))).equal(200)
     delete process.env.TROOP_TEST_SECRET
     await plugin.configure({ secret_v1: '{vault://env/troop-test-secret}', tolerance_second: 299 })
-    expect(await post(sign('{vault://env/troop-test-secret}', '{"ä":1}'))).equal(500)
+    expect(await post(sign('{vault://env/troop-test-secret}', '{"ä":1}'))).equal(503)
   })
 
   it('refuses requests that are older or newer than the tolerance', async () => {

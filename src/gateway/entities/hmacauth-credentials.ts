@@ -1,4 +1,4 @@
-import { credential, required, text } from '../fields.ts'
+import { credential, required, sharedSecret, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
 /** Secrets by which the hmac-auth plugin checks the signatures of consumers. */
@@ -11,6 +11,6 @@ export const hmacauthCredentials: Entity = {
   fields: {
     ...credential,
     username: text({ ...required, unique: true }),
-    secret: text({ auto: true }),
+    secret: sharedSecret,
   },
 }

@@ -1,4 +1,4 @@
-import { credential, text, when } from '../fields.ts'
+import { credential, sharedSecret, text, when } from '../fields.ts'
 import { publicKey } from '../formats.ts'
 import { LuaPattern } from '../lua-pattern.ts'
 import type { Entity } from '../schema.ts'
@@ -21,7 +21,7 @@ export const jwtSecrets: Entity = {
   fields: {
     ...credential,
     key: text({ auto: true, required: false, unique: true }),
-    secret: text({ auto: true }),
+    secret: sharedSecret,
     rsa_public_key: text(),
     algorithm: text({ default: 'HS256', one_of: algorithms }),
   },

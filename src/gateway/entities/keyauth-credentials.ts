@@ -1,4 +1,5 @@
 import { credential, text } from '../fields.ts'
+import { literalSecret } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
 /** Keys by which the key-auth plugin knows consumers. */
@@ -9,5 +10,5 @@ export const keyauthCredentials: Entity = {
   expires: true,
   secrets: ['key'],
   lookups: ['key'],
-  fields: { ...credential, key: text({ auto: true, required: false, unique: true }) },
+  fields: { ...credential, key: text({ auto: true, required: false, unique: true, format: literalSecret }) },
 }

@@ -1,4 +1,5 @@
 import { grant, required, text } from '../fields.ts'
+import { literalSecret } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
 /** Access tokens that applications got from the oauth2 plugin, usually with a refresh token. */
@@ -14,7 +15,7 @@ export const oauth2Tokens: Entity = {
     token_type: text({ ...required, default: 'bearer', one_of: ['bearer'] }),
     // Of the access token, from its creation on. The row expires later, with the refresh token.
     expires_in: { type: 'integer', ...required },
-    access_token: text({ auto: true, required: false, unique: true }),
-    refresh_token: text({ required: false, unique: true }),
+    access_token: text({ auto: true, required: false, unique: true, format: literalSecret }),
+    refresh_token: text({ required: false, unique: true, format: literalSecret }),
   },
 }

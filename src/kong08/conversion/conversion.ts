@@ -1,5 +1,6 @@
 // Converts the configuration of Kong 0.8 to services and routes, with their plugins, consumers and credentials. An API stays
 // one if a plugin of it works for APIs alone: its route would serve requests that the plugin refuses.
+
 import { isDeepStrictEqual } from 'node:util'
 import type { ReportedError } from '../../base/configuration-change.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
@@ -7,12 +8,13 @@ import { messageParts } from '../../gateway/errors.ts'
 import type { GatewayModel } from '../../gateway/gateway.ts'
 import type { Entity } from '../../gateway/schema.ts'
 import { configuredTables } from '../../gateway/stored.ts'
+import { findUnusableCredential } from '../../gateway/unusable-secrets.ts'
 import { pemOf } from '../../plugins/jwt/public-key.ts'
 import type { Plugin } from '../../plugins/plugin.ts'
 import type { Store } from '../../store/store.ts'
 import { coreEntities } from '../entities/entities.ts'
 import { ApiRoutes, serviceFields, type Timeouts } from './api-routes.ts'
-import { Notes } from './notes.ts'
+import { type Note, Notes } from './notes.ts'
 import { noteOverlaps, overlappingTables } from './overlaps.ts'
 import { convertConfig } from './plugin-configs.ts'
 
@@ -103,14 +105,10 @@ class ApiConversion {
   }
 
   #addCredential(kind: string, { consumer_id, created_at: _, redirect_uri, ...fields }: Row): void {
-    const { rsa_public_key: key, username } = fields
-    const secret = { basicauth_credentials: 'password', hmacauth_credentials: 'secret' }[kind]
-    if (secret !== undefined && typeof fields[secret] !== 'string') {
-      const message = `left out, as it has no ${secret} and never worked`
-      this.notes.add(kind.replace(/s$/, '').replace('_', ' '), String(username), {
-        message,
-        hint: `Give it a ${secret}.`,
-      })
+    const { rsa_public_key: key, username, client_id, id } = fields
+    const note = whyLeftOut(kind, fields)
+    if (note) {
+      this.notes.add(kind.replace(/s$/, '').replace('_', ' '), String(username ?? client_id ?? id), note)
       return
     }
     this.#add(kind, {
@@ -254,6 +252,19 @@ class ApiConversion {
       })
   }
 }
+
+/** A credential that lets nobody in for APIs must not begin to do so for routes. */
+function whyLeftOut(kind: string, credential: Row): Note | undefined {
+  const secret = { basicauth_credentials: 'password', hmacauth_credentials: 'secret' }[kind]
+  if (secret !== undefined && typeof credential[secret] !== 'string')
+    return { message: `left out, as it has no ${secret} and never worked`, hint: `Give it a ${secret}.` }
+  const field = findUnusableCredential(kind, credential, withoutVaults)?.field
+  if (field === undefined) return undefined
+  const message = `left out, as its ${field} is a vault reference, which lets nobody in`
+  return { message, hint: `Give it another ${field}.` }
+}
+
+const withoutVaults = () => ({ variable: undefined, value: undefined })
 
 function isReplacedByOthers({ name }: Row): boolean {
   return name === 'ssl' || retired.includes(String(name))

@@ -32,15 +32,15 @@ export const hmacAuth = definePlugin({
   open({ clock }) {
     const signatures = new SignatureVerifier(clock, hmacauthCredential, false)
     return {
-      access(request, config, { catalog }) {
+      access(request, config, tools) {
         const rules = {
           skewSeconds: Number(config.clock_skew),
           isHidden: config.hide_credentials === true,
         }
-        return andThen(signatures.find(request, rules, catalog), (found) => {
+        return andThen(signatures.find(request, rules, tools), (found) => {
           if (found === undefined) throw unauthorized('Unauthorized', challengeOf('hmac'))
           if (typeof found === 'string') throw new Refusal(403, found)
-          return identifyOwner(request, found, catalog, () => new Refusal(403, unverifiable))
+          return identifyOwner(request, found, tools.catalog, () => new Refusal(403, unverifiable))
         })
       },
     }

@@ -1,5 +1,7 @@
 // Authenticates a consumer by an API key, given as a query parameter or a header.
+
 import type { Lookup, View } from '../../catalog/catalog.ts'
+import { isMeantAsReference } from '../../entities/reference-text.ts'
 import { challengeOf, unauthorized } from '../../plugins/challenge.ts'
 import { consumerTable } from '../../plugins/consumer-table.ts'
 import { hideCredentialsField } from '../../plugins/credentials.ts'
@@ -53,7 +55,7 @@ function authenticate(
   catalog: View,
 ): undefined | Promise<undefined> {
   if (key === undefined) throw invalidCredentials()
-  if (key === null) return authenticate(request, others, catalog)
+  if (key === null || isMeantAsReference(key)) return authenticate(request, others, catalog)
   return andThen(catalog.one(keyauthCredential, byKey, key), (credential) =>
     credential
       ? identifyOwner(request, credential, catalog, invalidCredentials)

@@ -1,10 +1,13 @@
 // Issues OAuth codes and tokens (RFC 6749), and authenticates requests by access token (RFC 6750).
+
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { splitList } from '../../base/list.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import type { FieldVerdict } from '../../entities/define.ts'
+import { isMeantAsReference } from '../../entities/reference-text.ts'
 import { hideCredentialsField } from '../../plugins/credentials.ts'
 import { identifyOwner, setIdentityHeader } from '../../plugins/identity.ts'
+import { isUsableClient } from '../../plugins/oauth2/client.ts'
 import { EndpointServer } from '../../plugins/oauth2/endpoint-server.ts'
 import type { Endpoint } from '../../plugins/oauth2/endpoints.ts'
 import type { OAuthModel } from '../../plugins/oauth2/model.ts'
@@ -127,12 +130,12 @@ function identifyBearer(
   nowMs: number,
 ): undefined | Promise<undefined> {
   if (shown === undefined) throw tokenMissing()
-  if (shown === null) throw tokenInvalid()
+  if (shown === null || isMeantAsReference(shown)) throw tokenInvalid()
   return andThen(catalog.one(oauth2Token, byAccessToken, shown), (token) => {
     if (!token || !isGood(token, request.api, nowMs)) throw tokenInvalid()
     const found = catalog.one(oauth2Credential, byId, String(token.credential_id))
     return andThen(found, (client) => {
-      if (!client) throw tokenInvalid()
+      if (!isUsableClient(client)) throw tokenInvalid()
       return andThen(identifyOwner(request, client, catalog, tokenInvalid), () => {
         setIdentityHeader(request.headers, 'X-Authenticated-Scope', token.scope)
         setIdentityHeader(request.headers, 'X-Authenticated-Userid', token.authenticated_userid)

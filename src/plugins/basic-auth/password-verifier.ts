@@ -1,10 +1,12 @@
 // Verifies passwords in one worker thread. Results are cached, as a hash is slow by design.
+
 import QuickLRU from 'quick-lru'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Entity } from '../../entities/define.ts'
 import { dummyHash, isHashed, isOldPassword, isPassword } from '../../entities/password-hash.ts'
+import { isMeantAsReference } from '../../entities/reference-text.ts'
 import { KeyedDigest } from '../keyed-digest.ts'
 import { type PluginHost, Refusal } from '../plugin.ts'
 import { type LoginTable, PasswordRehash } from './password-rehash.ts'
@@ -46,6 +48,8 @@ export class PasswordVerifier {
    * @throws {Refusal} 503 if too many requests wait
    */
   isRight(credential: Row | null, username: string, password: string): boolean | Promise<boolean> {
+    // Older versions have stored the hashes of such texts.
+    if (isMeantAsReference(password)) return false
     const owner = String(credential?.[this.#table.owner])
     if (credential && isOldPassword(password, credential.password, owner)) {
       this.#rehash.start(credential, password)

@@ -32,9 +32,9 @@ export const hmacAuth = definePlugin({
     const authenticator = new Authenticator({ ...host, scheme: 'hmac', identifier: 'username' })
     const signatures = new SignatureVerifier(host.clock, gatewayTables.hmacauth_credentials, true)
     return {
-      access(request, config, { catalog }) {
-        return authenticator.authenticate(request, config, catalog, () =>
-          andThen(signatures.find(request, rulesOf(config), catalog), (found) => {
+      access(request, config, tools) {
+        return authenticator.authenticate(request, config, tools.catalog, () =>
+          andThen(signatures.find(request, rulesOf(config), tools), (found) => {
             if (found === undefined) return unauthorized
             if (typeof found === 'string' || !config.validate_request_body) return found
             return isBodyIntact(request).then((isIntact) => (isIntact ? found : mismatch))

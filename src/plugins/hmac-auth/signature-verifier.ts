@@ -1,10 +1,12 @@
 // Finds the credential whose secret signed a request.
+
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { Lookup } from '../../catalog/catalog.ts'
 import type { Entity } from '../../entities/define.ts'
 import { findCredential } from '../authorization.ts'
-import { andThen, type PluginRequest } from '../plugin.ts'
+import { type AccessTools, andThen, type PluginRequest } from '../plugin.ts'
+import { withSharedSecret } from '../shared-secret.ts'
 import { parseHttpDate } from './http-date.ts'
 import { isSignedWith, parseSignature, type Signed } from './signature.ts'
 
@@ -35,7 +37,12 @@ export class SignatureVerifier {
     this.#readsAlgorithms = readsAlgorithms
   }
 
-  find(request: PluginRequest, rules: SignatureRules, catalog: View): Found | Promise<Found> {
+  /** @throws {Refusal} as `withSharedSecret` */
+  find(
+    request: PluginRequest,
+    rules: SignatureRules,
+    { catalog, vaults }: AccessTools,
+  ): Found | Promise<Found> {
     const recent = dateNames.filter((name) => this.#isRecent(request.headers.all(name), rules.skewSeconds))
     let reason = recent.length > 0 ? unverifiable : noDate
     const found = findCredential(request, rules.isHidden, (value) => {
@@ -48,7 +55,8 @@ export class SignatureVerifier {
       return andThen(catalog.one(this.#entity, this.#byUsername, signed.username), (credential) => {
         // Without a secret the key would be empty, and anyone could sign.
         if (!credential?.secret) return null
-        if (isSignedWith(String(credential.secret), signed, request.incoming)) return credential
+        const { secret } = withSharedSecret(credential, vaults)
+        if (isSignedWith(String(secret), signed, request.incoming)) return credential
         reason = mismatch
         return null
       })

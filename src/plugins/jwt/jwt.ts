@@ -1,11 +1,11 @@
 // Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
 import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { Lookup } from '../../catalog/catalog.ts'
 import { flag, number, record, set, text, when } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, Denial } from '../authenticator.ts'
-import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
+import { type AccessTools, andThen, definePlugin, type PluginRequest } from '../plugin.ts'
 import { queryValues } from '../query.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
 import { algorithmNames, unusable } from './algorithms.ts'
@@ -46,7 +46,11 @@ export const jwt = definePlugin({
     const authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'key' })
     const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
 
-    const findCredential = (request: PluginRequest, config: TokenConfig, catalog: View) => {
+    const findCredential = (
+      request: PluginRequest,
+      config: TokenConfig,
+      { catalog, vaults }: AccessTools,
+    ) => {
       const token = readToken(request, config, tokens)
       if (token instanceof Denial) return token
       const claim = config.key_claim_name ?? 'iss'
@@ -56,7 +60,7 @@ export const jwt = definePlugin({
       return andThen(catalog.one(credentials, byKey, key), (credential): Row | Denial => {
         if (!credential) return invalid(`No credentials found for given '${claim}'`)
         if (credential.algorithm !== token.algorithm) return invalid('Invalid algorithm')
-        const verify = verifierOf(credential, config.secret_is_base64)
+        const verify = verifierOf(credential, config.secret_is_base64, vaults)
         if (verify === unusable) return invalid('Invalid key/secret')
         if (!tokens.isSigned(token, verify)) return invalid('Invalid signature')
         const faults = faultsOf(token, config, host.clock.now())
@@ -66,10 +70,10 @@ export const jwt = definePlugin({
       })
     }
     return {
-      access(request, config, { catalog }) {
+      access(request, config, tools) {
         if (!config.run_on_preflight && request.incoming.method === 'OPTIONS') return undefined
-        return authenticator.authenticate(request, config, catalog, () =>
-          findCredential(request, config, catalog),
+        return authenticator.authenticate(request, config, tools.catalog, () =>
+          findCredential(request, config, tools),
         )
       },
     }

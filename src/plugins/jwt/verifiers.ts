@@ -1,5 +1,8 @@
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
+import { needsSecret } from '../../gateway/unusable-secrets.ts'
+import type { VaultValues } from '../plugin.ts'
+import { withSharedSecret } from '../shared-secret.ts'
 import { isAlgorithm, publicKeyKind, unusable, type Verify, verifier } from './algorithms.ts'
 import { pemOf } from './public-key.ts'
 
@@ -7,8 +10,12 @@ import { pemOf } from './public-key.ts'
 const plain = memoize((credential: Row) => makeVerifier(credential, false))
 const decoded = memoize((credential: Row) => makeVerifier(credential, true))
 
-/** @param isBase64  decodes the shared secret */
-export function verifierOf(credential: Row, isBase64: boolean): Verify {
+/**
+ * @param isBase64  decodes the shared secret
+ * @throws {Refusal} as `withSharedSecret`
+ */
+export function verifierOf(stored: Row, isBase64: boolean, vaults?: VaultValues): Verify {
+  const credential = needsSecret(stored) ? withSharedSecret(stored, vaults) : stored
   return isBase64 ? decoded(credential) : plain(credential)
 }
 

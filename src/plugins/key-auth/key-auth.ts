@@ -1,6 +1,8 @@
 // Authenticates a consumer by an API key in a header, in the query string or in the body.
+
 import { memoize } from '../../base/memoize.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
+import { isMeantAsReference } from '../../entities/reference-text.ts'
 import { flag, header, list, record, required } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
@@ -36,6 +38,7 @@ export const keyAuth = definePlugin({
           andThen(findKey(request, config), (key) => {
             if (key === undefined) return 'No API key found in request'
             if (key === null) return 'Duplicate API key found'
+            if (isMeantAsReference(key)) return unauthorized
             return andThen(catalog.one(credentials, byKey, key), (credential) => credential ?? unauthorized)
           }),
         )

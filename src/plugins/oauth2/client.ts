@@ -1,8 +1,11 @@
 // Client authentication (RFC 6749, 2.3.1).
+
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
+import { isMeantAsReference } from '../../entities/reference-text.ts'
 import { isSecret } from '../../entities/secret-hash.ts'
+import { needsSecret } from '../../gateway/unusable-secrets.ts'
 import { decodePair } from '../credentials.ts'
 import type { PluginRequest } from '../plugin.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
@@ -34,7 +37,13 @@ export async function clientById(
   id: string | undefined,
   { catalog, model: { clients } }: EndpointRequest,
 ): Promise<Row | null> {
-  return id === undefined ? null : catalog.one(clients, clients.lookups[0] as Lookup, id)
+  const client = id === undefined ? null : await catalog.one(clients, clients.lookups[0] as Lookup, id)
+  return isUsableClient(client) ? client : null
+}
+
+/** Anyone could have got tokens for a client whose secret is the text of a vault reference, so these count neither. */
+export function isUsableClient(client: Row | null): client is Row {
+  return client !== null && !(isMeantAsReference(client.client_secret) && needsSecret(client))
 }
 
 /** Returns the client whose secret matches, or null. Public clients have none, and must not claim one. */
@@ -54,6 +63,8 @@ export async function authenticateClient(
 }
 
 async function isSecretOf({ client_secret: stored, hash_secret }: Row, secret: string): Promise<boolean> {
+  // Older versions have stored the hashes of such texts.
+  if (isMeantAsReference(secret)) return false
   return hash_secret === true ? isSecret(secret, String(stored)) : isSame(secret, stored)
 }
 

@@ -1,5 +1,7 @@
 // Stores codes and tokens, and exchanges one for another.
+
 import type { JsonObject, Row } from '../../base/json.ts'
+import { isMeantAsReference } from '../../entities/reference-text.ts'
 import type { PluginHost, PluginRequest, Where } from '../plugin.ts'
 import type { OAuthModel } from './model.ts'
 
@@ -55,7 +57,8 @@ export class GrantStore {
   }
 
   /** Returns the new pair, or null for a refresh token that is unknown or belongs to another client or place. */
-  renewed(ask: GrantRequest, client: Row, refreshToken: string): Promise<Row | null> {
+  async renewed(ask: GrantRequest, client: Row, refreshToken: string): Promise<Row | null> {
+    if (isMeantAsReference(refreshToken)) return null
     const { tokens, columns } = this.#model
     const where = { refresh_token: refreshToken, [columns.client]: String(client.id) }
     const pair = this.#pair(ask.config, true)

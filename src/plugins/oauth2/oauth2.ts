@@ -1,6 +1,8 @@
 // Issues OAuth codes and tokens to applications of consumers, and authenticates requests by access token.
+
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
+import { isMeantAsReference } from '../../entities/reference-text.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { flag, list, number, record, required, text, when } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
@@ -8,6 +10,7 @@ import { Authenticator, authenticationFields, Denial } from '../authenticator.ts
 import { setIdentityHeader } from '../identity.ts'
 import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../plugin.ts'
 import { fieldName, forHttp, notForConsumers } from '../schema-fields.ts'
+import { isUsableClient } from './client.ts'
 import { EndpointServer } from './endpoint-server.ts'
 import type { Endpoint } from './endpoints.ts'
 import type { OAuthModel } from './model.ts'
@@ -86,9 +89,8 @@ export const oauth2 = definePlugin({
                   if (found instanceof Denial) return found
                   token = found
                   request.callerToken = String(found.access_token)
-                  return andThen(
-                    catalog.one(clients, byId, String(found.credential)),
-                    (client) => client ?? invalid,
+                  return andThen(catalog.one(clients, byId, String(found.credential)), (client) =>
+                    isUsableClient(client) ? client : invalid,
                   )
                 },
               ),
@@ -146,7 +148,7 @@ function findToken(
   catalog: View,
 ): Row | Denial | Promise<Row | Denial> {
   if (presented === undefined) return missing
-  if (presented === null) return invalid
+  if (presented === null || isMeantAsReference(presented)) return invalid
   return andThen(catalog.one(tokens, byAccessToken, presented), (token) => {
     if (!token || isOver(token, nowMs)) return invalid
     if (isGlobal || (token.service !== null && token.service === service?.id)) return token

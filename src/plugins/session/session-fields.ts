@@ -1,7 +1,7 @@
 // The configuration of the session plugin, with the names that its fields had before Kong 3.2.
 import type { Json } from '../../base/json.ts'
 import { set, text } from '../../gateway/fields.ts'
-import { cookieName } from '../../gateway/formats.ts'
+import { cookieName, withoutPartialReference } from '../../gateway/formats.ts'
 import type { Alias } from '../../gateway/schema.ts'
 import type { ValuesOf } from '../../gateway/values.ts'
 import { warnOfAttribute } from './cookie-warning.ts'
@@ -21,7 +21,7 @@ const attributeNames = set(text({ one_of: attributes }))
 export const sessionFields = {
   secret: text({
     ...{ auto: true, default: '<random>', required: false },
-    ...{ referenceable: true, encrypted: true },
+    ...{ referenceable: true, encrypted: true, format: withoutPartialReference },
   }),
   storage: text({ one_of: ['cookie', 'kong'], default: 'cookie' }),
   audience: text({ default: 'default' }),

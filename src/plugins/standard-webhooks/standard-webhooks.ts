@@ -3,6 +3,7 @@ import { createSecretKey } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { record, required, text } from '../../gateway/fields.ts'
+import { withoutPartialReference } from '../../gateway/formats.ts'
 import { hmacVerifier } from '../mac.ts'
 import { definePlugin, Refusal } from '../plugin.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
@@ -50,7 +51,8 @@ const refusal = new Refusal(400, 'Bad request')
 
 /** An empty variable in `whsec_$SECRET` leaves the prefix alone, with which anybody could sign. */
 function checkSecret(secret: string): Fault | undefined {
-  return secret.trim() === prefix ? new Fault('plugin', `must have a key after ${prefix}`) : undefined
+  if (secret.trim() === prefix) return new Fault('plugin', `must have a key after ${prefix}`)
+  return withoutPartialReference(secret)
 }
 
 /** Kong signs with the text of the secret, the standard with the bytes that it has in base64. */

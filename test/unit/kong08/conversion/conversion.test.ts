@@ -135,6 +135,20 @@ describe('the conversion of APIs', () => {
     ])
   })
 
+  it('leaves out credentials whose secret is a vault reference, and names them', async () => {
+    const [consumer_id, reference] = [idOf(1), '{vault://env/a}']
+    const { file, notes } = await convert({
+      consumers: [{ id: consumer_id, username: 'bob' }],
+      keyauth_credentials: [{ id: idOf(2), consumer_id, key: reference }],
+      hmacauth_credentials: [{ id: idOf(3), consumer_id, username: 'bobs', secret: reference }],
+    })
+    expect(file.consumers).to.deep.equal([{ id: consumer_id, username: 'bob' }])
+    expect(notes).to.deep.equal([
+      'hmacauth credential bobs: left out, as its secret is a vault reference, which lets nobody in',
+      `keyauth credential ${idOf(2)}: left out, as its key is a vault reference, which lets nobody in`,
+    ])
+  })
+
   it('gives each service the plugins for all APIs that its own do not replace', async () => {
     const { file } = await convert({
       apis: [api(1, { request_host: 'a.test' }), api(2, { request_host: 'b.test' })],

@@ -1,0 +1,18 @@
+// The secrets with which consumers sign, for jwt and hmac-auth. They can come from a vault.
+import type { Row } from '../base/json.ts'
+import { isMeantAsReference } from '../entities/reference-text.ts'
+import { sharedSecret } from '../gateway/fields.ts'
+import { type AccessTools, secretMissing } from './plugin.ts'
+
+const fields = { secret: sharedSecret }
+
+/**
+ * Returns the credential with the value of a vault in place of a reference, as the same object until one of them changes.
+ * @throws {Refusal} 503 if the reference has no value, as no signature can be checked then
+ */
+export function withSharedSecret(credential: Row, vaults: AccessTools['vaults']): Row {
+  if (!isMeantAsReference(credential.secret)) return credential
+  const filled = vaults?.fill(credential, fields, { name: 'credential', id: credential.id ?? null })
+  if (!filled?.secret || isMeantAsReference(filled.secret)) throw secretMissing()
+  return filled
+}
