@@ -37,6 +37,8 @@ export class Balancer {
   #wheel: Wheel | undefined
   /** Made for the first hashed request. */
   #ring: HashRing<TargetAddress> | undefined
+  /** Made for the first request that waits. */
+  #change: PromiseWithResolvers<void> | undefined
 
   constructor(state: UpstreamState, options: BalancerOptions) {
     this.#options = options
@@ -55,7 +57,25 @@ export class Balancer {
     return this.#addresses
   }
 
+  /** True if more addresses may come, since a name is being looked up. */
+  get isResolving(): boolean {
+    return this.#state.isResolving
+  }
+
+  /** Resolves after the next `update` or `wake`. */
+  nextChange(): Promise<void> {
+    this.#change ??= Promise.withResolvers()
+    return this.#change.promise
+  }
+
+  /** Lets the requests that wait for addresses look again. */
+  wake(): void {
+    this.#change?.resolve()
+    this.#change = undefined
+  }
+
   update(state: UpstreamState): void {
+    this.wake()
     const before = new Map(this.#addresses.map((address) => [address.id, address]))
     this.#state = state
     this.#epoch = new Int32Array(state.epoch)

@@ -68,6 +68,7 @@ export class Balancing {
   #remove(id: string): void {
     const balancer = this.#byId.get(id)
     this.#byId.delete(id)
+    balancer?.wake()
     // Another upstream may have taken over the name.
     if (balancer && this.#byName.get(balancer.name) === balancer) this.#byName.delete(balancer.name)
   }

@@ -21,6 +21,11 @@ export interface HealthMonitorOptions
 const settleMs = 100
 /** Interval at which the open requests are counted meanwhile. */
 const settlePollMs = 1
+/**
+ * Time for which a removed upstream still serves the requests that were matched before its services moved away, and are in their
+ * plugins. The write takes that much longer.
+ */
+const lingerMs = 100
 
 interface WorkerPort {
   readonly port: MessagePort
@@ -34,6 +39,8 @@ export class HealthMonitor {
   readonly #workers = new Map<number, WorkerPort>()
   /** Removed addresses with open requests, and until when writes wait for them. */
   readonly #leaving = new Map<MonitoredAddress, number>()
+  /** Each resolves when the removed upstreams of one transaction have ended. */
+  readonly #lingering = new Set<Promise<void>>()
   #lastId = 0
 
   constructor(options: HealthMonitorOptions) {
@@ -49,24 +56,25 @@ export class HealthMonitor {
     return this.#upstreams.get(id)
   }
 
-  /** Applies one transaction: no request that begins later uses anything that it removes. */
-  update(changed: readonly UpstreamRows[], removed: readonly string[]): void {
-    for (const id of removed) {
-      this.#upstreams.get(id)?.stop()
-      this.#upstreams.delete(id)
+  /**
+   * Applies one transaction: no request that begins after `settle` uses anything that it removes.
+   * @param reroutes  true if it also changes services or routes
+   */
+  update(changed: readonly UpstreamRows[], removed: readonly string[], reroutes = false): void {
+    const ended = removed.flatMap((id) => this.#upstreams.get(id) ?? [])
+    for (const upstream of ended) {
+      upstream.stop()
+      this.#upstreams.delete(upstream.id)
     }
-    for (const rows of changed) {
-      const id = String(rows.upstream.id)
-      const known = this.#upstreams.get(id)
-      if (known) known.update(rows)
-      else this.#upstreams.set(id, new MonitoredUpstream(rows, this.#deps()))
-    }
-    const set = changed.map(({ upstream }) => this.#upstreams.get(String(upstream.id)) as MonitoredUpstream)
-    this.#send({ set: set.map(({ state }) => state), removed })
+    const set = changed.map((rows) => this.#set(rows))
+    const lingers = reroutes && ended.length > 0
+    this.#publish(set, lingers ? [] : ended)
+    if (lingers) this.#publishLater(ended)
   }
 
   /**
-   * Resolves once requests to removed addresses have ended, and new names are resolved; at the latest after `settleMs`.
+   * Resolves once requests to removed addresses have ended, and new names are resolved; at the latest `settleMs` after removed
+   * upstreams have ended.
    * Undefined if nothing is to be waited for.
    */
   settle(): Promise<void> | undefined {
@@ -108,17 +116,42 @@ export class HealthMonitor {
       ...common,
       resolver: this.#resolver,
       nextId: () => ++this.#lastId,
-      onAddresses: ({ state }) => this.#send({ set: [state], removed: [] }),
-      onLeave: (address) => {
-        // Names can change for months without any write.
-        this.#deleteSettled()
-        this.#leaving.set(address, common.clock.monotonic() + settleMs)
-      },
+      onAddresses: (upstream) => this.#publish([upstream], []),
     }
   }
 
-  #send(message: ToWorker): void {
+  #set(rows: UpstreamRows): MonitoredUpstream {
+    const known = this.#upstreams.get(String(rows.upstream.id))
+    known?.update(rows)
+    const upstream = known ?? new MonitoredUpstream(rows, this.#deps())
+    this.#upstreams.set(upstream.id, upstream)
+    return upstream
+  }
+
+  /**
+   * Tells the workers, and only then closes the addresses that have left. So a worker that finds an address gone also finds the
+   * message with its successors.
+   */
+  #publish(set: readonly MonitoredUpstream[], ended: readonly MonitoredUpstream[]): void {
+    // An upstream can come back while it lingers.
+    const removed = ended.map(({ id }) => id).filter((id) => !this.#upstreams.has(id))
+    const message = { set: set.map(({ state }) => state), removed }
     for (const worker of this.#workers.values()) post(worker, message)
+    // Names can change for months without any write.
+    this.#deleteSettled()
+    const until = this.#options.clock.monotonic() + settleMs
+    for (const address of [...set, ...ended].flatMap((upstream) => upstream.takeLeft())) {
+      address.memory.setPresence(false)
+      this.#leaving.set(address, until)
+    }
+  }
+
+  #publishLater(ended: readonly MonitoredUpstream[]): void {
+    const published = this.#options.clock.sleep(lingerMs).then(() => {
+      this.#lingering.delete(published)
+      this.#publish([], ended)
+    })
+    this.#lingering.add(published)
   }
 
   #receive({ upstream: id, address: addressId, outcome, isNewVerdict }: FromWorker): void {
@@ -132,7 +165,7 @@ export class HealthMonitor {
   #isSettled(): boolean {
     this.#deleteSettled()
     const since = this.#options.clock.monotonic() - settleMs
-    return this.#leaving.size === 0 && !this.#resolver.isPendingSince(since)
+    return this.#lingering.size === 0 && this.#leaving.size === 0 && !this.#resolver.isPendingSince(since)
   }
 
   /** Long requests, such as WebSockets, delay no later write. */
@@ -144,6 +177,7 @@ export class HealthMonitor {
 
   async #waitUntilSettled(): Promise<void> {
     const { clock } = this.#options
+    if (this.#lingering.size > 0) await Promise.all(this.#lingering)
     const until = clock.monotonic() + settleMs
     while (!this.#isSettled() && clock.monotonic() < until) await clock.sleep(settlePollMs)
   }

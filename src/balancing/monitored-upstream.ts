@@ -30,8 +30,6 @@ export interface MonitoredUpstreamDeps {
   readonly tlsFor: (certificate: BalancerSettings['clientCertificate']) => ConnectionOptions
   /** The names of targets have other addresses. */
   readonly onAddresses: (upstream: MonitoredUpstream) => void
-  /** An address takes no more requests, but may still have some. */
-  readonly onLeave: (address: MonitoredAddress) => void
 }
 
 interface MonitoredTarget {
@@ -86,6 +84,8 @@ export class MonitoredUpstream {
   readonly #epoch = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
   /** By the text of the target: what is deleted and made again in one transaction stays. */
   readonly #targets = new Map<string, MonitoredTarget>()
+  /** See `takeLeft`. */
+  #left: MonitoredAddress[] = []
   #name = ''
   #settings!: UpstreamSettings
   #probes: ProbeContext | undefined
@@ -106,6 +106,7 @@ export class MonitoredUpstream {
       ...{ id: this.id, name: this.#name, epoch: this.#epoch, settings: this.#settings.balancer },
       addresses: addresses.filter(({ weight }) => weight > 0),
       targets: this.#targets.size,
+      isResolving: this.#targets.values().some(({ row, resolved }) => !resolved && row.weight !== 0),
     }
   }
 
@@ -129,6 +130,16 @@ export class MonitoredUpstream {
 
   stop(): void {
     for (const [text, target] of this.#targets) this.#removeTarget(text, target)
+  }
+
+  /**
+   * Returns the addresses that were removed, or got the weight 0, since the last call. They take requests until the caller
+   * ends their presence.
+   */
+  takeLeft(): readonly MonitoredAddress[] {
+    const left = this.#left
+    this.#left = []
+    return left
   }
 
   /** Logs a new verdict, and lets the workers see it. */
@@ -281,18 +292,18 @@ export class MonitoredUpstream {
       const weight = rowWeight > 0 && service ? service.weight : rowWeight
       const name = service && this.#settings.usesServiceNames ? service.name : host
       const key = formatAddress({ host: address, port })
-      const known = before.get(key)
       before.delete(key)
-      const monitored = known ?? this.#addAddress(key, target, { host: name, address, port, weight })
+      // Two records can lead to the same address.
+      const monitored =
+        addresses.get(key) ?? this.#addAddress(key, target, { host: name, address, port, weight })
       monitored.state = { ...monitored.state, host: name, weight }
-      if (weight === 0 && !monitored.memory.isGone) this.#deps.onLeave(monitored)
-      monitored.memory.setPresence(weight > 0)
+      if (weight > 0) monitored.memory.setPresence(true)
+      else if (!monitored.memory.isGone) this.#left.push(monitored)
     }
     for (const [key, address] of before) {
       addresses.delete(key)
       this.#removeAddress(address)
     }
-    this.raiseEpoch()
   }
 
   #addAddress(
@@ -314,8 +325,6 @@ export class MonitoredUpstream {
   /** Late reports of requests find memory that nobody reads any more. */
   #removeAddress(address: MonitoredAddress): void {
     address.stop()
-    address.memory.setPresence(false)
-    this.#deps.onLeave(address)
-    this.raiseEpoch()
+    this.#left.push(address)
   }
 }

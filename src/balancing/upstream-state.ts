@@ -46,6 +46,8 @@ export interface UpstreamState {
   readonly addresses: readonly AddressState[]
   /** Number of targets, with those that have no address or the weight 0. */
   readonly targets: number
+  /** True while the name of a target awaits its first answer from DNS. */
+  readonly isResolving: boolean
   /** One number, raised after each change of a verdict. */
   readonly epoch: SharedArrayBuffer
 }

@@ -85,3 +85,10 @@ export async function withTimeout<T>(
     timer?.cancel()
   }
 }
+
+/** Resolves when `promise` does, or else after `limitMs`. The work continues. */
+export async function waitAtMost(clock: Clock, limitMs: number, promise: Promise<void>): Promise<void> {
+  const limit = Promise.withResolvers<void>()
+  const timer = clock.after(limitMs, limit.resolve)
+  await Promise.race([promise, limit.promise]).finally(() => timer.cancel())
+}

@@ -11,7 +11,7 @@ import { GroupedRows } from '../proxy/routing/grouped-rows.ts'
 import { tableLimits } from '../proxy/routing/table-limits.ts'
 import { Vaults } from '../proxy/routing/vaults.ts'
 
-const { upstreams, targets, certificates, vaults } = gatewayTables
+const { upstreams, targets, certificates, vaults, services, routes } = gatewayTables
 
 export class UpstreamFeed implements ChangeListener {
   readonly #catalog: Pick<AgentCatalog, 'rows'>
@@ -42,7 +42,7 @@ export class UpstreamFeed implements ChangeListener {
     for (const row of this.#catalog.rows(vaults)) this.#vaults.insert(row)
     this.#targets = groupedTargets()
     for (const row of this.#catalog.rows(targets)) this.#targets.insert(row)
-    this.#update(new Set([...before, ...this.#upstreams.keys()]))
+    this.#update(new Set([...before, ...this.#upstreams.keys()]), true)
   }
 
   #apply(patches: readonly Patch[]): void {
@@ -66,10 +66,10 @@ export class UpstreamFeed implements ChangeListener {
           if (upstream.client_certificate) changed.add(upstream.id as string)
       }
     }
-    if (changed.size > 0) this.#update(changed)
+    if (changed.size > 0) this.#update(changed, patches.some(isRerouting))
   }
 
-  #update(ids: ReadonlySet<string>): void {
+  #update(ids: ReadonlySet<string>, reroutes: boolean): void {
     const rows = [...ids].map((id) => this.#upstreams.get(id)).filter((row) => row !== undefined)
     this.#monitor.update(
       rows.map((upstream) => {
@@ -81,8 +81,13 @@ export class UpstreamFeed implements ChangeListener {
         }
       }),
       [...ids].filter((id) => !this.#upstreams.has(id)),
+      reroutes,
     )
   }
+}
+
+function isRerouting({ entity }: Patch): boolean {
+  return entity === services.name || entity === routes.name
 }
 
 function groupedTargets(): GroupedRows {

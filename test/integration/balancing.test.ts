@@ -5,6 +5,7 @@ import { constants, createServer as createHttp2Server, type ServerHttp2Session }
 import https from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
+import type { Balancer } from '../../src/balancing/balancer.ts'
 import { Balancing } from '../../src/balancing/balancing.ts'
 import { HealthMonitor } from '../../src/balancing/health-monitor.ts'
 import { Deadline, deadlineBuffer } from '../../src/base/deadline.ts'
@@ -64,6 +65,7 @@ class Target {
 describe('balancing', () => {
   let gateway: TestGateway
   let monitor: HealthMonitor
+  let balancing: Balancing
   let dns: DnsServer
   let targets: Target[]
   let freshness: Deadline
@@ -77,7 +79,7 @@ describe('balancing', () => {
       resolver,
       ...{ workers: 1, clock: fairClock, logger: collect(lines), tlsFor: () => ({}) },
     })
-    const balancing = new Balancing({
+    balancing = new Balancing({
       end: monitor.connect(1),
       worker: 1,
       random: systemRandom,
@@ -221,6 +223,59 @@ describe('balancing', () => {
     upload.body.end('half')
     const { status } = await upload.answer
     expect([status, counts(), targets[1]?.requests[0]?.body]).to.deep.equal([200, [0, 1, 0], 'halfhalf'])
+  })
+
+  it('sends a large upload to the successor of a target that is replaced while it is read', async () => {
+    configure([100])
+    const half = 'x'.repeat(100_000)
+    const upload = begin(gateway.port, '/', {
+      ...post,
+      headers: ['Host', 'test'],
+      body: [half],
+      isOpen: true,
+    })
+    await until(() => monitor.find('id of up')?.findAddress(1)?.memory.open === 1)
+    configure([undefined, 100])
+    upload.body.end(half)
+    const { status } = await upload.answer
+    expect([status, counts(), targets[1]?.requests[0]?.body.length]).to.deep.equal([200, [0, 1, 0], 200_000])
+  })
+
+  it('finds the successors of targets that are all replaced in the middle of a choice', async () => {
+    configure([100])
+    const find = balancing.find.bind(balancing)
+    // The main thread runs beside the worker, so it can act after any look for the upstream.
+    for (const looks of [1, 2]) {
+      let left = looks
+      balancing.find = (host) => {
+        const balancer = find(host)
+        if (--left === 0) configure(looks === 1 ? [undefined, 100] : [undefined, undefined, 100])
+        return balancer
+      }
+      expect((await send(post)).body).to.equal(`${targets[looks]?.port}`)
+    }
+  })
+
+  it('holds requests until the names of new targets are resolved', async () => {
+    const answered = Promise.withResolvers<void>()
+    dns.names.set('a.test', { addresses: ['127.0.0.1'], ttlSeconds: 0 })
+    dns.late = { type: 1, until: answered.promise }
+    update(targetRows({ [`a.test:${targets[0]?.port}`]: 1 }))
+    const balancer = balancing.find('up') as Balancer
+    const nextChange = balancer.nextChange.bind(balancer)
+    balancer.nextChange = () => {
+      answered.resolve()
+      return nextChange()
+    }
+    expect((await send(post)).status).to.equal(200)
+    expect(targets[0]?.requests[0]?.body).to.equal('order')
+  })
+
+  it('waits for the names of targets no longer than the connect time-out', async () => {
+    dns.names.set('a.test', 'silence')
+    update(targetRows({ [`a.test:${targets[0]?.port}`]: 1 }))
+    expect((await send()).body).to.contain('failure to get a peer from the ring-balancer')
+    expect(balancing.find('up')?.isResolving).to.equal(true)
   })
 
   it('keeps the verdicts of targets that stay when others come', async () => {

@@ -337,8 +337,8 @@ export const mutations: readonly Mutation[] = [
   one(
     'a target with weight 0 still gets requests that were waiting for a connection',
     'src/balancing/monitored-upstream.ts',
-    'monitored.memory.setPresence(weight > 0)',
-    'monitored.memory.setPresence(true)',
+    'else if (!monitored.memory.isGone) this.#left.push(monitored)',
+    '',
   ),
   one(
     'a write does not wait for requests to the targets that it removes',

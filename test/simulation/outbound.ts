@@ -67,7 +67,8 @@ export class SimulatedOutbound implements Outbound {
       },
       http2: { open: new Set() },
       balancing: {
-        ...{ find: (host) => balancing.find(host), upstreams: new TargetUpstreams(), clock, random },
+        find: ({ host }) => balancing.find(host),
+        ...{ upstreams: new TargetUpstreams(), clock, random },
       },
       choosePool: (request) => this.#poolFor(request),
     }

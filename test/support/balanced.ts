@@ -75,6 +75,7 @@ export class SharedUpstream {
       settings: upstreamSettings(this.#row, null).balancer,
       addresses: this.#addresses.slice(0, count),
       targets: count,
+      isResolving: false,
     }
   }
 

@@ -1,5 +1,6 @@
 // Sends one request: chooses a target, sends, and after a failure decides whether to try again (Kong 3's `retries`).
 import type { Deadline } from '../../base/deadline.ts'
+import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../errors.ts'
 import { type Attempt, type AttemptFailure, type AttemptOwner, isIdempotent } from './attempt.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
@@ -61,23 +62,52 @@ export class Attempts implements Exchange, AttemptOwner {
     this.body = request.body ? new RequestBody(request.body) : undefined
     const { balancing } = context
     // APIs never have several targets.
-    const balancer = request.upstream.service && balancing?.find(request.upstream.host)
+    const balancer = request.upstream.service && balancing?.find(request.upstream)
     this.#balanced = balancer && new BalancedRequest(balancing as BalancingContext, balancer, request)
   }
 
   /** @throws {TypeError} for the first attempt, as `Outbound.send` */
   start(): void {
-    if (!this.#balanced || this.#balanced.chooseTarget(false)) this.#startAttempt()
-    // The receiver must not be called before `send` has returned.
-    else queueMicrotask(() => this.#onNoTarget())
+    if (this.#findTarget(false)) this.#send()
+    else this.#giveUp(this.#noTarget())
   }
 
-  #onNoTarget(): void {
-    this.body?.discard()
-    if (this.#hasFailed) return
-    this.#hasFailed = true
-    const { host } = this.request.upstream
-    this.receiver.onFailure(new UpstreamFailed('no-target', `no target of the upstream ${host} is available`))
+  /** Returns false if the request has no place to go, and expects none. */
+  #findTarget(staysIfPossible: boolean): boolean {
+    const balanced = this.#balanced
+    return !balanced || balanced.chooseTarget(staysIfPossible) || balanced.expectsTargets
+  }
+
+  #send(): void {
+    if (this.#balanced?.hasTarget !== false) this.#startAttempt()
+    else this.#sendLater(this.#balanced.waitForTarget(this.timeouts.connectMs), this.#noTarget())
+  }
+
+  /** Sends the request if `isReady` gives true, and fails with `error` otherwise. */
+  #sendLater(isReady: Promise<boolean>, error: UpstreamFailed): void {
+    this.#attempt = undefined
+    isReady
+      .then((mayGo) => (mayGo && !this.#hasFailed ? this.#send() : this.#giveUp(error)))
+      .catch((cause) => {
+        this.#giveUp(new UpstreamFailed('protocol', `the request cannot be sent: ${describeError(cause)}`))
+      })
+  }
+
+  #noTarget(): UpstreamFailed {
+    return new UpstreamFailed('no-target', `no target of the upstream ${this.#balanced?.name} is available`)
+  }
+
+  /** Fails without a connection. */
+  #giveUp(error: UpstreamFailed): void {
+    this.#attempt = undefined
+    this.#balanced?.release()
+    // The receiver must not be called before `send` has returned.
+    queueMicrotask(() => {
+      this.body?.discard()
+      if (this.#hasFailed) return
+      this.#hasFailed = true
+      this.receiver.onFailure(error)
+    })
   }
 
   #startAttempt(): void {
@@ -94,16 +124,16 @@ export class Attempts implements Exchange, AttemptOwner {
     const { upstream } = this.request
     if (this.#hasTargetLeft(failure)) {
       this.body?.pause()
-      this.#startAttempt()
+      this.#send()
       return
     }
     if (!isHarmless) this.#balanced?.onFailure(error)
     this.failed ??= []
     this.failed.push({ ...this.#current, failure: { error, at: this.#context.http.clock.monotonic() } })
-    if (this.#mayRepeat(failure) && (!this.#balanced || this.#balanced.chooseTarget(isHarmless))) {
+    if (this.#mayRepeat(failure) && this.#findTarget(isHarmless)) {
       this.body?.pause()
       if (!isHarmless) this.receiver.onRetry(error, upstream)
-      this.#startAttempt()
+      this.#send()
     } else {
       this.#hasFailed = true
       this.body?.discard()
@@ -111,11 +141,11 @@ export class Attempts implements Exchange, AttemptOwner {
     }
   }
 
-  /** True if the target left before it got anything, and another one is chosen. That is no attempt. */
+  /** True if the target left before it got anything, and another one is chosen or expected. That is no attempt. */
   #hasTargetLeft({ repeatable }: AttemptFailure): boolean {
     const balanced = this.#balanced
     if (repeatable !== 'all' || !balanced?.isTargetOut || this.body?.canBeSent === false) return false
-    return this.#leaves++ < leavesMax && balanced.chooseTarget(false)
+    return this.#leaves++ < leavesMax && this.#findTarget(false)
   }
 
   onStatus(status: number): void {

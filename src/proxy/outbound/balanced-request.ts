@@ -3,7 +3,7 @@ import type { Balancer } from '../../balancing/balancer.ts'
 import { hashValue } from '../../balancing/hash-value.ts'
 import type { Failure } from '../../balancing/health.ts'
 import type { TargetAddress } from '../../balancing/target-address.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { UpstreamFailed, UpstreamFailureReason } from '../errors.ts'
@@ -13,8 +13,8 @@ import type { TargetUpstreams } from './target-upstreams.ts'
 
 /** Shared by all requests of an outbound. */
 export interface BalancingContext {
-  /** Returns undefined for a host that is not the name of an upstream. */
-  readonly find: (host: string) => Balancer | undefined
+  /** Returns undefined for a service whose host is a plain one. */
+  readonly find: (service: Upstream) => Balancer | undefined
   readonly upstreams: TargetUpstreams
   readonly clock: Clock
   readonly random: Random
@@ -37,7 +37,8 @@ export class BalancedRequest {
   /** `Set-Cookie` for a client without the cookie that its target depends on. */
   readonly cookie: string | undefined
   readonly #context: BalancingContext
-  readonly #balancer: Balancer
+  /** That of the last choice. A transaction can give the name to another upstream. */
+  #balancer: Balancer
   readonly #request: OutboundRequest
   /** Its host is the name of the balanced upstream. */
   readonly #service: Upstream
@@ -49,6 +50,7 @@ export class BalancedRequest {
   #tried: readonly TargetAddress[] = none
   #target: TargetAddress | undefined
   #isOpen = false
+  #expectsTargets = false
   #startedAt = 0
 
   constructor(context: BalancingContext, balancer: Balancer, request: OutboundRequest) {
@@ -67,6 +69,11 @@ export class BalancedRequest {
     this.cookie = `${cookie.name}=${this.#value}; Path=${cookiePath}; SameSite=Lax; HttpOnly`
   }
 
+  /** The host of the service. */
+  get name(): string {
+    return this.#service.host
+  }
+
   /** True if the target was removed, or found unhealthy, since it was chosen. */
   get isTargetOut(): boolean {
     return this.#target?.memory.isAvailable === false
@@ -81,7 +88,7 @@ export class BalancedRequest {
     const before = this.#target
     const stays = staysIfPossible && !this.isTargetOut
     if (before && !stays) this.#tried = [...this.#tried, before]
-    const target = stays ? before : this.#balancer.choose(this.#tried, this.#value)
+    const target = stays ? before : this.#chooseOfNewest()
     if (!target) return false
     this.#target = target
     // Counted before the last look at its health: a write that removes the target sees either the count, or no request.
@@ -93,6 +100,41 @@ export class BalancedRequest {
     this.#request.upstream = upstream
     if (this.#ownsHost) this.#request.headers.replace(hostField)
     return true
+  }
+
+  /** The addresses can be replaced during a choice, which then finds none. It is repeated with their successors. */
+  #chooseOfNewest(): TargetAddress | undefined {
+    let searched: readonly TargetAddress[] | undefined
+    for (;;) {
+      const balancer = this.#context.find(this.#service)
+      this.#expectsTargets = balancer?.isResolving === true
+      if (!balancer || balancer.addresses === searched) return undefined
+      this.#balancer = balancer
+      searched = balancer.addresses
+      const target = balancer.choose(this.#tried, this.#value)
+      if (target) return target
+    }
+  }
+
+  /** True from a successful choice until `release`. */
+  get hasTarget(): boolean {
+    return this.#isOpen
+  }
+
+  /** True if a choice that has failed may succeed once names are resolved. */
+  get expectsTargets(): boolean {
+    return this.#expectsTargets
+  }
+
+  /** Chooses a target as soon as one has an address. Returns false if none has within `limitMs`. */
+  async waitForTarget(limitMs: number): Promise<boolean> {
+    const { clock } = this.#context
+    const until = clock.monotonic() + limitMs
+    while (this.#expectsTargets && clock.monotonic() < until) {
+      await waitAtMost(clock, until - clock.monotonic(), this.#balancer.nextChange())
+      if (this.chooseTarget(false)) return true
+    }
+    return false
   }
 
   onStatus(status: number): void {

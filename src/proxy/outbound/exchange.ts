@@ -206,7 +206,8 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
       return
     }
     this.#wait('client')
-    this.#body.sendTo(this, this.#owner.keptBytesMax)
+    // Until the head is sent, the target can leave, and the next one needs the whole body.
+    this.#body.sendTo(this, Number.POSITIVE_INFINITY)
     if (this.#waiting === 'client') this.#body.resume()
   }
 
@@ -326,6 +327,7 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
       return false
     }
     this.#isHeadPending = false
+    this.#body?.keepAtMost(this.#owner.keptBytesMax)
     this.#connection?.write(this.#head)
     return true
   }

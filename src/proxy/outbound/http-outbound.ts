@@ -105,7 +105,7 @@ export class HttpOutbound implements Outbound {
       },
       http2: { open: new Set() },
       balancing: options.balancing && {
-        find: (host) => options.balancing?.find(host),
+        find: ({ host }) => options.balancing?.find(host),
         ...{ upstreams: new TargetUpstreams(), clock, random: systemRandom },
       },
       choosePool: (request) => this.#choosePool(request),
@@ -120,7 +120,7 @@ export class HttpOutbound implements Outbound {
 
   forecast(upstream: Upstream, origin: HashedRequest): TargetForecast | undefined {
     const { balancing } = this.#context
-    const balancer = upstream.service && balancing?.find(upstream.host)
+    const balancer = upstream.service && balancing?.find(upstream)
     if (!balancer) return undefined
     const { settings, addresses } = balancer
     const target = balancer.choose([], hashValue(origin, settings))

@@ -61,11 +61,16 @@ export class RequestBody {
   sendTo(sink: BodySink, keptBytesMax: number): void {
     const chunks = this.#chunks
     assert(chunks, 'a body is sent from its beginning')
-    this.#keptBytesMax = keptBytesMax
-    if (this.#bytes > keptBytesMax) this.#chunks = undefined
+    this.keepAtMost(keptBytesMax)
     this.#sink = sink
     for (const chunk of chunks) sink.onBodyData(chunk)
     if (this.#isEnded) sink.onBodyEnd()
+  }
+
+  /** A body with more bytes can't be sent again. */
+  keepAtMost(bytes: number): void {
+    this.#keptBytesMax = bytes
+    if (this.#bytes > bytes) this.#chunks = undefined
   }
 
   pause(): void {

@@ -8,6 +8,7 @@ import { expect } from 'chai'
 import type { Balancer } from '../../../src/balancing/balancer.ts'
 import { Balancing } from '../../../src/balancing/balancing.ts'
 import { HealthMonitor } from '../../../src/balancing/health-monitor.ts'
+import type { MonitoredAddress } from '../../../src/balancing/monitored-address.ts'
 import type { TargetAddress } from '../../../src/balancing/target-address.ts'
 import type { AddressState } from '../../../src/balancing/upstream-state.ts'
 import type { LogFields } from '../../../src/base/logger.ts'
@@ -58,6 +59,53 @@ describe('HealthMonitor', () => {
     }
     monitor.update([], ['a'])
     for (const balancing of [early, late]) expect(balancing.find('a')).to.equal(undefined)
+  })
+
+  it('tells workers the new addresses before it closes the old ones', () => {
+    update('a', { '10.0.0.1:80': 1 })
+    const balancing = connect(1)
+    const address = monitor.find('a')?.findAddress(1)
+    const { memory } = address as MonitoredAddress
+    const setPresence = memory.setPresence.bind(memory)
+    let chosen: string | undefined
+    memory.setPresence = (isPresent) => {
+      setPresence(isPresent)
+      chosen = choose(balancing, 'a').target?.address
+    }
+    update('a', { '10.0.0.2:80': 1 })
+    expect([chosen, memory.isGone]).to.deep.equal(['10.0.0.2', true])
+  })
+
+  it('keeps a removed upstream for requests that were matched before, until the write has settled', async () => {
+    const balancing = connect(1)
+    update('a', { '10.0.0.1:80': 1 })
+    monitor.update([], ['a'], true)
+    const settled = monitor.settle()
+    const { target } = choose(balancing, 'a')
+    expect(target.memory.isAvailable).to.equal(true)
+    clock.advance(100)
+    await settled
+    expect([balancing.find('a'), target.memory.isGone]).to.deep.equal([undefined, true])
+  })
+
+  it('keeps an upstream that comes back while its removal settles', async () => {
+    const balancing = connect(1)
+    update('a', { '10.0.0.1:80': 1 })
+    monitor.update([], ['a'], true)
+    update('a', { '10.0.0.2:80': 1 })
+    const settled = monitor.settle()
+    clock.advance(100)
+    await settled
+    expect(choose(balancing, 'a').target.address).to.equal('10.0.0.2')
+  })
+
+  it('keeps the verdict of an address that a name has twice', async () => {
+    addresses = [1, 2].map(() => ({ address: '10.0.0.1', family: 4 }))
+    update('a', { 'a.test:80': 1 })
+    await nextTurn()
+    monitor.find('a')?.setHealth('a.test:80', undefined, false)
+    update('a', { 'a.test:80': 2 })
+    expect(monitor.find('a')?.isServing).to.equal(false)
   })
 
   it('follows upstreams that swap their names in one transaction', () => {

@@ -21,12 +21,12 @@ describe('UpstreamFeed', () => {
     feed = new UpstreamFeed(
       { rows: ({ name }) => tables[name] ?? [] },
       {
-        update: (changed, removed) => {
+        update: (changed, removed, reroutes) => {
           for (const { upstream, targets, certificate } of changed) {
             const addresses = targets.map(({ target }) => target)
             told.push([upstream.name, ...addresses, certificate?.cert ?? '-'].join(' '))
           }
-          for (const id of removed) told.push(`no ${id}`)
+          for (const id of removed) told.push(`no ${id}${reroutes ? ' soon' : ''}`)
         },
       },
     )
@@ -45,7 +45,11 @@ describe('UpstreamFeed', () => {
     tables = { gateway_upstreams: [{ id: 'v', name: 'other', client_certificate: null }] }
     told = []
     feed.receive({ kind: 'snapshot', position: 2, patches: [] })
-    expect(told).to.deep.equal(['other -', 'no u'])
+    expect(told).to.deep.equal(['other -', 'no u soon'])
+  })
+
+  it('lets a removed upstream linger if a service changes with it', () => {
+    expect(change(['upstreams', 'u', null], ['services', 's', { id: 's' }])).to.deep.equal(['no u soon'])
   })
 
   it('tells an upstream again when it, a target or its certificate changes', () => {
