@@ -33,5 +33,6 @@ export function printFaults(printer: Printer, faults: readonly ReportedError[]):
 
 /** The Admin API does not know the flag. */
 export function withRemedy(error: ReportedError): ReportedError {
-  return error.code === 'not-supported' ? { ...error, hint: '--skip-unknown applies the rest' } : error
+  const hint = '--skip-unknown applies the rest, and names the routes that this affects'
+  return error.code === 'not-supported' ? { ...error, hint } : error
 }

@@ -17,6 +17,7 @@ import { type FileFault, FileInvalid, NotInFile, NotSupported } from '../gateway
 import { exportGateway } from '../gateway-file/export.ts'
 import { readGateway } from '../gateway-file/gateway-file.ts'
 import type { StoredRows } from '../gateway-file/matching.ts'
+import { describeOmissions } from '../gateway-file/omissions.ts'
 import { type Change, type Plan, planChanges, writesOf } from '../gateway-file/plan.ts'
 import { conflictFault } from '../gateway-file/plan-faults.ts'
 import { hashSecrets } from '../gateway-file/secrets.ts'
@@ -143,7 +144,7 @@ export class GatewayConfiguration {
     const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
     const { environment, env, skip_unknown: skipsUnknown } = request
     const read = await readGateway(files, { model, environment, fillsAll: env }).catch((error) => {
-      if (error instanceof FileInvalid) return { entries: [], errors: [error], warnings: [] }
+      if (error instanceof FileInvalid) return { entries: [], errors: [error], warnings: [], omissions: [] }
       throw error
     })
     const { entries } = read
@@ -152,7 +153,6 @@ export class GatewayConfiguration {
     if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
     // The datastore answers the others below.
     const found = read.warnings.filter((warning) => !(warning instanceof NotInFile))
-    const warnings = [...read.errors.filter(isSkipped), ...found]
     const [first] = files
     if (entries.length === 0) {
       const message = 'there are no entities in what was read, so nothing was deleted either'
@@ -185,6 +185,7 @@ export class GatewayConfiguration {
       message: `it takes ${seconds} s to compare or hash ${compared} passwords`,
       hint: 'an exported file has their hashes, which takes less',
     })
+    const warnings = [...describeOmissions(read.omissions, plan), ...found]
     const told = warnings.map((fault) => errorOf(fault.toJSON()))
     return { ...plan, position, warnings: seconds > 0 ? [...told, slow] : told }
   }

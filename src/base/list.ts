@@ -1,4 +1,4 @@
-// Parses comma-separated lists. White space and empty elements are ignored.
+// Parses and prints comma-separated lists. White space and empty elements are ignored.
 
 /** `a, b,` becomes `a` and `b`. */
 export function splitList(text: string): string[] {
@@ -7,4 +7,11 @@ export function splitList(text: string): string[] {
 
 export function cleanList(elements: readonly string[]): string[] {
   return elements.map((element) => element.trim()).filter((element) => element !== '')
+}
+
+/** For example `a, b and c`. */
+export function joinWithAnd(elements: readonly string[]): string {
+  return elements.length < 2
+    ? elements.join('')
+    : `${elements.slice(0, -1).join(', ')} and ${elements.at(-1)}`
 }

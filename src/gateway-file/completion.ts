@@ -12,7 +12,7 @@ import { describeOutside, type Entry, foreignFields, labelOf, type Outside } fro
 import { NotInFile } from './errors.ts'
 import type { Header } from './header.ts'
 import { kinds } from './matching.ts'
-import { type Member, membersOf, placeOf } from './places.ts'
+import { type Member, membersOf, placeOf, textOf } from './places.ts'
 import type { Report } from './report.ts'
 import { keepTexts } from './texts.ts'
 
@@ -118,11 +118,6 @@ export class Completion {
       new NotInFile(`there is no ${describeOutside(outside)} in these files`, place, hint),
     )
   }
-}
-
-function textOf(member: Member | undefined): string | undefined {
-  if (!member || member.value === null) return undefined
-  return typeof member.value === 'string' ? member.value : member.written
 }
 
 function nameIn({ entity, source }: Entry): string {

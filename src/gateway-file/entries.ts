@@ -5,7 +5,7 @@ import { misspelt } from '../base/text.ts'
 import { Fault } from '../gateway/fault.ts'
 import type { GatewayModel } from '../gateway/gateway.ts'
 import type { Entity } from '../gateway/schema.ts'
-import type { Entry } from './entry.ts'
+import type { Entry, Omission } from './entry.ts'
 import type { Header } from './header.ts'
 import { kinds } from './matching.ts'
 import { type Member, mapOf, membersOf, merge } from './places.ts'
@@ -24,6 +24,7 @@ const remarks = ['_comment', '_ignore', '_config', 'run_on']
 
 export class EntryCollector {
   readonly entries: Entry[] = []
+  readonly omissions: Omission[] = []
   readonly #report: Report
   readonly #entities: ReadonlyMap<string, Entity>
   /** For each entity those that can stand in it, with the field that refers to it. */
@@ -37,7 +38,7 @@ export class EntryCollector {
 
   add(kind: string, list: Member, header: Header, parent?: readonly [field: string, parent: Entry]): void {
     const entity = this.#entities.get(kind)
-    if (!entity) this.#report.addUnsupported('lists', kind, list)
+    if (!entity) this.omissions.push({ group: 'lists', name: kind, source: list, parent: parent?.[1] })
     else if (list.value !== null && !Array.isArray(list.value))
       this.#report.add(list, `${kind} must be a list`, 'begin each entity with -')
     if (!entity || !Array.isArray(list.value)) return
@@ -62,9 +63,10 @@ export class EntryCollector {
     if (isNamed && entity.variants?.shapeOf(name) instanceof Fault) {
       const meant = misspelt(name, entity.variants.names ?? [])
       const member = membersOf(source.value).get('name') ?? source
+      const group = entity.name as 'plugins' | 'vaults'
       // An error that cannot be skipped: a route must not lose its authentication by a typing mistake.
       if (meant) this.#report.add(member, `no plugin is called ${name}`, `did you mean ${meant}?`)
-      else this.#report.addUnsupported(entity.name as 'plugins' | 'vaults', name, source)
+      else this.omissions.push({ group, name, source, parent: parent?.[1] })
       return
     }
     const entry: Entry = { entity, fields: {}, references: new Map(parent && [parent]), source, header }
@@ -74,7 +76,7 @@ export class EntryCollector {
       const field = this.#children.get(entity.name)?.get(name as string)
       if (field !== undefined) this.add(name as string, member, header, [field, entry])
       else if (otherKinds.includes(name as string) && !Object.hasOwn(entity.fields, name))
-        this.#report.addUnsupported('lists', name as string, member)
+        this.omissions.push({ group: 'lists', name: name as string, source: member, parent: entry })
       else if (!remarks.includes(name as string)) fields.push([name as string, member.value])
     }
     entry.fields = Object.fromEntries(fields)

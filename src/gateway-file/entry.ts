@@ -17,6 +17,15 @@ export interface Entry {
   readonly header: Header
 }
 
+/** A plugin, a vault or a list of entities that this gateway does not have. */
+export interface Omission {
+  readonly group: 'plugins' | 'vaults' | 'lists'
+  readonly name: string
+  readonly source: Member
+  /** The entity that it stands in. */
+  readonly parent: Entry | undefined
+}
+
 /** A row that is not in the files: the datastore has to know it. */
 export interface Outside {
   readonly kind: string

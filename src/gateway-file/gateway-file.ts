@@ -5,10 +5,11 @@ import type { GatewayModel } from '../gateway/gateway.ts'
 import { Completion } from './completion.ts'
 import { findDuplicates } from './duplicates.ts'
 import { EntryCollector, otherKinds } from './entries.ts'
-import type { Entry } from './entry.ts'
+import type { Entry, Omission } from './entry.ts'
 import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
 import { headerFields, readHeader } from './header.ts'
 import { kinds } from './matching.ts'
+import { refuseOmissions } from './omissions.ts'
 import { checkPathPatterns } from './path-patterns.ts'
 import { type Environment, Placeholders } from './placeholders.ts'
 import { type Member, membersOf, merge } from './places.ts'
@@ -32,6 +33,8 @@ export interface GatewayFiles {
   readonly errors: readonly FileFault[]
   /** Among them references that the datastore has to answer. */
   readonly warnings: readonly FileFault[]
+  /** What the errors with the code `not-supported` are about, each use on its own. */
+  readonly omissions: readonly Omission[]
 }
 
 /** @param files  several are one gateway */
@@ -53,7 +56,7 @@ export async function readGateway(
       if (allKinds.includes(name as string)) collector.add(name as string, list, header)
   }
 
-  const { entries } = collector
+  const { entries, omissions } = collector
   const completion = new Completion(model, report, entries)
   for (const [number, entry] of entries.entries()) {
     if (number % entriesAtOnce === entriesAtOnce - 1) await nextTurn()
@@ -62,9 +65,11 @@ export async function readGateway(
   findDuplicates(entries, report)
   checkUpstreamHosts(entries, report)
   checkPathPatterns(entries, report)
+  for (const fault of refuseOmissions(omissions)) report.addFault(fault)
   const { faults } = report
   return {
     entries,
+    omissions,
     errors: faults.filter((fault) => !(fault instanceof FileWarning)),
     warnings: faults.filter((fault) => fault instanceof FileWarning),
   }

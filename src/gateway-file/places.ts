@@ -67,6 +67,12 @@ export function findMember(container: Json, path: readonly (string | number)[]):
   return member && (findMember(member.value, rest) ?? member)
 }
 
+/** Returns a text, a number or a boolean as it was written. */
+export function textOf(member: Member | undefined): string | undefined {
+  if (!member || member.value === null) return undefined
+  return typeof member.value === 'string' ? member.value : member.written
+}
+
 export function placeOf({ file, offset }: Pick<Member, 'file' | 'offset'>): Place {
   return { file: file.name, line: file.lines.linePos(offset).line }
 }

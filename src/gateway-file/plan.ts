@@ -70,6 +70,8 @@ export interface Plan {
   readonly created: readonly string[]
   /** What people call a row that others refer to; its id if it has no name. */
   readonly nameOf: (kind: string, id: string) => string
+  /** The rows of a kind that the gateway has afterwards. */
+  readonly rowsOf: (kind: string) => readonly FinalRow[]
 }
 
 /** All that has to be written, rows that others refer to first. */
@@ -78,7 +80,7 @@ export function writesOf({ changes, followers }: Plan): readonly Change[] {
   return kinds.flatMap((kind) => byKind.get(kind) ?? [])
 }
 
-interface FinalRow {
+export interface FinalRow {
   readonly row: Row
   readonly entry?: Entry
 }
@@ -125,6 +127,7 @@ class Planner {
       conflicts: this.#conflicts,
       created: this.#created,
       nameOf: (kind, id) => this.#after.nameOf(kind, id) ?? this.#before.nameOf(kind, id) ?? id,
+      rowsOf: (kind) => this.#final.get(kind) ?? [],
     }
   }
 

@@ -4,10 +4,9 @@ import { splitList } from '../base/list.ts'
 import { longerForm, nearest } from '../base/text.ts'
 import { faultText } from '../gateway/errors.ts'
 import { Fault, type FaultRule, type Faults, RecordFaults } from '../gateway/fault.ts'
-import { replacementOf } from '../gateway/plugin-replacements.ts'
 import type { Field, Fields } from '../gateway/schema.ts'
 import { printPath, type Warning } from '../gateway/warnings.ts'
-import { type FileFault, FileInvalid, NotSupported, ValueDoubtful } from './errors.ts'
+import { type FileFault, FileInvalid, ValueDoubtful } from './errors.ts'
 import { findMember, type Member, placeOf } from './places.ts'
 import { parsePlain } from './texts.ts'
 
@@ -23,27 +22,13 @@ const urlParts: readonly (string | number | undefined)[] = ['protocol', 'host', 
 
 export class Report {
   readonly #faults: FileFault[] = []
-  readonly #unsupported = {
-    plugins: new Map<string, Member[]>(),
-    vaults: new Map<string, Member[]>(),
-    lists: new Map<string, Member[]>(),
-  }
 
   /**
    * In the order of the files. A fault in a value that is used often is told once, and a file that is something else has
    * no others.
    */
   get faults(): readonly FileFault[] {
-    const unsupported = Object.entries(this.#unsupported).flatMap(([group, names]) => {
-      const [first] = [...names.values()].flat()
-      if (!first) return []
-      const isOne = group !== 'lists' && names.size === 1
-      const kind = group === 'lists' ? '' : `${isOne ? group.replace(/s$/, '') : group} `
-      const place = { ...placeOf(first), entity: kind + listTimes(names) }
-      const hint = [...names.keys()].map(replacementOf).find((text) => text !== undefined)
-      return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, place, hint)
-    })
-    const found = [...this.#faults, ...unsupported]
+    const found = this.#faults
     const refused = found.filter(({ place }) => place.line === undefined).map(({ place }) => place.file)
     const told = found.filter(({ place }) => place.line === undefined || !refused.includes(place.file))
     const all = new Map(told.map((fault) => [String(fault), fault]))
@@ -65,14 +50,6 @@ export class Report {
       const place = { ...placeOf(findMember(source.value, path) ?? source), entity, field: printPath(path) }
       this.addFault(new ValueDoubtful(message, place))
     }
-  }
-
-  /** Plugins of other gateways are named together, and so are vaults and lists of entities. */
-  addUnsupported(group: 'plugins' | 'vaults' | 'lists', name: string, member: Member): void {
-    const names = this.#unsupported[group]
-    const uses = names.get(name)
-    if (uses) uses.push(member)
-    else names.set(name, [member])
   }
 
   /**
@@ -159,11 +136,4 @@ function valueAt(value: Json | undefined, path: Path): Json | undefined {
     if (Array.isArray(inner)) return inner[step as number]
     return isObject(inner) && Object.hasOwn(inner, step) ? inner[step] : undefined
   }, value)
-}
-
-/** `oidc (2 times) and saml` */
-function listTimes(names: ReadonlyMap<string, readonly unknown[]>): string {
-  const parts = [...names].map(([name, { length }]) => (length === 1 ? name : `${name} (${length} times)`))
-  const last = parts.pop() ?? ''
-  return parts.length === 0 ? last : `${parts.join(', ')} and ${last}`
 }

@@ -73,14 +73,15 @@ export class FileApplier {
 
   /**
    * Applies the files, and goes on doing so when they change.
+   * @returns  what was left out, for whoever starts the node
    * @throws {FilesRefused} with all errors
    * @throws {DatastoreAway}
    */
-  async start(): Promise<void> {
+  async start(): Promise<readonly string[]> {
     const { signal } = this.#stopping
     const files = await this.#watch.next(signal)
-    if (!files) return
-    await this.#apply(files)
+    if (!files) return []
+    const omitted = await this.#apply(files)
     const compare = () =>
       void this.#compare().catch((error) => this.#logger.debug('files not compared', { error }))
     const watcher = this.#options.log.watch({
@@ -91,6 +92,7 @@ export class FileApplier {
     })
     signal.addEventListener('abort', () => watcher.end())
     void this.#follow()
+    return omitted
   }
 
   stop(): void {
@@ -125,8 +127,11 @@ export class FileApplier {
     }
   }
 
-  /** @throws {FilesRefused} {DatastoreAway} */
-  async #apply(files: readonly NamedFile[]): Promise<void> {
+  /**
+   * @returns  what was left out
+   * @throws {FilesRefused} {DatastoreAway}
+   */
+  async #apply(files: readonly NamedFile[]): Promise<readonly string[]> {
     const { plugins, store, node, reading, services, runApart } = this.#options
     const { clock, random } = services
     const request = configurationRequest.parse({ ...readContents(files, reading.env), ...reading })
@@ -151,16 +156,23 @@ export class FileApplier {
         const fields = { files: this.#options.names, create, update, delete: removed, lagging }
         const isOther = before.digest !== digest && before.node !== null && before.node !== node
         this.#logger.info('files applied', isOther ? { ...fields, replaced: before.node } : fields)
-        if (report.warnings.length > 0)
-          this.#logger.warn('applied files may have mistakes', { warnings: report.warnings.map(describe) })
         this.#reported = null
-        return
+        return this.#logWarnings(report.warnings)
       }
       const errors = applied?.report.errors ?? []
       const isOver = !errors.every(({ code }) => code === 'rows-changed' || code === 'outcome-unknown')
       if (isOver || attempt === attemptsMax) throw new FilesRefused(errors)
       await clock.sleep(attemptDelayMs * random.fraction(), this.#stopping.signal)
     }
+  }
+
+  /** @returns  those about what was left out */
+  #logWarnings(all: readonly ReportedError[]): readonly string[] {
+    const omitted = all.filter(({ code }) => code === 'not-supported').map(describe)
+    const warnings = all.filter(({ code }) => code !== 'not-supported').map(describe)
+    if (omitted.length > 0) this.#logger.warn('parts of the files were left out', { omitted })
+    if (warnings.length > 0) this.#logger.warn('applied files may have mistakes', { warnings })
+    return omitted
   }
 
   async #publish(written: WriteResult): Promise<DeliveryReport> {

@@ -402,7 +402,8 @@ class Node implements RunningNode {
       node: this.#agent.cluster.name,
       services: this.#services,
     })
-    await this.#resources.use('files', this.#files).start()
+    const omitted = await this.#resources.use('files', this.#files).start()
+    for (const line of omitted) this.#options.report(line)
   }
 
   async #launchWorkers(): Promise<void> {

@@ -17,7 +17,12 @@ import { oldHash } from '../support/passwords.ts'
 const plugins = [
   {
     name: 'greeter',
-    fields: { config: record({ greeting: text({ default: 'hello' }), token: text({ encrypted: true }) }) },
+    fields: {
+      config: record({
+        greeting: text({ default: 'hello' }),
+        token: text({ encrypted: true, referenceable: true }),
+      }),
+    },
   },
 ]
 
@@ -248,6 +253,74 @@ consumers:
       consumers: [null, { custom: 'unknown field' }],
     })
     expect((await ask('GET', '/services')).body.data).to.have.length(1)
+  })
+
+  describe('with what the gateway lacks', () => {
+    const shop = `_format_version: "3.0"
+services:
+- name: shop
+  host: shop.test
+  routes:
+  - {name: bays, paths: [/bays]}
+  - {paths: [/carts]}
+`
+    before(() => change('apply', file, { prune: true }))
+
+    const skipping = async (more: string, options: object = {}) => {
+      const { told } = await change('plan', shop + more, { skip_unknown: true, ...options })
+      expect(told.errors).to.deep.equal([])
+      return told.warnings.map(({ line, entity, message }) => `${line} ${entity}: ${message}`)
+    }
+    const routesOf = async (more: string, options?: object) =>
+      (await skipping(more, options)).map((line) => /; routes? (.*) runs? without/.exec(line)?.[1])
+    const all = 'orders-read, bays and at kong.yml:7'
+
+    it('say that a plugin is left out, with each line and each route that runs without it', async () => {
+      const more = `  - {name: till, paths: [/till], plugins: [{name: porter}]}
+plugins:
+- {name: porter, route: bays}`
+      expect(await skipping(more)).to.deep.equal([
+        '8 plugin porter: left out here and in line 10, since this gateway does not have it; routes till and bays run without it',
+      ])
+    })
+
+    it('name the routes of its service, also those that only the gateway has', async () => {
+      expect(await routesOf('  plugins: [{name: porter}]')).to.deep.equal(['bays and at kong.yml:7'])
+      expect(await routesOf('plugins: [{name: porter, service: {name: orders}}]')).to.deep.equal([
+        'orders-read',
+      ])
+    })
+
+    it('name all routes that remain for a global plugin, and for that of a consumer or a group', async () => {
+      expect(await routesOf('plugins: [{name: porter}]')).to.deep.equal([all])
+      expect(await routesOf('plugins: [{name: porter}]', { prune: true })).to.deep.equal([
+        'bays and at kong.yml:7',
+      ])
+      expect(await routesOf('consumers: [{username: bob, plugins: [{name: porter}]}]')).to.deep.equal([all])
+      expect(await routesOf('consumer_groups: [{name: gold, plugins: [{name: greeter}]}]')).to.deep.equal([
+        all,
+      ])
+    })
+
+    it('name the routes of filter chains, and those whose plugins refer to a vault', async () => {
+      expect(await routesOf('filter_chains: [{route: bays}]')).to.deep.equal(['bays'])
+      const vault = `vaults: [{name: hcv, prefix: safe}]
+plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]`
+      expect(await routesOf(vault)).to.deep.equal(['bays'])
+    })
+
+    it('name no route for what would not have run', async () => {
+      expect(await skipping('plugins: [{name: porter, enabled: false}]\nlicenses: [{}]')).to.deep.equal([
+        '8 plugin porter: left out, since this gateway does not have it',
+        '9 licenses: left out, since this gateway does not have them',
+      ])
+    })
+
+    it('never leave out a route with an expression', async () => {
+      const route = `  - {name: index, paths: [/data], expression: 'http.path == "/data/"'}`
+      const { told } = await change('plan', shop + route, { skip_unknown: true })
+      expect(told.errors.map(({ field }) => field)).to.deep.equal(['expression'])
+    })
   })
 
   it('are refused if a row has changed since the plan', async () => {

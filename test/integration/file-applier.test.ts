@@ -89,7 +89,7 @@ describe('files that a node applies', () => {
     const logger = new RecordingLogger()
     const applier = new FileApplier({
       names: [path],
-      reading: { env: false, skip_unknown: false },
+      reading: { env: false, skip_unknown: true },
       plugins: () => [],
       store: own,
       ...(runApart && { runApart }),
@@ -129,6 +129,14 @@ describe('files that a node applies', () => {
     await write(fileOf('d'))
     await logger.next('files applied')
     expect(await names()).to.deep.equal(['a', 'adopted', 'by-hand', 'd'])
+  })
+
+  it('name the routes that run without a plugin that was left out, at the start and in the log', async () => {
+    const routes = 'routes: [{name: bays, paths: [/bays], plugins: [{name: oidc}]}]'
+    const { applier, logger } = await prepare('one', `_format_version: "3.0"\n${routes}`)
+    const omitted = await applier.start()
+    expect(omitted.join()).to.match(/one\.yml:2: plugin oidc: left out, .*; route bays runs without it$/)
+    expect(await logger.next('parts of the files were left out')).to.deep.include({ omitted })
   })
 
   it('are compared in a thread of their own if they are large', async () => {

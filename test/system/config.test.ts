@@ -125,13 +125,17 @@ On 1 of 1 nodes in 9 ms.
     expect(
       (await apply(more)).stderr,
     ).to.equal(`kong.yml:11: plugins saml and oidc (2 times): this gateway does not have them
-  --skip-unknown applies the rest
+  --skip-unknown applies the rest, and names the routes that this affects
 
 × Nothing was changed: 1 error in kong.yml
 `)
     const { stdout, stderr } = await apply(more, '--skip-unknown')
     expect(stdout).to.match(/^Nothing to change\. 2 /)
-    expect(stderr).to.equal('kong.yml:11: plugins saml and oidc (2 times): this gateway does not have them\n')
+    expect(stderr.split('\n')).to.deep.equal([
+      'kong.yml:11: plugin saml: left out, since this gateway does not have it; route orders-write runs without it',
+      'kong.yml:12: plugin oidc: left out here and in line 13, since this gateway does not have it; route orders-write runs without it',
+      '',
+    ])
   })
 
   it('are exported as they can be applied again', async () => {
