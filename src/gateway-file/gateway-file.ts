@@ -6,6 +6,7 @@ import { Completion } from './completion.ts'
 import { findDuplicates } from './duplicates.ts'
 import { EntryCollector, otherKinds } from './entries.ts'
 import type { Entry, Omission } from './entry.ts'
+import { checkEqualRoutes } from './equal-routes.ts'
 import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
 import { headerFields, readHeader } from './header.ts'
 import { kinds } from './matching.ts'
@@ -14,6 +15,7 @@ import { checkPathPatterns } from './path-patterns.ts'
 import { type Environment, Placeholders } from './placeholders.ts'
 import { type Member, membersOf, merge } from './places.ts'
 import { Report } from './report.ts'
+import { checkStandIns } from './stand-ins.ts'
 import { checkUpstreamHosts } from './upstream-hosts.ts'
 import { type InputFile, readValues } from './values.ts'
 
@@ -65,6 +67,8 @@ export async function readGateway(
   findDuplicates(entries, report)
   checkUpstreamHosts(entries, report)
   checkPathPatterns(entries, report)
+  checkEqualRoutes(entries, report)
+  checkStandIns(entries, report)
   for (const fault of refuseOmissions(omissions)) report.addFault(fault)
   const { faults } = report
   return {

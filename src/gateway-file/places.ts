@@ -21,6 +21,9 @@ export interface Member {
   readonly written?: string | undefined
   /** Whether part of it comes from the environment, and may be a secret. */
   readonly isFilled?: boolean
+  /** See `ScalarNode`. */
+  readonly isPlain?: boolean
+  readonly tag?: string | undefined
 }
 
 type Members = ReadonlyMap<string | number, Member>
@@ -71,6 +74,15 @@ export function findMember(container: Json, path: readonly (string | number)[]):
 export function textOf(member: Member | undefined): string | undefined {
   if (!member || member.value === null) return undefined
   return typeof member.value === 'string' ? member.value : member.written
+}
+
+/** Whether two members hold the same, written in the same way: `1.10` is another text than `1.1`. */
+export function isSame(one: Member, other: Member | undefined): boolean {
+  if (!other || one.tag !== other.tag || one.written !== other.written) return false
+  if (typeof one.value !== 'object' || one.value === null) return one.value === other.value
+  if (typeof other.value !== 'object' || Array.isArray(one.value) !== Array.isArray(other.value)) return false
+  const [own, others] = [membersOf(one.value), membersOf(other.value)]
+  return own.size === others.size && [...own].every(([name, member]) => isSame(member, others.get(name)))
 }
 
 export function placeOf({ file, offset }: Pick<Member, 'file' | 'offset'>): Place {

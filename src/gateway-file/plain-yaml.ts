@@ -1,5 +1,5 @@
-// Reads the YAML that programs write and most people too, JSON included, in a tenth of the library's time: that takes
-// seconds for a large file. The library reads all other files, and finds the errors.
+// Reads the YAML that programs write and most people too, JSON included. For a file of 16 MB, the library takes up to ten
+// times as long (34 s) and four times the memory (1.4 GB). It reads all other files, and finds the errors.
 import { type Pair, type ScalarNode, type SyntaxNode, scalarAt } from './syntax.ts'
 
 /** Thrown where the library has to decide: at tags, anchors, texts over several lines, errors and so on. */
@@ -9,7 +9,9 @@ const levelsMax = 50
 
 /** Blanks and comments, up to the next line. */
 const lineEnd = / *(?: #[^\n]*)?(?:\n|$)/y
+const blankLine = / *\n/y
 const emptyLines = /(?: *(?:#[^\n]*)?\n)*/y
+const restOfLine = /[^\n]*\n?/y
 const indentation = / */y
 const documentMark = /(?:---|\.\.\.)(?:[ \n]|$)/y
 const keyEnd = /:(?=[ \n])/y
@@ -116,14 +118,19 @@ class PlainParser {
     if (indent.length <= column) throw new OtherSyntax()
     const lines: string[] = []
     this.#at = start
-    while (this.#text.startsWith(indent, this.#at)) {
-      const end = this.#text.indexOf('\n', this.#at)
-      lines.push(this.#text.slice(this.#at + indent.length, end < 0 ? undefined : end))
-      this.#at = end < 0 ? this.#text.length : end + 1
-    }
+    for (let line = this.#lineIn(indent); line !== undefined; line = this.#lineIn(indent)) lines.push(line)
+    while (lines.at(-1) === '\n') lines.pop()
     this.#beginLine()
     if (this.#column > column || lines.at(-1)?.trim() === '') throw new OtherSyntax()
-    return lines.join('\n') + (isStripped ? '' : '\n')
+    const text = lines.join('')
+    return isStripped && text.endsWith('\n') ? text.slice(0, -1) : text
+  }
+
+  /** Takes a line of a literal block with its line end. An empty line belongs to the block without being indented. */
+  #lineIn(indent: string): string | undefined {
+    if (!this.#text.startsWith(indent, this.#at)) return this.#skip(blankLine) ? '\n' : undefined
+    this.#at += indent.length
+    return this.#take(restOfLine)
   }
 
   /** A value that ends with its line. */

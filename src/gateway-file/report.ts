@@ -17,6 +17,9 @@ const rulesWithoutValue: readonly FaultRule[] = [
   ...(['type', 'one-of', 'between', 'greater-than', 'starts-with', 'route-path-start'] as const),
 ]
 
+/** Messages quote values, and an alias can stand for megabytes. */
+const messageCharactersMax = 500
+
 /** What a URL is split into. */
 const urlParts: readonly (string | number | undefined)[] = ['protocol', 'host', 'port', 'path']
 
@@ -82,7 +85,7 @@ export class Report {
       const [message = '', hint] = [text, hintFor(fault, path, value, known)].map((told) =>
         secret === '' ? told : told?.replaceAll(secret, '******'),
       )
-      this.addFault(new FileInvalid(message, place, hint))
+      this.addFault(new FileInvalid(shorten(message), place, hint && shorten(hint)))
     }
   }
 }
@@ -94,7 +97,7 @@ function hintFor(
   known: readonly string[],
 ): string | undefined {
   if (fault.rule === 'unknown-field') {
-    if (path[0] === 'expression') return 'write what it compares as paths, hosts, methods, headers or snis'
+    if (path[0] === 'expression') return expressionHint(value)
     const typed = String(path.at(-1))
     const name = nearest(typed, known) ?? longerForm(typed, known)
     return name && `did you mean ${name}?`
@@ -104,6 +107,18 @@ function hintFor(
   if (variable) return `--env fills ${variable} from the environment`
   if (fault.rule === 'route-path-start') return `write /${value}`
   return fault.rule === 'type' && typeof value === 'string' ? typeHint(fault, value) : undefined
+}
+
+/** A path in `paths` also matches all that begins with it, so the route would take the requests of its neighbours. */
+function expressionHint(expression: Json | undefined): string {
+  const [, path = '/a'] = /\bhttp\.path\s*==\s*"([^"'\\]*)"/.exec(String(expression)) ?? []
+  const pattern = `${path.replace(/[$()*+.?[\]^{|}]/g, '\\$&')}$`
+  const exact = `http.path == "${path}" is paths: ['~${pattern}'], before format 3.0 ['${pattern}']`
+  return `write what it compares as paths, hosts, methods, headers or snis; ${exact}`
+}
+
+function shorten(text: string): string {
+  return text.length > messageCharactersMax ? `${text.slice(0, messageCharactersMax).toWellFormed()}…` : text
 }
 
 /** A number in quotes, or a list typed as one value. */

@@ -1,15 +1,16 @@
 // The syntax tree of a YAML document. The library's own nodes take as long to create as plain-yaml.ts takes to parse.
-import { isAlias, isMap, isScalar, isSeq } from 'yaml'
 
 interface Placed {
   readonly offset: number
   readonly anchor?: string | undefined
+  /** For example `!!str` or `!ENV`. */
+  readonly tag?: string | undefined
 }
 
 export interface ScalarNode extends Placed {
   readonly kind: 'scalar'
   readonly text: string
-  /** Without quotes or a tag, so that it can stand for a number, a boolean or null. */
+  /** Whether it can stand for a number, a boolean or null: it has neither quotes nor a tag, or one of `typeTags`. */
   readonly isPlain: boolean
 }
 
@@ -36,15 +37,12 @@ export function scalarAt(offset: number, text: string, isPlain: boolean): Scalar
   return { kind: 'scalar', offset, text, isPlain }
 }
 
-/** Converts a node of the library. A missing one is an empty scalar, as in `? key` without a value. */
-export function fromLibrary(node: unknown): SyntaxNode {
-  if (!isAlias(node) && !isMap(node) && !isSeq(node) && !isScalar(node)) return scalarAt(0, '', true)
-  const offset = node.range?.[0] ?? 0
-  if (isAlias(node)) return { kind: 'alias', offset, name: node.source }
-  const { anchor } = node
-  if (isSeq(node)) return { kind: 'list', offset, anchor, items: node.items.map(fromLibrary) }
-  if (isScalar(node))
-    return { ...scalarAt(offset, String(node.value), node.type === 'PLAIN' && !node.tag), anchor }
-  const pairs = node.items.map(({ key, value }): Pair => [fromLibrary(key), fromLibrary(value)])
-  return { kind: 'map', offset, anchor, pairs }
+/** These give a scalar the meaning that it has without quotes. */
+export const typeTags: readonly string[] = ['!!int', '!!float', '!!bool', '!!null', '!!merge']
+
+const knownTags = [...typeTags, '!', '!!str', '!!binary', '!!timestamp', '!!map', '!!seq']
+
+/** Other tags ask the program that reads the file for something, as `!ENV NAME` does. */
+export function isUnknownTag(tag: string | undefined): boolean {
+  return tag !== undefined && !knownTags.includes(tag)
 }

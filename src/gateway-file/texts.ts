@@ -20,11 +20,22 @@ function keepMembers(
 function keepText(field: Field | undefined, value: Json, member: Member | undefined): Json {
   if (field?.type === 'string')
     return typeof value === 'string' || value === null ? value : (member?.written ?? value)
+  if ((field?.type === 'integer' || field?.type === 'number') && typeof value === 'string' && member?.isPlain)
+    return parseRareNumber(value) ?? value
   if (Array.isArray(value) && field?.elements)
     return value.map((element, at) => keepText(field.elements, element, membersOf(value).get(at)))
   const { values, fields, shorthand_fields } = field ?? {}
   if (!isObject(value) || !(values ?? fields)) return value
   return keepMembers(value, value, (name) => values ?? fields?.[name] ?? shorthand_fields?.[name])
+}
+
+/** YAML 1.1 has numbers such as `.5`, `60_000` and `0x10`. Only fields for numbers get them: elsewhere they are mostly ids. */
+function parseRareNumber(text: string): number | undefined {
+  if (!/^[-+]?(?:0x[\da-f_]+|0b[01_]+|[1-9][\d_]*(?:\.[\d_]*)?|\.\d+(?:e[-+]?\d+)?)$/i.test(text))
+    return undefined
+  const size = Number(text.replace(/^[-+]|_/g, ''))
+  if (!Number.isFinite(size)) return undefined
+  return text.startsWith('-') ? -size : size
 }
 
 const words: ReadonlyMap<string, Json> = new Map<string, Json>([

@@ -1,15 +1,16 @@
 // Reads the text of a file, YAML or JSON, into values with their places. The YAML library's own conversion loses places,
 // and refuses harmless files: those with a key or an anchor that is used often.
-import { Composer, type CST, isScalar, LineCounter, Parser } from 'yaml'
+import { LineCounter } from 'yaml'
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { decodeText } from '../base/text.ts'
-import { FileInvalid, NotFilled } from './errors.ts'
+import { FileInvalid, NotFilled, ValueDoubtful } from './errors.ts'
+import { parseLibraryYaml, quoteStars } from './library-yaml.ts'
 import type { Placeholders } from './placeholders.ts'
-import { listOf, type Member, mapOf, merge, placeOf, type TextFile } from './places.ts'
+import { isSame, listOf, type Member, mapOf, merge, placeOf, type TextFile } from './places.ts'
 import { parsePlainYaml } from './plain-yaml.ts'
 import type { Report } from './report.ts'
 import {
-  fromLibrary,
+  isUnknownTag,
   type ListNode,
   type MapNode,
   type ScalarNode,
@@ -30,8 +31,8 @@ export const entitiesMax = 20_000
 const bytesMax = 16 * 2 ** 20
 /** Aliases of aliases can stand for any number of values. */
 const valuesMax = 4_000_000
-/** More than any entity needs. The library computes for seconds and fails at some thousand. */
-const levelsMax = 100
+/** Aliases of a long text can stand for any amount of it. A plan has all of it in one string, which V8 limits to 512 MB. */
+const charactersMax = 256 * 2 ** 20
 
 /**
  * @param report  gets the faults that do not keep the rest from being read
@@ -47,75 +48,33 @@ export function readValues({ name, bytes }: InputFile, placeholders: Placeholder
   return new ValueReader(file, placeholders, report).read(root)
 }
 
-const quoteStars = 'put a text that begins with * in quotes'
-
-/** What people did not mean to write, where the library's message does not say it. */
-const causes: readonly (readonly [RegExp, string])[] = [
-  [/^Tabs are/, 'indent with blanks, not with tabs'],
-  [/^Alias /, quoteStars],
-  [/^Invalid escape/, 'put the text in single quotes, which need no escapes'],
-  [/^```/m, 'take out the lines that begin with ```'],
-  [/^\s*\/\//m, 'a comment begins with #'],
-  [/[:-]\u00a0/, 'the file has no-break spaces: replace them by blanks'],
-  [/^Implicit keys[\s\S]*^ *(?:- )?[a-z_]+:[^\s/]/m, 'put a blank after each colon'],
-]
-
 /** @returns  the documents with content */
 function parse(text: string, file: TextFile): SyntaxNode[] {
-  const fail = (offset: number, message: string, hint?: string): never => {
-    throw new FileInvalid(message, placeOf({ file, offset }), hint)
-  }
   // Many more are refused before they are parsed. Maps in lists can be something else than entities.
   const maps = text.match(/^ *- [^:\n]+:(?: |$)|[[,]\s*\{/gm) ?? []
   if (maps.length > 3 * entitiesMax)
     throw new FileInvalid(`${file.name} has more than ${entitiesMax} entities`, { file: file.name })
+  file.lines.addNewLine(0)
+  for (const { index } of text.matchAll(/\n/g)) file.lines.addNewLine(index + 1)
   const plain = parsePlainYaml(text)
-  if (plain) {
-    file.lines.addNewLine(0)
-    for (const { index } of text.matchAll(/\n/g)) file.lines.addNewLine(index + 1)
-    return [plain]
-  }
-  const tokens = [...new Parser(file.lines.addNewLine).parse(text)]
-  if (tokens.some(isTooDeep)) fail(0, `maps and lists are nested more than ${levelsMax} levels deep`)
-  const options = { schema: 'failsafe', uniqueKeys: false, merge: false } as const
-  const documents = [...new Composer(options).compose(tokens)]
-  for (const { errors } of documents) {
-    const [error] = errors
-    if (error) {
-      const [, hint] = causes.find(([pattern]) => pattern.test(`${error.message}\n${text}`)) ?? []
-      fail(error.pos[0], `this is not YAML: ${error.message}`, hint)
-    }
-  }
-  return documents
-    .map(({ contents }) => contents)
-    .filter((root) => root !== null)
-    .filter((root) => !isScalar(root) || root.source)
-    .map(fromLibrary)
+  return plain ? [plain] : parseLibraryYaml(text, file)
 }
 
-/** Level by level, since the stack may not suffice. */
-function isTooDeep(token: CST.Token): boolean {
-  let level = [token]
-  for (let depth = 0; level.length > 0; depth++) {
-    if (depth > levelsMax) return true
-    level = level.flatMap(innerTokens)
-  }
-  return false
-}
-
-function innerTokens(token: CST.Token): CST.Token[] {
-  if (token.type === 'document') return token.value ? [token.value] : []
-  if (!('items' in token)) return []
-  return token.items.flatMap(({ key, value }) => [key, value].filter((inner) => !!inner))
+/** What an anchor stands for. */
+interface Anchored {
+  readonly member: Member
+  readonly values: number
+  readonly characters: number
 }
 
 class ValueReader {
   readonly #file: TextFile
   readonly #placeholders: Placeholders
   readonly #report: Report
-  /** With the number of values that each stands for. */
-  readonly #anchors = new Map<string, { readonly member: Member; readonly size: number }>()
-  #size = 0
+  readonly #anchors = new Map<string, Anchored>()
+  /** Both count an anchor again for each of its aliases. */
+  #values = 0
+  #characters = 0
 
   constructor(file: TextFile, placeholders: Placeholders, report: Report) {
     this.#file = file
@@ -130,16 +89,23 @@ class ValueReader {
       const anchor = this.#anchors.get(node.name)
       const text = `*${node.name}`
       if (!anchor) this.#refuse(offset, `${text} has no anchor before it`, quoteStars)
-      this.#count(anchor?.size ?? 1, offset)
+      this.#count(anchor?.values ?? 1, anchor?.characters ?? 0, offset)
       return { value: text, ...anchor?.member, file, offset }
     }
-    const before = this.#size
-    this.#count(1, offset)
+    const [values, characters] = [this.#values, this.#characters]
+    this.#count(1, node.kind === 'scalar' ? node.text.length : 0, offset)
+    const { anchor, tag } = node
+    if (isUnknownTag(tag)) this.#warn(offset, `the tag ${tag} is unknown, and has no effect`)
     const member =
       node.kind === 'scalar'
         ? this.#readScalar(node, offset)
-        : { value: this.#readCollection(node), file, offset }
-    if (node.anchor) this.#anchors.set(node.anchor, { member, size: this.#size - before })
+        : { value: this.#readCollection(node), file, offset, tag }
+    if (anchor)
+      this.#anchors.set(anchor, {
+        member,
+        values: this.#values - values,
+        characters: this.#characters - characters,
+      })
     return member
   }
 
@@ -155,27 +121,40 @@ class ValueReader {
       const member = this.read(value, offset)
       if (key.kind !== 'scalar')
         this.#refuse(offset, 'a key must be a text', 'put a value that begins with { in quotes')
-      else if (key.text === '<<' && key.isPlain) merged.push(...[member.value].flat().filter(isObject))
-      else {
-        const name = this.#fill(key)
-        const earlier = members.get(name)
-        if (earlier)
-          this.#refuse(offset, `${name} is already in line ${placeOf(earlier).line}`, 'join the two')
-        members.set(name, member)
-      }
+      else if (key.text === '<<' && key.isPlain) merged.push(...this.#mapsToMerge(member))
+      else this.#addMember(members, this.#fill(key), member)
     }
     // Own values win, then those of the first map.
     return merged.reduce((own, base) => merge(own, base), mapOf(members))
   }
 
+  #mapsToMerge({ value, offset }: Member): JsonObject[] {
+    const all = [value].flat()
+    if (!all.every(isObject))
+      this.#warn(offset, '<< merges only maps, as in "<<: *name", and ignores other values')
+    return all.filter(isObject)
+  }
+
+  /** A key that is written twice would lose a value, unless both are the same. */
+  #addMember(members: Map<string, Member>, name: string, member: Member): void {
+    const earlier = members.get(name)
+    members.set(name, member)
+    this.#count(0, name.length, member.offset)
+    if (!earlier) return
+    const message = `${name} is already in line ${placeOf(earlier).line}`
+    if (isSame(earlier, member)) this.#warn(member.offset, `${message}, with the same value`)
+    else this.#refuse(member.offset, message, 'join the two')
+  }
+
   #readScalar(node: ScalarNode, offset: number): Member {
     const file = this.#file
+    const { isPlain, tag } = node
     const text = this.#fill(node)
-    const value = node.isPlain ? parsePlain(text) : text
-    if (/^\$(?:[A-Z_]\w*|\{[A-Z_]\w*\})$/.test(node.text))
+    const value = isPlain ? parsePlain(text) : text
+    if (tag !== '!!str' && /^\$(?:[A-Z_]\w*|\{[A-Z_]\w*\})$/.test(node.text))
       this.#report.addFault(new NotFilled(text, placeOf({ file, offset: node.offset })))
     const written = typeof value === 'string' ? undefined : text
-    return { value, file, offset, written, isFilled: text !== node.text }
+    return { value, file, offset, written, isFilled: text !== node.text, isPlain, tag }
   }
 
   #fill({ text: marked, offset }: ScalarNode): string {
@@ -186,13 +165,22 @@ class ValueReader {
     return text
   }
 
-  #count(values: number, offset: number): void {
-    this.#size += values
-    if (this.#size > valuesMax)
-      throw new FileInvalid(
-        `more than ${valuesMax} values, aliases included`,
-        placeOf({ file: this.#file, offset }),
-      )
+  #count(values: number, characters: number, offset: number): void {
+    const wasSmall = this.#characters <= bytesMax
+    this.#values += values
+    this.#characters += characters
+    if (this.#values > valuesMax) this.#fail(offset, `more than ${valuesMax} values, aliases included`)
+    if (this.#characters > charactersMax) this.#fail(offset, 'more than 256 MB of text, aliases included')
+    if (wasSmall && this.#characters > bytesMax)
+      this.#warn(offset, 'more than 16 MB of text, aliases included, which every node has to keep in memory')
+  }
+
+  #fail(offset: number, message: string): never {
+    throw new FileInvalid(message, placeOf({ file: this.#file, offset }))
+  }
+
+  #warn(offset: number, message: string): void {
+    this.#report.addFault(new ValueDoubtful(message, placeOf({ file: this.#file, offset })))
   }
 
   #refuse(offset: number, message: string, hint?: string): void {

@@ -47,6 +47,12 @@ async function errorsOf(text: string, environment?: Environment, fillsAll?: bool
   return errors.map((error) => [String(error), ...(error.hint === undefined ? [] : [error.hint])].join(' / '))
 }
 
+async function warningsOf(text: string): Promise<string[]> {
+  const { errors, warnings } = await read(text)
+  expect(errors.map(String)).to.deep.equal([])
+  return warnings.map(String)
+}
+
 function fieldsOf(entries: readonly Entry[], kind: string): JsonObject {
   return entries.find(({ entity }) => entity.name === kind)?.fields ?? {}
 }
@@ -98,6 +104,115 @@ services: [{name: no, host: h, port: 8.0e+1, enabled: off}]`)
     expect(await errorsOf(`${v3}services: [{host: h, enabled: "yes"}]`)).to.deep.equal([
       'kong.yml:2: service, enabled: expected a boolean, got "yes" / take off the quotes',
     ])
+  })
+
+  it('has the numbers of YAML 1.1 in fields for numbers, and follows the tags of types', async () => {
+    const entries = await readValid(`${v3}services:
+- {name: 0x10, host: h, port: 0x10, read_timeout: 60_000, retries: !!int "7", enabled: !!bool false}
+upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
+    const expected = { name: '0x10', port: 16, read_timeout: 60_000, retries: 7, enabled: false }
+    expect(fieldsOf(entries, 'services')).to.include(expected)
+    expect(fieldsOf(entries, 'upstreams')).to.nested.include({ 'healthchecks.active.timeout': 0.5 })
+    expect(await errorsOf(`${v3}services: [{host: h, port: "0x10"}]`)).to.have.length(1)
+  })
+
+  for (const [kind, start] of Object.entries({ with: `${v3}_comment: &a x\n`, without: v3 })) {
+    it(`keeps a literal block as it is written, in a file ${kind} anchors`, async () => {
+      const bodyOf = async (block: string) => {
+        const entries = await readValid(
+          `${start}plugins:\n- name: request-termination\n  config:\n    body: ${block}`,
+        )
+        return (fieldsOf(entries, 'plugins').config as JsonObject).body
+      }
+      const lines = '      Welcome\n\n      # Closed until Monday'
+      expect(await bodyOf(`|\n${lines}\n\n# a comment\n`)).to.equal('Welcome\n\n# Closed until Monday\n')
+      expect(await bodyOf(`|-\n${lines}\n    echo: false`)).to.equal('Welcome\n\n# Closed until Monday')
+      expect(await bodyOf('|\n      Welcome')).to.equal('Welcome')
+    })
+  }
+
+  it('can have a comment right behind a quote', async () => {
+    const entries = await readValid(`${v3}consumers:\n- username: "ann"# note\n  custom_id: a`)
+    expect(fieldsOf(entries, 'consumers')).to.include({ username: 'ann', custom_id: 'a' })
+  })
+
+  it('can repeat a key with the same value, and with no other', async () => {
+    expect(await warningsOf(`${v3}${v3}consumers:\n- username: a\n  tags: [x]\n  tags: ["x"]`)).to.deep.equal(
+      [
+        'kong.yml:2: _format_version is already in line 1, with the same value',
+        'kong.yml:6: tags is already in line 5, with the same value',
+      ],
+    )
+    for (const [one, other] of [
+      ['[1.1]', '[1.10]'],
+      ['[x]', '[x, y]'],
+      ['[]', '~'],
+    ])
+      expect(await errorsOf(`${v3}consumers: [{username: a, tags: ${one}, tags: ${other}}]`)).to.deep.equal([
+        'kong.yml:2: tags is already in line 2 / join the two',
+      ])
+  })
+
+  describe('with texts that stand for other values', () => {
+    const credential = (list: string, fields: string) =>
+      `${v3}consumers:\n- username: ann\n  ${list}:\n  - ${fields}`
+    const plugin = (name: string, config: string) => `${v3}plugins: [{name: ${name}, config: {${config}}}]`
+    const secrets = (text: string) => [
+      credential('keyauth_credentials', `key: ${text}`),
+      credential('basicauth_credentials', `{username: ann, password: ${text}}`),
+      credential('hmacauth_credentials', `{username: ann, secret: ${text}}`),
+      credential('jwt_secrets', `secret: ${text}`),
+      credential('oauth2_credentials', `{name: app, client_secret: ${text}}`),
+      plugin('session', `secret: ${text}`),
+    ]
+
+    it('is refused if a placeholder would be a secret', async () => {
+      const braced = ['{KEY}', '{key:-none}', '(KEY)'].map((name) => `$${name}`)
+      for (const text of ['$KEY', '$api_key', ...braced, `live-${braced[0]}`, '{{ .Values.key }}', '{{key}}'])
+        for (const file of secrets(`"${text}"`))
+          expect((await errorsOf(file)).join(), file).to.match(
+            /^kong.yml:\d: .*would itself be the secret \/ --env/,
+          )
+    })
+
+    it('can have secrets with a dollar sign, and any secret that is marked or filled', async () => {
+      for (const text of ['pa$$word', '$ecret', '$Tr0ng', `"a$\{b}c"`, '$2b$10$N9qo8uLO', '!!str $ECRET'])
+        for (const file of secrets(text)) await readValid(file)
+      for (const file of [...secrets('$KEY'), ...secrets('!ENV $KEY')])
+        await readValid(file, { KEY: '$ECRET' }, true)
+    })
+
+    it('can have a placeholder in a secret that lets nobody in', async () => {
+      await readValid(credential('jwt_secrets', '{algorithm: ES256, secret: $UNUSED}'))
+      await readValid(plugin('rate-limiting', 'minute: 1, redis: {password: $REDIS}'))
+    })
+
+    it('is refused if the text after an unknown tag would be a secret', async () => {
+      for (const file of [
+        ...secrets('!ENV KEY'),
+        plugin('rate-limiting', 'minute: 1, redis: {password: !ENV KEY}'),
+      ])
+        expect((await errorsOf(file)).join(), file).to.include(
+          'the tag !ENV is unknown, and the text after it would',
+        )
+    })
+
+    it('is refused if the text after an unknown tag could open a guard', async () => {
+      const guarded = 'services: [{host: h, plugins: [{name: key-auth}], routes: [{hosts: [!ENV host]}]}]'
+      for (const file of [
+        plugin('acl', 'deny: [!ENV GROUP]'),
+        credential('acls', 'group: !ENV GROUP'),
+        v3 + guarded,
+      ])
+        expect((await errorsOf(file)).join(), file).to.include('could let requests past a plugin')
+    })
+
+    it('gets a warning for an unknown tag elsewhere, and for a merge of something else than maps', async () => {
+      expect(await warningsOf(`${v3}routes:\n- hosts: [!ENV host]\n  <<: 5\n  name: !!str 5`)).to.deep.equal([
+        'kong.yml:3: the tag !ENV is unknown, and has no effect',
+        'kong.yml:4: << merges only maps, as in "<<: *name", and ignores other values',
+      ])
+    })
   })
 
   it('is the same in all encodings, with all line ends', async () => {
@@ -164,6 +279,24 @@ services: [{port: 80, <<: [*a, *b], host: h}]`)
       const uses = Array.from({ length: 150 }, (_, i) => `- {<<: *a, username: u${i}}`).join('\n')
       const { errors } = await read(`${v3}_ignore:\n- &a\n  tags: [1, 'a,b']\nconsumers:\n${uses}`)
       expect(new Set(errors.map(({ place }) => place.line))).to.deep.equal(new Set([4]))
+    })
+
+    it('gets a warning if they stand for much text, and is refused if no plan could hold it', async () => {
+      const fileOf = (lists: number) => `${v3}_ignore:
+- &text ${'x'.repeat(15_000)}
+- &list [${Array(1000).fill('*text')}]
+- [${Array(lists).fill('*list')}]`
+      expect((await warningsOf(fileOf(1))).join()).to.match(
+        /^kong.yml:5: more than 16 MB of text, aliases included/,
+      )
+      expect(await errorsOf(fileOf(40))).to.deep.equal([
+        'kong.yml:5: more than 256 MB of text, aliases included',
+      ])
+    })
+
+    it('quotes only the beginning of a long value in an error', async () => {
+      const text = `${v3}_ignore: [&a [${Array(5000).fill('word')}]]\nconsumers: [{username: *a}]`
+      expect((await errorsOf(text)).join()).to.match(/expected a string, got \["word",.{400,500}…$/)
     })
 
     it('is refused if they stand for too many values', async () => {
@@ -311,9 +444,10 @@ filter_chains: [{name: f}]`),
   })
 
   it('say what takes the place of expressions', async () => {
-    const route = `{name: r, expression: 'http.path == "/a"', paths: [/a]}`
+    const route = `{name: r, expression: 'http.path == "/a.json"', paths: [/a]}`
     expect(await errorsOf(`${v3}routes: [${route}]`)).to.deep.equal([
-      'kong.yml:2: route r, expression: unknown field / write what it compares as paths, hosts, methods, headers or snis',
+      'kong.yml:2: route r, expression: unknown field / write what it compares as paths, hosts, methods, headers or snis; ' +
+        `http.path == "/a.json" is paths: ['~/a\\.json$'], before format 3.0 ['/a\\.json$']`,
     ])
   })
 
@@ -371,8 +505,20 @@ filter_chains: [{name: f}]`),
     expect((await read(older)).warnings).to.deep.equal([])
   })
 
+  it('are warnings for routes with the same conditions', async () => {
+    const text = `${v3}routes:
+- {name: a, paths: [/data, /rows], headers: {X-Team: [x, y]}}
+- {name: b, paths: [/rows, /data], headers: {x-team: [y, x]}, methods: [], protocols: [https]}
+- {name: c, paths: [/data, /rows]}
+- {name: d, paths: [/data, /rows], protocols: [grpc]}
+services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
+    expect(await warningsOf(text)).to.deep.equal([
+      'kong.yml:4: route b: route a in line 3 has the same conditions, so only one of them gets the requests',
+    ])
+  })
+
   it('are warnings for variables that would be stored as they are', async () => {
-    const text = `${v3}consumers:\n- username: ann\n  keyauth_credentials: [{key: $ANN_KEY}]`
+    const text = `${v3}consumers:\n- username: ann\n  custom_id: $ANN_KEY`
     expect((await read(text)).warnings.map(String)).to.deep.equal(['kong.yml:4: $ANN_KEY stays as it is'])
     expect((await read(text, { ANN_KEY: '$OTHER' }, true)).warnings).to.deep.equal([])
   })
@@ -401,6 +547,8 @@ filter_chains: [{name: f}]`),
       [`${v3}plugins:\n- name:cors\n  enabled: true`]: /put a blank after each colon/,
       [`${v3}services: [{host: h, routes: [{hosts: [*.example.com]}]}]`]:
         /^kong.yml:2: \*\.example\.com has no anchor .*in quotes$/,
+      [`${v3}routes:\n- paths: [\n  /a,\n  /b]`]: /indent the lines within it by more than their key/,
+      [`${v3}_comment: "one\ntwo"`]: /indent the lines within them by more than their key/,
       [`${v3}---\n${v3}`]: /:3: a second document begins here/,
       [`${v3}_ignore: ${'['.repeat(5000)}`]: /more than 100 levels deep/,
       [`${v3}services: {name: s}`]: /:2: services must be a list/,

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { Composer, Parser } from 'yaml'
+import { LineCounter } from 'yaml'
+import { parseLibraryYaml } from '../../../src/gateway-file/library-yaml.ts'
 import { parsePlainYaml } from '../../../src/gateway-file/plain-yaml.ts'
-import { fromLibrary } from '../../../src/gateway-file/syntax.ts'
 
 const texts = [
   `---
@@ -32,6 +32,14 @@ services:
     snis:
     - name: "\\u00e9.example.com"
 `,
+  `body: |
+  Welcome
+
+  # Closed until Monday
+
+# a comment
+last: |
+  no line end`,
   `{
   "services": [{"name":"a\\n\\"b\\"", "port":80, "tags":["x","y"], "path":null}, {}],
   "nested": [[], [[1]]]
@@ -45,6 +53,7 @@ const parts = [
   ': ',
   ' #',
   '\n  ',
+  '\n\n',
   '---',
   '...',
   '""',
@@ -58,14 +67,9 @@ const edit = fc.record({
 })
 
 function readByLibrary(text: string): unknown {
-  const documents = [
-    ...new Composer({ schema: 'failsafe', uniqueKeys: false, merge: false }).compose(
-      new Parser().parse(text),
-    ),
-  ]
-  expect(documents.flatMap(({ errors }) => errors)).to.deep.equal([])
+  const documents = parseLibraryYaml(text, { name: 'kong.yml', lines: new LineCounter() })
   expect(documents).to.have.length(1)
-  return treeOf(fromLibrary(documents[0]?.contents))
+  return treeOf(documents[0])
 }
 
 /** Without unset anchors, and without the offsets of empty values, which no message uses. */

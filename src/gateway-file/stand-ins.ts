@@ -1,0 +1,116 @@
+// Refuses a text that stands for a value which nobody has put in its place, such as `${KEY}` or `!ENV KEY`, where it would
+// become a secret or open a guard. Elsewhere such a text only gets a warning, from values.ts.
+import { RecordFaults } from '../gateway/fault.ts'
+import { chooseShape } from '../gateway/gateway.ts'
+import type { Field } from '../gateway/schema.ts'
+import { printPath } from '../gateway/warnings.ts'
+import { type Entry, labelOf } from './entry.ts'
+import { FileInvalid } from './errors.ts'
+import { type Member, membersOf, placeOf } from './places.ts'
+import type { Report } from './report.ts'
+import { isUnknownTag } from './syntax.ts'
+
+/** A value of an entry, with the way to it. */
+interface Value {
+  readonly path: readonly (string | number)[]
+  readonly member: Member
+  /** Whether it is a field that holds a secret, or a part of one. */
+  readonly isSecret: boolean
+}
+
+/** These are narrow, since passwords such as `pa$$word`, `$ecret` and `a${b}c` are what they seem. */
+const placeholders: readonly RegExp[] = [
+  /^\$[A-Z_][A-Z\d_]*$/,
+  /^\$[a-z]+(?:_[a-z\d]+)+$/,
+  /^\$\{[A-Za-z_][^}]*\}$/,
+  /\$\{[A-Z_][A-Z\d_]+\}/,
+  /^\$\([A-Z_]\w*\)$/,
+  /^\{\{.*\}\}$/,
+  /\{\{ [^{}]+ \}\}/,
+]
+
+/** Whoever knows these secrets gets past the plugin. Those of other plugins are for servers that Troop calls. */
+const admittingPlugins: readonly unknown[] = ['session', 'oauth2', 'standard-webhooks']
+
+/** A wrong text in these fields of plugins lets in whom it should keep out, or shares a cached response. */
+const guardingFields: readonly unknown[] = ['deny', 'trigger', 'vary_headers', 'vary_query_params']
+
+/** A route with a wrong text in these does not match, and a route without its plugins may take the requests. */
+const conditions: readonly unknown[] = ['hosts', 'paths', 'methods', 'headers', 'snis']
+
+export function checkStandIns(entries: readonly Entry[], report: Report): void {
+  const plugins = entries.filter(({ entity }) => entity.name === 'plugins')
+  const withPlugins = new Set<unknown>(plugins.flatMap(({ references }) => [...references.values()]))
+  for (const entry of entries) {
+    const hasPlugins = withPlugins.has(entry) || withPlugins.has(entry.references.get('service'))
+    for (const value of suspectValuesOf(entry)) {
+      const [message, hint] = faultOf(entry, value, hasPlugins) ?? []
+      if (message === undefined) continue
+      const place = { ...placeOf(value.member), entity: labelOf(entry), field: printPath(value.path) }
+      report.addFault(new FileInvalid(message, place, hint))
+    }
+  }
+}
+
+/** The messages leave out the text, which may be a real secret after all. */
+function faultOf(
+  entry: Entry,
+  value: Value,
+  hasPlugins: boolean,
+): [message: string, hint: string] | undefined {
+  const { tag } = value.member
+  if (!isUnknownTag(tag)) {
+    if (!admits(entry)) return undefined
+    const hint = '--env fills $NAME from the environment; if this is the real secret, write !!str before it'
+    return ['this placeholder was not filled, and would itself be the secret', hint]
+  }
+  if (!value.isSecret && !guards(entry, value, hasPlugins)) return undefined
+  const effect = value.isSecret ? 'would itself be the secret' : 'could let requests past a plugin'
+  const hint = 'write the value without the tag, or write $NAME and fill it with --env'
+  return [`the tag ${tag} is unknown, and the text after it ${effect}`, hint]
+}
+
+/** Whether the secrets of an entry let callers in. */
+function admits({ entity, fields }: Entry): boolean {
+  if (entity.name === 'plugins') return admittingPlugins.includes(fields.name)
+  // The other algorithms use the public key, and files have any text as the secret beside it.
+  if (entity.name === 'jwt_secrets') return String(fields.algorithm).startsWith('HS')
+  return 'consumer' in entity.fields
+}
+
+function guards({ entity }: Entry, { path: [first, second] }: Value, hasPlugins: boolean): boolean {
+  if (entity.name === 'routes') return hasPlugins && conditions.includes(first)
+  if (entity.name === 'plugins') return first === 'config' && guardingFields.includes(second)
+  return entity.name === 'acls' && first === 'group'
+}
+
+/** Returns the values that have an unknown tag, and the secrets that look like a placeholder. */
+function suspectValuesOf({ entity, fields, source }: Entry): Value[] {
+  const shape = chooseShape(entity, fields, undefined)
+  if (shape instanceof RecordFaults) return []
+  const found: Value[] = []
+  const visit = (field: Field | undefined, { path, member, isSecret }: Value): void => {
+    if (isSuspect(member, isSecret)) found.push({ path, member, isSecret })
+    for (const [name, inner] of membersOf(member.value)) {
+      const part = partOf(field, name)
+      const holdsSecret = isSecret || part?.encrypted === true
+      visit(part, { path: [...path, name], member: inner, isSecret: holdsSecret })
+    }
+  }
+  for (const [name, member] of membersOf(source.value)) {
+    const field = shape.fields[name]
+    const isSecret = field?.encrypted ?? entity.secrets?.includes(String(name)) ?? false
+    if (field) visit(field, { path: [name], member, isSecret })
+  }
+  return found
+}
+
+function partOf(field: Field | undefined, name: string | number): Field | undefined {
+  return field?.elements ?? field?.values ?? field?.fields?.[name]
+}
+
+function isSuspect({ value, tag, isFilled }: Member, isSecret: boolean): boolean {
+  if (isFilled || tag === '!!str') return false
+  if (isUnknownTag(tag)) return true
+  return isSecret && typeof value === 'string' && placeholders.some((pattern) => pattern.test(value.trim()))
+}
