@@ -109,8 +109,15 @@ export const parseWait: Middleware = (ctx, next) => {
 /** Called for a method that a path does not have. @param allowed  the methods that it has */
 export type OtherMethod = (ctx: Koa.Context, allowed: readonly string[]) => void
 
-/** Responds to a wrong method before the datastore is queried. */
-export function dispatch(router: Router, onOtherMethod: OtherMethod): Middleware {
+/**
+ * Responds to a wrong method or too large a body before the datastore is queried.
+ * @param largeRoutes  those with a limit of their own for the body
+ */
+export function dispatch(
+  router: Router,
+  onOtherMethod: OtherMethod,
+  largeRoutes: readonly Route[] = [],
+): Middleware {
   const routes = router.routes() as unknown as Middleware
   return (ctx, next) => {
     const layers = router.match(ctx.path, ctx.method).path
@@ -119,7 +126,7 @@ export function dispatch(router: Router, onOtherMethod: OtherMethod): Middleware
     // Several patterns can match, e.g. `/plugins/enabled` and `/plugins/:item`: the first one decides.
     const allowed = layers.filter(({ path }) => path === first.path).flatMap(({ methods }) => methods)
     if (!allowed.includes(ctx.method)) return onOtherMethod(ctx, allowed)
-    checkContentLength(ctx.req)
+    checkContentLength(ctx.req, largeRoutes.find(({ path }) => path === first.path)?.bodyBytesMax)
     return routes(ctx, next)
   }
 }

@@ -32,28 +32,28 @@ export function hasBody({ headers }: IncomingMessage): boolean {
 }
 
 /** Checks Content-Length, before the body is read. */
-export function checkContentLength(request: IncomingMessage): void {
-  if (Number(request.headers['content-length'] ?? 0) > bodyBytesMax) throw bodyTooLarge(bodyBytesMax)
+export function checkContentLength(request: IncomingMessage, bytesMax = bodyBytesMax): void {
+  if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw bodyTooLarge(bytesMax)
 }
 
-export async function readBody(request: IncomingMessage): Promise<Buffer> {
-  checkContentLength(request)
+export async function readBody(request: IncomingMessage, bytesMax = bodyBytesMax): Promise<Buffer> {
+  checkContentLength(request, bytesMax)
   const chunks: Buffer[] = []
   let bytes = 0
   try {
     // Leaving the loop must not destroy the request: the client would never receive the response.
     for await (const chunk of request.iterator({ destroyOnReturn: false })) {
       bytes += chunk.length
-      if (bytes > bodyBytesMax) break
+      if (bytes > bytesMax) break
       chunks.push(chunk)
     }
   } catch {
     throw badRequest('The request ended before its body did')
   }
-  if (bytes <= bodyBytesMax) return Buffer.concat(chunks, bytes)
+  if (bytes <= bytesMax) return Buffer.concat(chunks, bytes)
   // The rest is read and discarded, so that the client can receive the response. The server's requestTimeout bounds it.
   request.resume()
-  throw bodyTooLarge(bodyBytesMax)
+  throw bodyTooLarge(bytesMax)
 }
 
 interface ParsedBody {

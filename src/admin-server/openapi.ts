@@ -111,7 +111,7 @@ const responseHeaders: Readonly<Record<ResponseHeader, { schema: Schema; says: s
 const commonErrors: Readonly<Record<number, string>> = {
   401: 'No token, or a wrong one',
   403: 'The Host is not this Admin API, or the page that asks is of another origin',
-  413: 'The body is larger than 10 MB',
+  413: 'The body is larger than 10 MB, or than 40 MB with files of a configuration',
   415: 'The Content-Type of the body is missing or not supported',
   500: 'A failure of the node; its log has it',
 }

@@ -60,7 +60,9 @@ export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
   app.use(serveRobots)
   app.use(checkPath)
   app.use(parseWait)
-  app.use(dispatch(routerOf(createRoutes(options)), answerOtherMethod))
+  const routes = createRoutes(options)
+  const largeRoutes = routes.filter(({ bodyBytesMax }) => bodyBytesMax !== undefined)
+  app.use(dispatch(routerOf(routes), answerOtherMethod, largeRoutes))
   return app
 }
 

@@ -16,8 +16,8 @@ const fieldsMax = 1000
 const levelsMax = 32
 
 /** @throws {AdminError} 400 for a malformed body, 413 for a large one, 415 for an unknown type */
-export async function readInput(ctx: Context): Promise<Input> {
-  const body = await readBody(ctx.req)
+export async function readInput(ctx: Context, bytesMax?: number): Promise<Input> {
+  const body = await readBody(ctx.req, bytesMax)
   const type = ctx.get('Content-Type')
   if (type === '' && body.length === 0) return { input: {}, isForm: false }
   const parse = parsers.find(([media]) => type.toLowerCase().startsWith(media))?.[1]
