@@ -31,7 +31,7 @@ export interface ConfigurationService {
   export(tags: readonly string[], format: 'kong' | 'deck'): Promise<string>
   exportApis(): Promise<ConvertedFile>
   /** The errors of a file in its own form, as Kong reports them. */
-  errorFields(text: string, errors: readonly ReportedError[]): Promise<JsonObject>
+  errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
 }
 
 /** Runs one request in a process that ends with it. */
@@ -55,9 +55,16 @@ export function createRun(options: ServiceOptions) {
     const counts = await Promise.all(Object.values(configuredTables).map((table) => store.count(table)))
     return counts.reduce((sum, count) => sum + count, 0) > rowsMax
   }
-  /** @param characters  of the files */
+  /** @param characters  see `charactersOf` */
   return async <T>(characters: number, ask: (service: ConfigurationService) => Promise<T>): Promise<T> =>
     runApart && (await isLarge(characters)) ? runApart(ask) : ask(service)
+}
+
+/** Returns the most characters that files can stand for: each alias can repeat all that stands before it. */
+export function charactersOf(files: ConfigurationRequest['files']): number {
+  const aliasesIn = (text: string) =>
+    text.includes('&') ? (text.match(/[\s[{,:]\*[^\s,\]}]/g)?.length ?? 0) : 0
+  return files.reduce((sum, { text }) => sum + text.length * 2 ** aliasesIn(text), 0)
 }
 
 export function serviceOf(configuration: GatewayConfiguration): ConfigurationService {
@@ -66,7 +73,7 @@ export function serviceOf(configuration: GatewayConfiguration): ConfigurationSer
     apply: async (...args) => resultOf(await configuration.apply(...args)),
     export: (tags, format) => configuration.export(tags, format),
     exportApis: () => configuration.exportApis(),
-    errorFields: async (text, errors) => errorFields(text, errors),
+    errorFields: async (...args) => errorFields(...args),
   }
 }
 

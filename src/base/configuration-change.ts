@@ -46,6 +46,8 @@ const reportedError = z.object({
   hint: z.string().nullable(),
   file: z.string().nullable(),
   line: z.number().nullable(),
+  /** Counts from 1. Absent without a line, and in the reports of older nodes. */
+  column: z.number().exactOptional(),
   entity: z.string().nullable(),
   field: z.string().nullable(),
 })

@@ -1,42 +1,101 @@
-// The errors of a file as Kong reports them: in the form of the file, lists with null for what has none.
-import { isCollection, isMap, isPair, isScalar, LineCounter, parseDocument } from 'yaml'
+// The errors of a file as Kong reports them: in the form of the file, lists with null for what has none, or by entity.
 import type { ReportedError } from '../base/configuration-change.ts'
-import type { JsonObject } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, setMember } from '../base/json.ts'
+import { FileInvalid } from './errors.ts'
+import { kinds } from './matching.ts'
+import { Placeholders } from './placeholders.ts'
+import { membersOf, placeOf } from './places.ts'
+import { Report } from './report.ts'
+import { readValues } from './values.ts'
 
 type Path = readonly (string | number)[]
 type Fields = { [name: string | number]: Fields | string | null }
 
-export function errorFields(text: string, errors: readonly ReportedError[]): JsonObject {
-  const lines = new LineCounter()
-  const { contents } = parseDocument(text, { schema: 'failsafe', uniqueKeys: false, lineCounter: lines })
-  const wanted = new Set(errors.map(({ line }) => line))
-  const byLine = new Map<number, Path[]>()
-  for (const [offset, path] of placesIn(contents)) {
-    const { line } = lines.linePos(offset)
-    if (wanted.has(line)) byLine.set(line, [...(byLine.get(line) ?? []), path])
+/** A place in the file, with the innermost entity around it. */
+interface Position {
+  readonly path: Path
+  readonly entity?: { readonly path: Path; readonly value: JsonObject } | undefined
+}
+
+type Located = Position & { readonly error: ReportedError }
+
+/**
+ * Returns the members of Kong's response that hold the errors.
+ * @param isFlat  whether errors of entities go to `flattened_errors` instead of `fields`
+ */
+export function errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): JsonObject {
+  const located = locate(rootOf(text), errors)
+  if (!isFlat) return { fields: nest(located) }
+  const byEntity = Map.groupBy(located, ({ entity }) => entity)
+  const flattened = [...byEntity].flatMap(([entity, own]) => (entity ? [flatten(entity, own)] : []))
+  return { fields: nest(byEntity.get(undefined) ?? []), flattened_errors: flattened }
+}
+
+function rootOf(text: string): Json {
+  try {
+    return readValues({ name: '', bytes: Buffer.from(text) }, new Placeholders({}, false), new Report()).value
+  } catch (error) {
+    if (error instanceof FileInvalid) return null
+    throw error
   }
+}
+
+/** The column counts too, since programs send JSON in one line. */
+function locate(root: Json, errors: readonly ReportedError[]): Located[] {
+  const keyOf = ({ line, column }: Pick<ReportedError, 'line' | 'column'>) => `${line}:${column}`
+  const positions = new Map<string, Position | undefined>(errors.map((error) => [keyOf(error), undefined]))
+  const visit = (container: Json, outer: Position): void => {
+    for (const [name, member] of membersOf(container)) {
+      const position = positionIn(outer, name, member.value)
+      const key = keyOf(placeOf(member))
+      // An anchor can stand outside of the entities that use it.
+      if (positions.has(key) && !positions.get(key)?.entity) positions.set(key, position)
+      visit(member.value, position)
+    }
+  }
+  visit(root, { path: [] })
+  return errors.flatMap((error) => {
+    const position = positions.get(keyOf(error))
+    return position ? [{ ...position, error }] : []
+  })
+}
+
+function positionIn({ path: outer, entity }: Position, name: string | number, value: Json): Position {
+  const path = [...outer, name]
+  const isListed = outer.length === (entity?.path.length ?? 0) + 1 && kinds.includes(String(outer.at(-1)))
+  return { path, entity: isListed && typeof name === 'number' && isObject(value) ? { path, value } : entity }
+}
+
+function nest(located: readonly Located[]): JsonObject {
   const fields: Fields = {}
-  for (const { line, field, message } of errors) {
-    const paths = byLine.get(line ?? 0)
-    if (!paths) continue
-    const steps = (field?.match(/[^.[\]]+/g) ?? []).map((step) => (/^\d+$/.test(step) ? Number(step) : step))
-    const isIt = (path: Path) => steps.length > 0 && path.slice(-steps.length).join() === steps.join()
-    const entity = paths.find((path) => typeof path.at(-1) === 'number') ?? (paths[0] as Path)
-    put(fields, paths.find(isIt) ?? [...entity, ...(steps.length > 0 ? steps : ['@entity', 0])], message)
+  for (const { path, entity, error } of located) {
+    const steps = error.field?.match(/[^.[\]]+/g)?.map((step) => (/^\d+$/.test(step) ? Number(step) : step))
+    const start = entity?.path ?? (steps ? [] : path)
+    put(fields, [...start, ...(steps ?? ['@entity', 0])], messageOf(error))
   }
   return fields as JsonObject
 }
 
-/** Where the members of maps and lists begin, outer ones first. */
-function* placesIn(node: unknown, path: Path = []): Iterable<readonly [offset: number, Path]> {
-  if (!isCollection(node)) return
-  for (const [at, item] of node.items.entries()) {
-    const [start, value] = isPair(item) ? [item.key, item.value] : [item, item]
-    const inner = [...path, isMap(node) && isScalar(start) ? String(start.value) : at]
-    const { range } = (start ?? {}) as { readonly range?: readonly number[] }
-    if (range) yield [range[0] as number, inner]
-    yield* placesIn(value, inner)
+function flatten({ path, value }: NonNullable<Position['entity']>, located: readonly Located[]): JsonObject {
+  const holdsEntities = (name: string, list: Json) =>
+    kinds.includes(name) && Array.isArray(list) && list.some(isObject)
+  const { name, id, tags } = value
+  return {
+    entity_type: String(path.at(-2)).replace(/s$/, ''),
+    ...(typeof name === 'string' && { entity_name: name }),
+    ...(typeof id === 'string' && { entity_id: id }),
+    ...(Array.isArray(tags) && { entity_tags: tags }),
+    entity: Object.fromEntries(Object.entries(value).filter((member) => !holdsEntities(...member))),
+    errors: located.map(({ error }) => ({
+      ...(error.field ? { type: 'field', field: error.field } : { type: 'entity' }),
+      message: messageOf(error),
+    })),
   }
+}
+
+/** One error stands for all plugins that the gateway lacks, so its place does not tell which they are. */
+function messageOf({ code, entity, message }: ReportedError): string {
+  return code === 'not-supported' ? `${entity}: ${message}` : message
 }
 
 function put(fields: Fields, path: Path, message: string): void {
@@ -45,8 +104,9 @@ function put(fields: Fields, path: Path, message: string): void {
     if (Array.isArray(at)) while (at.length < Number(step)) at.push(null)
     if (depth === path.length - 1) at[step] ??= message
     else {
-      if (typeof at[step] !== 'object' || at[step] === null)
-        at[step] = (typeof path[depth + 1] === 'number' ? [] : {}) as Fields
+      // Names come from the file, and one can be `__proto__`.
+      if (!Object.hasOwn(at, step) || typeof at[step] !== 'object' || at[step] === null)
+        setMember(at as Record<string, Json>, String(step), typeof path[depth + 1] === 'number' ? [] : {})
       at = at[step] as Fields
     }
   }

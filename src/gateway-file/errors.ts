@@ -6,6 +6,7 @@ export interface FaultPlace {
   readonly file: string
   /** Absent for the file as a whole, which the message then names. */
   readonly line?: number
+  readonly column?: number
   /** As people call it: `route orders-write`. */
   readonly entity?: string
   /** For example `paths[1]`. */
@@ -22,8 +23,8 @@ export abstract class FileFault extends TroopError {
 
   toJSON(): ReportedError {
     const { code, message, hint = null } = this
-    const { file, line = null, entity = null, field = null } = this.place
-    return { code, message, hint, file, line, entity, field }
+    const { file, line = null, column, entity = null, field = null } = this.place
+    return { code, message, hint, file, line, ...(column !== undefined && { column }), entity, field }
   }
 
   override toString(): string {

@@ -10,6 +10,7 @@ export interface TextFile {
 export interface Place {
   readonly file: string
   readonly line: number
+  readonly column: number
 }
 
 /** A value with its place. */
@@ -86,5 +87,6 @@ export function isSame(one: Member, other: Member | undefined): boolean {
 }
 
 export function placeOf({ file, offset }: Pick<Member, 'file' | 'offset'>): Place {
-  return { file: file.name, line: file.lines.linePos(offset).line }
+  const { line, col: column } = file.lines.linePos(offset)
+  return { file: file.name, line, column }
 }

@@ -32,7 +32,10 @@ const flags = [
   '--no-turbofan',
   // In MB. 20,000 entities that all change take 300, and little of that is garbage.
   '--initial-old-space-size=300',
-  '--max-old-space-size=768',
+  // The YAML library takes 1.4 GB for a file of 16 MB with an anchor. With so high a limit, V8 would let the heap
+  // quadruple between two collections.
+  '--max-old-space-size=4096',
+  '--heap-growing-percent=50',
   '--max-semi-space-size=8',
 ]
 
@@ -95,7 +98,7 @@ class ConfigurationProcess {
         }),
       export: (tags, format) => untilEnd(rpc.call('export', tags, format)),
       exportApis: () => untilEnd(rpc.call('exportApis')),
-      errorFields: (text, errors) => untilEnd(rpc.call('errorFields', text, errors)),
+      errorFields: (...args) => untilEnd(rpc.call('errorFields', ...args)),
     }
   }
 

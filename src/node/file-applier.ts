@@ -1,7 +1,7 @@
 // Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files change.
 import { createHash } from 'node:crypto'
 import { readAppliedFile } from '../admin/applied-file.ts'
-import { createRun, type RunApart } from '../admin/configuration-service.ts'
+import { charactersOf, createRun, type RunApart } from '../admin/configuration-service.ts'
 import type { LogView } from '../admin-server/log-view.ts'
 import {
   type ConfigurationRequest,
@@ -142,7 +142,7 @@ export class FileApplier {
     this.#digest = digest
     const model = new GatewayModel({ plugins: plugins(), clock, random })
     const run = createRun({ model, clock, random, store, runApart })
-    const characters = texts.reduce((sum, { length }) => sum + length, 0)
+    const characters = charactersOf(request.files)
     for (let attempt = 1; ; attempt++) {
       const before = await readAppliedFile(store)
       const apply = run(characters, (service) => service.apply(request, actor, { before, digest, node }))

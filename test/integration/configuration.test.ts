@@ -233,7 +233,13 @@ consumers:
         code: 'file-invalid',
         message: 'neither the file nor the gateway has route nowhere',
         hint: null,
-        ...{ file: 'kong.yml', line: 19, entity: 'plugin greeter on route nowhere', field: 'route' },
+        ...{
+          file: 'kong.yml',
+          line: 19,
+          column: 3,
+          entity: 'plugin greeter on route nowhere',
+          field: 'route',
+        },
       },
     ])
     for (const empty of ['', '_format_version: "3.0"\n', '{}'])
@@ -253,6 +259,58 @@ consumers:
       consumers: [null, { custom: 'unknown field' }],
     })
     expect((await ask('GET', '/services')).body.data).to.have.length(1)
+  })
+
+  describe('at POST /config', () => {
+    it('name the plugin that the gateway lacks, and the field that is unknown', async () => {
+      const { body } = await ask('POST', '/config', `${file}  nick: a\nplugins: [{name: ask-porter}]`)
+      const lacking = 'plugin ask-porter: this gateway does not have it'
+      expect(body.message).to.equal(
+        `declarative config is invalid: config:18: consumer ann, nick: unknown field; config:19: ${lacking}`,
+      )
+      expect(body.fields.plugins).to.deep.equal([{ '@entity': [lacking] }])
+    })
+
+    it('have their errors by entity with flatten_errors, also in one line of JSON', async () => {
+      const wrong = { name: 'b', paths: ['nope'], tags: ['team'] }
+      const routes = [
+        { name: 'a', paths: ['/a'] },
+        { ...wrong, plugins: [{ name: 'greeter' }] },
+      ]
+      const sent = { _format_version: '3.0', other: 1, services: [{ host: 'h', routes }] }
+      const { body } = await ask('POST', '/config?flatten_errors=1', sent)
+      const message = 'should start with: / (fixed path) or ~/ (regex path), got "nope"'
+      expect(body.flattened_errors).to.deep.equal([
+        {
+          ...{ entity_type: 'route', entity_name: 'b', entity_tags: ['team'], entity: wrong },
+          errors: [{ type: 'field', field: 'paths[0]', message }],
+        },
+      ])
+      expect(body.fields).to.deep.equal({ other: 'unknown field' })
+    })
+
+    it('report a field of any name without changing other objects', async () => {
+      const { body } = await ask('POST', '/config', `${file}  __proto__.stray: 1`)
+      expect(JSON.stringify(body.fields)).to.equal('{"consumers":[{"__proto__":{"stray":"unknown field"}}]}')
+      expect({}).to.not.have.property('stray')
+    })
+
+    it('get 304 with check_hash, unless someone has changed the gateway', async () => {
+      const post = async () =>
+        (await fetch(`${admin.origin}/config?check_hash=1`, { method: 'POST', body: file })).status
+      await post()
+      expect(await post()).to.equal(304)
+      await ask('PATCH', '/services/orders', { retries: 1 })
+      expect(await post()).to.equal(201)
+    })
+  })
+
+  it('can be as large as validate allows', async () => {
+    const padded = (megabytes: number) => `${file}# ${'x'.repeat(megabytes * 2 ** 20)}\n`
+    expect((await change('plan', padded(15))).status).to.equal(200)
+    expect((await change('plan', padded(16))).told.errors[0]?.message).to.equal(
+      'kong.yml is larger than 16 MB',
+    )
   })
 
   describe('with what the gateway lacks', () => {
@@ -460,7 +518,7 @@ vaults: [{name: env, prefix: safe, config: {prefix: APP_}, tags: [g]}]
           code: 'rows-changed',
           message: "the plan is out of date: already exists with value 'orders'",
           hint: 'run the command again for a new plan',
-          ...{ file: 'kong.yml', line: 3, entity: 'service orders', field: 'name' },
+          ...{ file: 'kong.yml', line: 3, column: 3, entity: 'service orders', field: 'name' },
         },
       ],
     ])

@@ -154,6 +154,10 @@ describe('files that a node applies', () => {
     await write(fileOf(...Array.from({ length: 2000 }, (_, i) => `many-${i}`)))
     expect(await logger.next('files applied')).to.include({ create: 2000, delete: 1 })
     expect(runs).to.equal(1)
+    // A short text can stand for much, by aliases.
+    await write(`${fileOf('a')}\n_ignore: [&text x, ${Array(20).fill('*text')}]`)
+    await logger.next('files applied')
+    expect(runs).to.equal(2)
   })
 
   it('write nothing if nothing differs', async () => {

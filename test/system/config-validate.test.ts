@@ -73,6 +73,7 @@ teams/a.yaml:2: plugin mine: this gateway does not have it
         hint: null,
         file: 'stdin',
         line: 4,
+        column: 12,
         entity: 'plugin mine',
         field: 'config.size',
       },

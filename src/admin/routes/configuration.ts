@@ -17,7 +17,13 @@ import {
 import { type ConfigurationRequest, configurationRequest } from '../../base/configuration-change.ts'
 import { isObject, type Json } from '../../base/json.ts'
 import { decodeText } from '../../base/text.ts'
-import { type ConfigurationResult, createRun, type ServiceOptions } from '../configuration-service.ts'
+import { describeFault } from '../../gateway-file/errors.ts'
+import {
+  type ConfigurationResult,
+  charactersOf,
+  createRun,
+  type ServiceOptions,
+} from '../configuration-service.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 
@@ -52,6 +58,9 @@ const report = objectOf({
 const described = jsonResponse('What changes', report)
 const refused = 'The files have errors, which are in `errors`; nothing was changed'
 
+/** A file has up to 16 MB, and escapes in JSON can double that. */
+const bodyBytesMax = 40 * 2 ** 20
+
 export function configurationRoutes(options: ServiceOptions & DeliveryOptions): readonly Route[] {
   const run = createRun(options)
 
@@ -69,6 +78,7 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
       path: '/config/plan',
       summary: 'What would change if the gateway were as files say; changes nothing',
       body: { json: request, form: request },
+      bodyBytesMax,
       responses: { 200: described, 400: refused },
       async handle(ctx) {
         const asked = await readRequest(ctx)
@@ -80,6 +90,7 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
       path: '/config/apply',
       summary: 'Makes the gateway what files say, all or nothing',
       body: { json: request, form: request },
+      bodyBytesMax,
       responses: { 200: described, 400: refused, 409: 'The plan is out of date; nothing was changed' },
       async handle(ctx) {
         sendResult(ctx, await apply(ctx, await readRequest(ctx)))
@@ -117,24 +128,42 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
       path: '/config',
       summary: 'Replaces the whole configuration by a file, as Kong without a database does',
       body: { json: objectOf({}, { config: text }), form: objectOf({}, { config: text }) },
-      responses: { 201: described, 400: 'The file has errors; nothing was changed' },
+      bodyBytesMax,
+      parameters: [
+        queryParameter('check_hash', '1 for status 304 if nothing changes', text),
+        queryParameter('flatten_errors', '1 for errors by entity, in `flattened_errors`', text),
+      ],
+      responses: {
+        201: described,
+        304: { description: 'With `check_hash`: the gateway is as the file says already' },
+        400: 'The file has errors; nothing was changed',
+      },
       async handle(ctx) {
+        const { check_hash, flatten_errors } = queryOf(ctx)
         const text = await readFile(ctx)
         const files = [{ name: 'config', text }]
         const result = await apply(ctx, configurationRequest.parse({ files, prune: true }))
-        const { errors } = result.report
-        if (errors.length === 0) return sendResult(ctx, result, 201)
-        const message = `declarative config is invalid: ${errors.map(({ message }) => message).join('; ')}`
-        const fields = await run(text.length, (service) => service.errorFields(text, errors))
-        const error = { code: 14, name: 'invalid declarative configuration', message, fields }
+        const { errors, outcome } = result.report
+        // A hash of the text would overlook what others have written since.
+        const isSame = outcome === 'unchanged' && isOn(check_hash)
+        if (errors.length === 0) return sendResult(ctx, result, isSame ? 304 : 201)
+        const message = `declarative config is invalid: ${errors.map(describeFault).join('; ')}`
+        const fields = await run(charactersOf(files), (service) =>
+          service.errorFields(text, errors, isOn(flatten_errors)),
+        )
+        const error = { code: 14, name: 'invalid declarative configuration', message, ...fields }
         send(ctx, statusOf(result.report), { ...error, errors })
       },
     },
   ]
 }
 
+function isOn(parameter: string | undefined): boolean {
+  return parameter === '1' || parameter === 'true'
+}
+
 async function readRequest(ctx: RouterContext): Promise<ConfigurationRequest> {
-  const { input } = await readInput(ctx)
+  const { input } = await readInput(ctx, bodyBytesMax)
   const { data, error } = configurationRequest.safeParse(input)
   if (data) return data
   throw badRequest(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
@@ -143,10 +172,10 @@ async function readRequest(ctx: RouterContext): Promise<ConfigurationRequest> {
 /** The file is the body, or its member `config`. */
 async function readFile(ctx: RouterContext): Promise<string> {
   if (/^(multipart\/form-data|application\/x-www-form-urlencoded)/i.test(ctx.get('Content-Type'))) {
-    const { config } = (await readInput(ctx)).input
+    const { config } = (await readInput(ctx, bodyBytesMax)).input
     return typeof config === 'string' ? config : ''
   }
-  const body = decodeText(await readBody(ctx.req))
+  const body = decodeText(await readBody(ctx.req, bodyBytesMax))
   if (body === undefined) throw badRequest('The body is not UTF-8')
   const config = configOf(body)
   return typeof config === 'string' ? config : body
@@ -163,7 +192,7 @@ function configOf(body: string): Json | undefined {
 
 function lengthOf({ files, api_tokens }: ConfigurationRequest): number {
   if (api_tokens) return Number.POSITIVE_INFINITY
-  return files.reduce((sum, { text }) => sum + text.length, 0)
+  return charactersOf(files)
 }
 
 /** Puts the changes into the report as the text that they are. */
