@@ -178,7 +178,13 @@ export const settings = {
     type: 'file',
     defaultText: "only the system's, or Node's if the system has none",
     reload: true,
-    help: 'Certificates (PEM) of additional authorities for HTTPS upstreams.',
+    help: 'Certificates (PEM) of additional authorities for HTTPS upstreams, and for the servers of plugins: Redis, LDAP and log receivers.',
+  },
+  'proxy.log_receiver_verify': {
+    type: 'boolean',
+    default: false,
+    reload: true,
+    help: 'Verifies certificate and name of the receivers of http-log and tcp-log. With `false`, anyone on the network path can read the records.',
   },
   'proxy.upstream_spares': {
     type: 'ignored',

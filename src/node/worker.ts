@@ -190,6 +190,8 @@ class ProxyWorker implements WorkerMethods {
         ...{ logger, clock: systemClock, random: systemRandom },
         nodeId: () => Buffer.from(this.#setup.nodeId).toString(),
         ...{ counters: this.#counting, writer: this.#writer, series: this.#series },
+        authorities: upstreamTls.authorities,
+        verifiesLogReceivers: config['proxy.log_receiver_verify'],
         responseCache: new SharedCache(this.#setup.responseCache),
       },
       outbound: new HttpOutbound({

@@ -59,6 +59,10 @@ export interface PluginHost {
   readonly responseCache?: SharedCache
   /** As `GET /` of the Admin API shows it; undefined outside of a node. */
   readonly nodeId?: () => string
+  /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
+  readonly authorities?: string | undefined
+  /** The setting `proxy.log_receiver_verify`. */
+  readonly verifiesLogReceivers?: boolean
 }
 
 export interface SeriesWriter {

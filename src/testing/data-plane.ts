@@ -6,7 +6,14 @@ import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'
 import { LocalCounters, localCountersBuffer } from '../node/counters/local-counters.ts'
 import { routePlugins } from '../node/plugins.ts'
-import { type Counters, definePlugin, type LogRecord, type Plugin, type Writer } from '../plugins/plugin.ts'
+import {
+  type Counters,
+  definePlugin,
+  type LogRecord,
+  type Plugin,
+  type PluginHost,
+  type Writer,
+} from '../plugins/plugin.ts'
 import { SeriesTable } from '../plugins/prometheus/series-table.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'
@@ -42,6 +49,8 @@ export interface DataPlaneOptions {
   readonly counting?: Counters | undefined
   /** Writer of plugins. Default: `noWriter`. */
   readonly writer?: Writer | undefined
+  /** Decides which servers plugins trust. */
+  readonly trust?: Pick<PluginHost, 'authorities' | 'verifiesLogReceivers'> | undefined
   /** Adds a TLS listener. */
   readonly tls?: TlsOptions | undefined
 }
@@ -93,6 +102,7 @@ export class DataPlane {
         counters: options.counting ?? countersOf(pluginClock, logger),
         writer: options.writer ?? noWriter,
         series: this.series,
+        ...options.trust,
       },
       outbound: this.outbound,
       trustedIps: options.trustedIps ?? [],

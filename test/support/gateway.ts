@@ -8,13 +8,15 @@ import type { HttpInbound } from '../../src/proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../src/proxy/inbound/limits.ts'
 import type { TlsOptions } from '../../src/proxy/inbound/tls-server.ts'
 import type { HttpOutboundOptions } from '../../src/proxy/outbound/http-outbound.ts'
-import { DataPlane } from '../../src/testing/data-plane.ts'
+import { DataPlane, type DataPlaneOptions } from '../../src/testing/data-plane.ts'
 import { certificate, certificateKey } from './certificate.ts'
 import { fairClock } from './fair-clock.ts'
 import type { Lane } from './lanes.ts'
 
 export interface TestGatewayOptions {
   readonly plugins?: readonly Plugin[]
+  /** Default: `fairClock`. */
+  readonly clock?: Clock
   /** Clock of plugins. Default: `fairClock`, as for the rest. */
   readonly pluginClock?: Clock
   readonly trustedIps?: readonly string[]
@@ -35,6 +37,8 @@ export interface TestGatewayOptions {
   readonly counting?: Counters
   /** Writer of plugins. By default it finds no rows. */
   readonly writer?: Writer
+  /** Decides which servers plugins trust. */
+  readonly trust?: DataPlaneOptions['trust']
   /** Options of the TLS listener. Default: the certificate of the tests. */
   readonly tls?: Partial<TlsOptions>
 }

@@ -4,6 +4,7 @@ import type { FieldVerdict } from '../../entities/define.ts'
 import { maskPath } from '../../entities/masks.ts'
 import { HttpSender } from '../../plugins/http-log/http-sender.ts'
 import { definePlugin } from '../../plugins/plugin.ts'
+import { receiverTls } from '../../plugins/receiver-tls.ts'
 import { connectionFields, connectionTimes, sendRecords } from '../../plugins/record-queues.ts'
 
 export const httpLog = definePlugin({
@@ -28,7 +29,7 @@ export const httpLog = definePlugin({
         ...{ endpoint: config.http_endpoint, method: config.method, ...connectionTimes(config) },
         headers: ['Host', new URL(config.http_endpoint).hostname, 'Content-Type', 'application/json'],
       }),
-      (options) => new HttpSender(options),
+      (options) => new HttpSender(options, () => receiverTls(host)),
     ),
 })
 

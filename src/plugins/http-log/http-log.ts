@@ -9,6 +9,7 @@ import { headerValue } from '../identity.ts'
 import { definePlugin } from '../plugin.ts'
 import { queueFields, queueOptions } from '../queue-fields.ts'
 import { connectionTimeFields } from '../receiver-fields.ts'
+import { receiverTls } from '../receiver-tls.ts'
 import { connectionTimes, sendRecords } from '../record-queues.ts'
 import { fieldName, forAllProtocols } from '../schema-fields.ts'
 import { HttpSender } from './http-sender.ts'
@@ -59,7 +60,7 @@ export const httpLog = definePlugin({
         ...connectionTimes(config),
         queue: queueOptions(config),
       }),
-      (options) => new HttpSender(options),
+      (options) => new HttpSender(options, () => receiverTls(host)),
       recordText,
     ),
 })

@@ -3,6 +3,7 @@ import type { Agent, ClientRequest } from 'node:http'
 import https from 'node:https'
 import { isIP } from 'node:net'
 import { unescape as decode } from 'node:querystring'
+import type { ConnectionOptions } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
@@ -33,12 +34,15 @@ export class HttpSender implements RecordSender {
   readonly #options: HttpSenderOptions
   readonly #endpoint: URL
   readonly #agent: Agent
+  readonly #tls: () => ConnectionOptions
   readonly #requests = new Set<ClientRequest>()
   #closed = false
 
-  constructor(options: HttpSenderOptions) {
+  /** @param tls  is only called for an encrypted endpoint */
+  constructor(options: HttpSenderOptions, tls: () => ConnectionOptions) {
     const { endpoint, keepaliveMs, queue } = options
     this.#options = options
+    this.#tls = tls
     this.policy = queue
     this.charsKept = queue?.bytesMax
     this.concurrency = !queue || queue.isConcurrent ? requestsMax : 1
@@ -117,10 +121,9 @@ export class HttpSender implements RecordSender {
     const options = { host, method, path, headers, setHost: false, agent }
     if (!isEncrypted(endpoint)) return http.request({ ...options, port: endpoint.port || 80 })
     return https.request({
+      ...this.#tls(),
       ...options,
       port: endpoint.port || 443,
-      // As in Kong: log receivers often have self-signed certificates.
-      rejectUnauthorized: false,
       servername: isIP(host) === 0 ? host : '',
     })
   }

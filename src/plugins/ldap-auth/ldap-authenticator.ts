@@ -1,6 +1,5 @@
 // Checks credentials against LDAP servers, and caches accepted ones for `cache_ttl`.
 import { createHash } from 'node:crypto'
-import { createSecureContext, getCACertificates, rootCertificates, type SecureContext } from 'node:tls'
 import QuickLRU from 'quick-lru'
 import { ageMs, type ClockReading, readClocks } from '../../base/clock.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
@@ -10,6 +9,7 @@ import { FailureLog } from '../failure-log.ts'
 import { KeyedDigest } from '../keyed-digest.ts'
 import { type PluginHost, Refusal } from '../plugin.ts'
 import { boundedMs, connectionTimes } from '../record-queues.ts'
+import { trustedContext } from '../trusted-context.ts'
 import { Directory } from './directory.ts'
 import type { LdapEndpoint } from './directory-connection.ts'
 import { buildDn } from './distinguished-name.ts'
@@ -37,7 +37,6 @@ export class LdapAuthenticator {
   readonly #reported = new WeakSet<JsonObject>()
   readonly #digest: KeyedDigest
   readonly #failures: FailureLog
-  #context: SecureContext | undefined
 
   constructor(host: PluginHost) {
     this.#host = host
@@ -101,21 +100,10 @@ export class LdapAuthenticator {
       ...endpoint,
       keepaliveMs,
       clock,
-      context: () => this.#trustedContext(),
+      context: () => trustedContext(this.#host),
     })
     this.#directories.set(key, directory)
     return directory
-  }
-
-  /** Created on demand: parsing some 100 certificates takes 100 ms. */
-  #trustedContext(): SecureContext {
-    if (!this.#context) {
-      const system = getCACertificates('system')
-      // Minimal containers have no system certificates; Node's are used then.
-      const usual = system.length > 0 ? system : rootCertificates
-      this.#context = createSecureContext({ ca: [...usual, ...getCACertificates('extra')] })
-    }
-    return this.#context
   }
 
   /** Logged once per configuration, since the name sent by a client can be the cause, too. */

@@ -3,6 +3,7 @@ import { flag, record, required, text } from '../../gateway/fields.ts'
 import { customFields, recordText } from '../custom-fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { connectionTimeFields, host, port } from '../receiver-fields.ts'
+import { receiverTls } from '../receiver-tls.ts'
 import { connectionTimes, receiverHost, sendRecords } from '../record-queues.ts'
 import { forAllProtocols } from '../schema-fields.ts'
 import { TcpSender } from './tcp-sender.ts'
@@ -30,9 +31,10 @@ export const tcpLog = definePlugin({
           lineEnd: '\n' as const,
           ...connectionTimes(config),
         },
-        tls: config.tls ? { serverName: config.tls_sni } : undefined,
+        tls: config.tls ? { servername: config.tls_sni ?? undefined } : undefined,
       }),
-      (options) => new TcpSender(options),
+      (options) =>
+        new TcpSender({ ...options, tls: options.tls && { ...options.tls, ...receiverTls(host) } }),
       recordText,
     ),
 })

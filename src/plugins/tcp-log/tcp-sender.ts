@@ -1,7 +1,7 @@
 // Sends records over one TCP connection, one per line, and reconnects after a failure.
 import { once } from 'node:events'
 import { connect, isIP, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { type Address, formatAddress } from '../../base/address.ts'
 import { type Clock, type Timer, withTimeout } from '../../base/clock.ts'
 import type { QueueOptions } from '../queue-fields.ts'
@@ -12,8 +12,8 @@ export interface TcpSenderOptions extends ConnectionTimes {
   readonly host: string
   readonly port: number
   readonly lineEnd: '\n' | '\r\n'
-  /** Encrypts the connection. The receiver's certificate is not verified, as in Kong. */
-  readonly tls?: { readonly serverName: string | null } | undefined
+  /** Encrypts the connection. Default of `servername`: the host. */
+  readonly tls?: ConnectionOptions | undefined
   readonly queue?: QueueOptions
   readonly clock: Clock
 }
@@ -59,7 +59,7 @@ export class TcpSender implements RecordSender {
   async #open(): Promise<Socket> {
     if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
     const { tls } = this.#options
-    const socket = tls ? this.#connectTls(tls.serverName) : connect(this.#address)
+    const socket = tls ? this.#connectTls(tls) : connect(this.#address)
     this.#socket = socket
     for (const event of ['end', 'error', 'close']) socket.on(event, () => this.#dropSocket(socket))
     // Incoming data must be consumed to notice that the receiver closes.
@@ -72,10 +72,10 @@ export class TcpSender implements RecordSender {
     return socket
   }
 
-  #connectTls(serverName: string | null): Socket {
+  #connectTls(tls: ConnectionOptions): Socket {
     const { host } = this.#options
-    const servername = serverName ?? (isIP(host) === 0 ? host : '')
-    return connectTls({ ...this.#address, servername, rejectUnauthorized: false })
+    const servername = tls.servername ?? (isIP(host) === 0 ? host : '')
+    return connectTls({ ...this.#address, ...tls, servername })
   }
 
   get #address(): Address {

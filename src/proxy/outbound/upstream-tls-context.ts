@@ -4,11 +4,10 @@ import {
   type ConnectionOptions,
   createSecureContext,
   type DetailedPeerCertificate,
-  getCACertificates,
-  rootCertificates,
   type SecureContext,
 } from 'node:tls'
 import QuickLRU from 'quick-lru'
+import { trustedAuthorities } from '../../base/authorities.ts'
 import type { ServiceConnection } from '../upstream.ts'
 
 export interface UpstreamTlsContextOptions {
@@ -103,11 +102,8 @@ export class UpstreamTlsContext {
     return createSecureContext(trusted)
   }
 
-  /** Node's list replaces that of a system without one, such as a minimal container. */
   #trustedAuthorities(): string[] {
-    if (this.#service?.authorities) return [...this.#service.authorities]
-    const system = new Set(getCACertificates('system'))
-    const standard = system.size > 0 ? [...system] : [...rootCertificates]
-    return this.#authorities === undefined ? standard : [...standard, this.#authorities]
+    const own = this.#service?.authorities
+    return own ? [...own] : trustedAuthorities(this.#authorities)
   }
 }
