@@ -1,7 +1,10 @@
 // Limits that nodes share in a real Redis, with Kong's nodes, too.
+import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { expect } from 'chai'
 import { Redis } from 'ioredis'
 import { describeError } from '../../src/base/errors.ts'
@@ -148,7 +151,97 @@ describe('policy redis', () => {
     }
   })
 
+  it('takes a timeout of 0 for the default', async () => {
+    await add('rate-limiting', { hour: 20, redis: { timeout: 0 } })
+    for (let left = 19; left > 7; left--) expect(told(await get(0))).deep.equal([200, `${left}`])
+  })
+
+  it('logs the reason of the server for a database that it lacks, and counts in no other', async () => {
+    await add('rate-limiting', { hour: 1, redis: { database: 99 } })
+    expect(told(await get(0))).deep.equal([200, undefined])
+    expect(describeError(nodes[0]?.gateway.lines[0]?.fields.error)).contain('DB index is out of range')
+    expect(await redis.keys('*')).deep.equal([])
+  })
+
+  describe('with a server of its own', () => {
+    let dir: string
+    let own: ServerProcess
+    let client: Redis
+
+    async function start(...flags: string[]): Promise<void> {
+      dir = await mkdtemp(join(tmpdir(), 'troop-redis-'))
+      const usual = ['--save', '', '--bind', '127.0.0.1', '--dir', dir]
+      own = await ServerProcess.start(program, (port) => ['--port', `${port}`, ...usual, ...flags])
+      client = new Redis(own.port)
+    }
+    afterEach(async () => {
+      client.disconnect()
+      await own.stop()
+      await rm(dir, { recursive: true })
+    })
+
+    it('counts on the new primary after a failover, from the first request', async () => {
+      await start()
+      let primary = own.port
+      const address = createServer((socket) =>
+        pipeline(socket, connect(primary, '127.0.0.1'), socket, () => {}),
+      )
+      await once(address.listen(0, '127.0.0.1'), 'listening')
+      const { port } = address.address() as AddressInfo
+      try {
+        await add('rate-limiting', { hour: 5, fault_tolerant: false, redis: { port } })
+        expect(told(await get(0))).deep.equal([200, '4'])
+        await client.replicaof('127.0.0.1', server.port)
+        primary = server.port
+        expect((await get(0)).status).equal(200)
+        expect(await redis.mget(await redis.keys('*'))).deep.equal(['1'])
+      } finally {
+        address.close()
+      }
+    })
+
+    it('does not connect for each request while the address leads to a replica', async () => {
+      await start('--replicaof', '127.0.0.1', `${server.port}`)
+      const connections = async () =>
+        Number(/total_connections_received:(\d+)/.exec(await client.info())?.[1])
+      await add('rate-limiting', { hour: 5, redis: { port: own.port } })
+      expect(told(await get(0))).deep.equal([200, undefined])
+      const before = await connections()
+      for (let i = 0; i < 5; i++) await get(0)
+      expect(await connections()).equal(before)
+      expect(describeError(nodes[0]?.gateway.lines[0]?.fields.error)).contain('READONLY')
+    })
+
+    it('grants exactly the limits of several periods in cluster mode', async () => {
+      await start('--cluster-enabled', 'yes', '--cluster-port', `${await freePort()}`)
+      await client.call('CLUSTER', 'ADDSLOTSRANGE', 0, 16_383)
+      await until(async () => String(await client.call('CLUSTER', 'INFO')).includes('cluster_state:ok'))
+      await add('rate-limiting', { minute: 20, hour: 20, redis: { port: own.port } })
+      for (let i = 0; i < 5; i++) await get(0)
+      clock.advance(60_000)
+      const answers = await Promise.all(Array.from({ length: 60 }, (_, i) => get(i % 2)))
+      expect(answers.filter(({ status }) => status === 200)).length(15)
+      const counts = await Promise.all((await client.keys('*')).map((key) => client.get(key)))
+      // The second minute has taken back what the hour refused.
+      expect(counts).members(['5', '15', '20'])
+    })
+  })
+
   describe('without Redis', () => {
+    for (const [pause, pauseMs] of Object.entries({ short: 1000, long: 120_000 }))
+      it(`counts the first request after an outage that ended in a ${pause} pause`, async () => {
+        const proxy = await TcpProxy.to('127.0.0.1', server.port)
+        proxy.onRequest = (_, connection) => connection.cut()
+        await addTo(0, 'rate-limiting', { hour: 5, fault_tolerant: false, redis: { port: proxy.port } })
+        expect((await get(0)).status).equal(500)
+        proxy.onRequest = () => {}
+        clock.hold(pauseMs)
+        // A connection that is ready starts the timer that closes it.
+        if (pause === 'short') await until(() => clock.pending > 0)
+        expect(told(await get(0))).deep.equal([200, '4'])
+        await proxy.stop()
+      })
+
     it('accepts requests uncounted, or refuses them without fault_tolerant, until Redis is back', async () => {
       const proxy = await TcpProxy.to('127.0.0.1', server.port)
       const config = { hour: 1000, redis: { port: proxy.port, timeout: 1000 } }
@@ -196,6 +289,16 @@ describe('policy redis', () => {
       expect(told(await get(0))).deep.equal([200, '4'])
       await addTo(1, 'rate-limiting', { hour: 5, redis: { ...config, ssl_verify: true } })
       expect(told(await get(1))).deep.equal([200, undefined])
+      const gateway = await new TestGateway({
+        pluginClock: clock,
+        trust: { authorities: certificate },
+      }).start()
+      nodes.push({ gateway, setup: new ModelSetup(route, gateway, upstream) })
+      await addTo(2, 'rate-limiting', {
+        day: 5,
+        redis: { ...config, ssl_verify: true, server_name: 'localhost' },
+      })
+      expect((await get(2)).headers['x-ratelimit-remaining-day']).equal('4')
     } finally {
       delete process.env.TEST_REDIS_PASSWORD
       await safe.stop()

@@ -13,7 +13,7 @@ export const sharedHelp: Help = {
   hide_client_headers: 'send no headers about limits',
   'redis.host': 'server for the policy `redis`',
   'redis.port': 'its port',
-  'redis.timeout': 'ms to wait for it',
+  'redis.timeout': 'ms to wait for it; 0 stands for the default',
   'redis.username redis.password': 'login',
   'redis.database': 'number of the database',
   'redis.ssl redis.ssl_verify': 'use TLS; check the certificate',

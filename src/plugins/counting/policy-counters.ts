@@ -61,7 +61,7 @@ export class PolicyCounters {
 
   #open(redis: RedisSettings, syncSeconds: number): RedisServer {
     const { clock, logger } = this.#host
-    const connection = new RedisConnection(redis, clock)
+    const connection = new RedisConnection(redis, this.#host)
     const counters = new ClusterCounters({
       ...{ clock, logger, count: countInRedis(connection, this.#redisKey, clock) },
       ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),

@@ -1,109 +1,139 @@
-// Runs scripts on a Redis server. It connects when it is first needed, and again after an outage.
+// Runs scripts on a Redis server. It connects when it is first needed, and again after an outage or a failover.
 import type { Redis } from 'ioredis'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
+import type { PluginHost } from '../plugin.ts'
+import { openClient } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
 /** Time between attempts to reach a server that is away. No request waits for them. */
 const retryMs = 1000
 
-/** Connections that are not used for one to two of these periods are closed: their settings may have changed. */
+/** A server that is not used for this long is left alone: the settings may have changed. */
 const idleMs = 60_000
+
+/** Replies of a server that has become a replica. It has changed nothing, so the script can run again. */
+const ofReplica = /\b(?:READONLY|MASTERDOWN)\b/
+
+type Host = Pick<PluginHost, 'clock' | 'authorities'>
 
 export class RedisConnection {
   readonly #settings: RedisSettings
-  readonly #clock: Clock
+  readonly #host: Host
   #client: Promise<Redis> | undefined
-  /** Monotonic time of the last failure to connect, until a connection is ready. */
-  #failedAtMs: number | undefined
+  /** This is set while the server is known to be away. */
+  #outage: Error | undefined
+  /** The error that ended the last connection. */
   #cause: unknown
-  #wasUsed = false
-  #idleTimer: Timer | undefined
+  /** In monotonic time. */
+  #usedAtMs = 0
+  /** Closes an idle connection, or makes the next attempt during an outage. */
+  #timer: Timer | undefined
+  #isStopped = false
 
-  constructor(settings: RedisSettings, clock: Clock) {
+  constructor(settings: RedisSettings, host: Host) {
     this.#settings = settings
-    this.#clock = clock
+    this.#host = host
   }
 
   /** Returns the numbers that the script returns. Fails at once while the server is known to be away. */
   async run(script: string, keys: readonly string[], values: readonly number[]): Promise<readonly number[]> {
-    this.#wasUsed = true
-    if (this.#failedAtMs !== undefined) {
-      if (this.#clock.monotonic() - this.#failedAtMs >= retryMs) this.#client ??= this.#connect()
-      throw this.#awayError()
-    }
-    this.#client ??= this.#connect()
-    const client = await this.#client
-    try {
-      return (await client.eval(script, keys.length, ...keys, ...values)) as number[]
-    } catch (error) {
-      throw client.status === 'ready' ? error : this.#awayError()
+    this.#usedAtMs = this.#host.clock.monotonic()
+    for (let isRepeated = false; ; isRepeated = true) {
+      if (this.#outage) throw this.#outage
+      this.#client ??= this.#connect()
+      const opened = this.#client
+      const client = await opened
+      try {
+        return (await client.eval(script, keys.length, ...keys, ...values)) as number[]
+      } catch (error) {
+        if (!ofReplica.test(describeError(error)))
+          throw client.status === 'ready' ? error : this.#unusable(this.#cause ?? error)
+        // After a failover, the same address leads a new connection to the new primary.
+        this.#close(opened, client)
+        if (isRepeated) throw this.#onStillReplica(error)
+      }
     }
   }
 
   async stop(): Promise<void> {
-    const client = await this.#client
+    this.#isStopped = true
+    this.#timer?.cancel()
+    const client = await this.#client?.catch(() => undefined)
     client?.disconnect()
   }
 
-  async #connect(): Promise<Redis> {
-    // Takes 20 MB per thread, which only users of Redis should pay.
-    const { Redis } = await import('ioredis')
-    const client = new Redis({
-      ...optionsOf(this.#settings),
-      // Version 3 needs Redis 6.
-      protocol: 2,
-      // The reply to it shows that the server works; its port may be open even if it hangs.
-      connectionName: 'troop',
-      disableClientInfo: true,
-      enableReadyCheck: false,
-      // They may have run, and would count twice.
-      autoResendUnfulfilledCommands: false,
-      retryStrategy: null,
-    })
-    let isReady = false
-    client.on('error', (error) => {
+  #connect(): Promise<Redis> {
+    this.#cause = undefined
+    const opened: Promise<Redis> = openClient(this.#settings, this.#host, (error) => {
       this.#cause = error
-      client.disconnect()
-    })
-    client.on('ready', () => {
-      isReady = true
-      this.#failedAtMs = undefined
-      this.#cause = undefined
-      this.#closeWhenIdle(client)
-    })
-    client.on('end', () => {
-      this.#idleTimer?.cancel()
-      this.#client = undefined
-      // A server may close connections that work. The next request then opens another one, and waits for it.
-      if (!isReady) this.#failedAtMs = this.#clock.monotonic()
-    })
-    return client
+    }).then(
+      (client) => {
+        this.#outage = undefined
+        // A server may close connections that work. The next request then opens another one, and waits for it.
+        client.once('end', () => this.#forget(opened))
+        this.#closeWhenIdle(opened, client)
+        return client
+      },
+      (error) => {
+        this.#forget(opened)
+        throw this.#beginOutage(error)
+      },
+    )
+    return opened
   }
 
-  #closeWhenIdle(client: Redis): void {
-    this.#wasUsed = false
-    this.#idleTimer = this.#clock.after(idleMs, () => {
-      if (this.#wasUsed) this.#closeWhenIdle(client)
-      else client.disconnect()
+  #closeWhenIdle(opened: Promise<Redis>, client: Redis): void {
+    this.#after(idleMs, () => {
+      if (this.#isIdle) this.#close(opened, client)
+      else this.#closeWhenIdle(opened, client)
     })
   }
 
-  #awayError(): Error {
+  #close(opened: Promise<Redis>, client: Redis): void {
+    if (opened !== this.#client) return
+    this.#forget(opened)
+    // Unlike `disconnect`, this waits for the replies to the other scripts of the batch.
+    client.quit().catch(() => client.disconnect())
+  }
+
+  #forget(opened: Promise<Redis>): void {
+    if (opened !== this.#client) return
+    this.#client = undefined
+    this.#timer?.cancel()
+  }
+
+  /** Another script may have opened a connection meanwhile, which then decides. */
+  #onStillReplica(error: unknown): unknown {
+    return this.#client ? error : this.#beginOutage(error)
+  }
+
+  /** Without requests the attempts end, and the next request waits for a connection as the first one did. */
+  #beginOutage(cause: unknown): Error {
+    this.#outage = this.#unusable(cause)
+    this.#after(retryMs, () => {
+      if (this.#isIdle) {
+        this.#outage = undefined
+      } else {
+        this.#client = this.#connect()
+        // The failure is kept as the outage, which requests report.
+        this.#client.catch(() => undefined)
+      }
+    })
+    return this.#outage
+  }
+
+  get #isIdle(): boolean {
+    return this.#host.clock.monotonic() - this.#usedAtMs >= idleMs
+  }
+
+  #after(delayMs: number, act: () => void): void {
+    this.#timer?.cancel()
+    if (!this.#isStopped) this.#timer = this.#host.clock.after(delayMs, act)
+  }
+
+  #unusable(cause: unknown): Error {
     const { host, port } = this.#settings
-    const why = this.#cause === undefined ? '' : `: ${describeError(this.#cause)}`
-    return new Error(`Redis at ${host}:${port} does not answer${why}`)
-  }
-}
-
-function optionsOf(settings: RedisSettings) {
-  const { host, port, timeout, username, password, database, ssl, ssl_verify, server_name } = settings
-  return {
-    ...{ host: String(host), port: Number(port), db: database ?? 0 },
-    ...{ connectTimeout: Number(timeout), socketTimeout: Number(timeout) },
-    ...(password && { password, ...(username && { username }) }),
-    ...(ssl && {
-      tls: { rejectUnauthorized: ssl_verify === true, ...(server_name && { servername: server_name }) },
-    }),
+    return new Error(`Redis at ${host}:${port} cannot be used: ${describeError(cause)}`)
   }
 }

@@ -5,10 +5,12 @@ import type { ValuesOf } from '../../gateway/values.ts'
 
 const off = { type: 'boolean', required: false, default: false } as const
 
+export const usualTimeoutMs = 2000
+
 const fields = {
   host: text(),
   port: integer(0, 65_535, { default: 6379 }),
-  timeout: integer(0, 2 ** 31 - 2, { default: 2000 }),
+  timeout: integer(0, 2 ** 31 - 2, { default: usualTimeoutMs }),
   username: text({ referenceable: true }),
   password: text({ referenceable: true, encrypted: true, len_min: 0 }),
   database: { type: 'integer', default: 0 },
