@@ -30,6 +30,8 @@ export interface Plugin {
   readonly addsToRecord?: boolean
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
+  /** Says why a valid configuration for APIs will not do what its author means. A `schema` has `warn` for that. */
+  readonly warnOfConfig?: (config: JsonObject) => string | undefined
   /** A valid configuration, if the defaults alone are not one. */
   readonly example?: JsonObject
   /**

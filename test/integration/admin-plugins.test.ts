@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
+import { cors } from '../../src/kong08/plugins/cors.ts'
 import { encodings, sendAs, startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import type { TestDatabase } from '../support/postgres.ts'
 
@@ -386,6 +387,27 @@ describe('plugin configurations', () => {
       const moved = await admin.json('PATCH', `/plugins/${global.id}`, { api_id: api.id as string })
       expect(moved.body, 'the other way round is fine').to.deep.equal({ ...global, api_id: api.id })
     })
+  })
+})
+
+describe('a doubtful plugin configuration', () => {
+  let admin: TestAdmin
+  before(async () => {
+    admin = await startAdminOnPostgres({ plugins: [cors] })
+  })
+  after(() => admin.stop())
+
+  it('is stored with a warning, until it is corrected', async () => {
+    await admin.json('POST', '/apis', { name: 'api', request_host: 'api.com', upstream_url })
+    const made = await admin.json('POST', '/apis/api/plugins', {
+      name: 'cors',
+      config: { credentials: true },
+    })
+    expect(made.status).to.equal(201)
+    expect(made.headers.get('x-troop-warning')).to.include('browsers block requests with credentials')
+    const config = { origin: 'https://a.test' }
+    const changed = await admin.json('PATCH', `/apis/api/plugins/${made.body.id}`, { config })
+    expect([changed.status, changed.headers.get('x-troop-warning')]).to.deep.equal([200, null])
   })
 })
 

@@ -3,9 +3,11 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { validate } from '../../src/entities/validate.ts'
 import { cors } from '../../src/kong08/plugins/cors.ts'
+import { cors as forRoutes } from '../../src/plugins/cors/cors.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { forEachModel, type Model, ModelSetup } from '../support/models.ts'
+import { pluginWarnings } from '../support/plugin-warnings.ts'
 import { ask, type RawResponse } from '../support/raw-http.ts'
 
 const page = 'http://app.test'
@@ -167,7 +169,36 @@ describe('cors', () => {
       expect(String(exposed).split(',')).include.members(['x-own', 'x-other']).not.include('*')
     })
 
+    it('takes * for the names below a domain, and allows no other', async () => {
+      const origin = 'http://*.example:3000'
+      await add(model.isApi ? { origin } : { origins: [origin] })
+      opinionated()
+      const allowedFor = async (sent: string) => told(await sendFrom(sent))['access-control-allow-origin']
+      for (const sent of ['http://a.example:3000', 'http://a.b.example:3000'])
+        expect(await allowedFor(sent)).equal(sent)
+      for (const host of ['xexample:3000', 'example:3000', 'a.example', 'a.example.test:3000'])
+        expect(await allowedFor(`http://${host}`), host).equal(undefined)
+    })
+
     if (model.isApi) return
+
+    it('takes * for any port, and an origin with a slash or capitals as browsers send it', async () => {
+      await add({ origins: ['http://localhost:*', 'https://App.test/'] })
+      for (const sent of ['http://localhost', 'http://localhost:5173', 'https://app.test'])
+        expect(told(await sendFrom(sent))).include({ 'access-control-allow-origin': sent })
+    })
+
+    it('warns of origins that no browser sends', () => {
+      const right = ['*', 'null', page, 'https://*.a.test', '.*\\.a\\.test']
+      expect(pluginWarnings(forRoutes, { origins: right })).deep.equal([])
+      for (const wrong of [
+        'a.test',
+        'localhost:3000',
+        'https://a.test/app',
+        'https://a.test, https://b.test',
+      ])
+        expect(pluginWarnings(forRoutes, { origins: [wrong] })[0]).include(`no browser sends '${wrong}'`)
+    })
 
     it('takes only an OPTIONS request with an origin and a method for a preflight', async () => {
       await add({})

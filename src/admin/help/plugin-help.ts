@@ -55,7 +55,7 @@ export const pluginHelp: Readonly<Record<string, Help>> = {
   },
   cors: {
     origins:
-      '`*`, origins such as `https://app.example.com`, or regular expressions: for the host if they have no `:`, else for the whole origin. Any origin if not set.',
+      '`*`, origins such as `https://app.example.com` and `https://*.example.com`, or regular expressions: for the host if they have no `:`, else for the whole origin. Any origin if not set.',
     headers: 'request headers that pages may set; any if not set',
     exposed_headers: 'response headers that pages may read in addition to the safelisted ones',
     methods: 'methods that pages may use',

@@ -7,6 +7,7 @@ import { badRequest, notFound } from '../../admin-server/errors.ts'
 import { isStorable } from '../../admin-server/parameters.ts'
 import { send } from '../../admin-server/reply.ts'
 import { actorOf, addressOf, parametersOf } from '../../admin-server/request.ts'
+import { sendWarnings } from '../../admin-server/warning-header.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
@@ -25,7 +26,12 @@ export interface Collection {
   /** Column values set by the path, e.g. `{ api_id }`. They filter the rows and override the body. */
   readonly scope: Filter
   /** Returns the shape to validate a row with these attributes against. Default: the entity's. */
-  readonly shapeOf?: (attributes: JsonObject) => Shape
+  readonly shapeOf?: (attributes: JsonObject) => WarningShape
+}
+
+export interface WarningShape extends Shape {
+  /** Says why a valid row will not do what its author means. */
+  readonly warn?: (row: Row) => string | undefined
 }
 
 export interface CrudOptions extends DeliveryOptions {
@@ -90,13 +96,16 @@ export function createCrud(options: CrudOptions): Crud {
   }
 
   /** @throws 404 if no row was written */
-  const respond = async (ctx: RouterContext, entity: Entity, written: WriteResult): Promise<void> => {
+  const respond = async (ctx: RouterContext, collection: Collection, written: WriteResult): Promise<void> => {
+    const { entity, shapeOf } = collection
     const [first] = written.rows
     if (!first) throw notFound()
     const { operation, row } = first
     await deliver(ctx, written, options)
     if (operation === 'delete') ctx.status = 204
     else {
+      const warning = shapeOf?.(row).warn?.(row)
+      if (warning !== undefined) sendWarnings(ctx, [warning], options.logger)
       const shown = toReply(entity, row)
       ctx.set('ETag', entityTag(shown))
       send(ctx, operation === 'create' ? 201 : 200, shown)
@@ -114,7 +123,7 @@ export function createCrud(options: CrudOptions): Crud {
 
     async create(ctx, collection) {
       const row = check(collection, await draft(ctx, collection), { mode: 'create' })
-      await respond(ctx, collection.entity, await insert(ctx, collection, row))
+      await respond(ctx, collection, await insert(ctx, collection, row))
     },
 
     async put(ctx, collection, primaryKey) {
@@ -123,7 +132,7 @@ export function createCrud(options: CrudOptions): Crud {
       const written = isKeyed
         ? await replaceOrInsert(ctx, collection, given)
         : await insert(ctx, collection, check(collection, given, { mode: 'create' }))
-      await respond(ctx, collection.entity, written)
+      await respond(ctx, collection, written)
     },
 
     async read(ctx, { entity, scope }, where) {
@@ -142,14 +151,15 @@ export function createCrud(options: CrudOptions): Crud {
       }
       const found = { ...where, ...scope }
       const written = await store.write(actorOf(ctx), (rows) => rows.update(entity, found, revise))
-      await respond(ctx, entity, written)
+      await respond(ctx, collection, written)
     },
 
-    async remove(ctx, { entity, scope }, where) {
+    async remove(ctx, collection, where) {
+      const { entity, scope } = collection
       const agree = (current: Row) => checkIfMatch(ctx, toReply(entity, current))
       const found = { ...where, ...scope }
       const written = await store.write(actorOf(ctx), (rows) => rows.remove(entity, found, agree))
-      await respond(ctx, entity, written)
+      await respond(ctx, collection, written)
     },
   }
 }

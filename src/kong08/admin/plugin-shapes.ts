@@ -4,10 +4,11 @@ import type { Fields } from '../../entities/define.ts'
 import type { Shape } from '../../entities/validate.ts'
 import type { Plugin } from '../../plugins/plugin.ts'
 import { plugin } from '../entities/plugin.ts'
+import type { WarningShape } from './crud.ts'
 
 export class PluginShapes {
   readonly table = plugin.name
-  readonly #shapes: ReadonlyMap<string, Shape>
+  readonly #shapes: ReadonlyMap<string, WarningShape>
 
   constructor(plugins: readonly Plugin[]) {
     this.#shapes = new Map(plugins.map((definition) => [definition.name, shapeOfPlugin(definition)]))
@@ -15,7 +16,7 @@ export class PluginShapes {
   }
 
   /** Returns the shape for the plugin `name`. For a plugin that this node does not have, it refuses every row. */
-  readonly shapeOf = ({ name }: JsonObject): Shape => {
+  readonly shapeOf = ({ name }: JsonObject): WarningShape => {
     const text = typeof name === 'string' ? name.trim() : ''
     return text === '' ? plugin : (this.#shapes.get(text) ?? unknownPlugin(text))
   }
@@ -28,7 +29,7 @@ export class PluginShapes {
 
 const unknownPluginFields: Fields = { ...plugin.fields, config: { ...plugin.fields.config, fields: {} } }
 
-function shapeOfPlugin({ perConsumer, config, checkConfig, example }: Plugin): Shape {
+function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example }: Plugin): WarningShape {
   const fields: Fields = {
     ...plugin.fields,
     config: {
@@ -41,9 +42,11 @@ function shapeOfPlugin({ perConsumer, config, checkConfig, example }: Plugin): S
       },
     },
   }
-  if (perConsumer) return { fields }
+  const warn = (row: Row) => warnOfConfig?.(row.config as JsonObject)
+  if (perConsumer) return { fields, warn }
   return {
     fields,
+    warn,
     check: (row) =>
       row.consumer_id == null ? undefined : { message: 'No consumer can be configured for that plugin' },
   }

@@ -1,12 +1,14 @@
 // cors as in Kong 0.8: with one origin, and every OPTIONS request is a preflight.
 import { parseHost } from '../../base/address.ts'
-import type { Json } from '../../base/json.ts'
+import type { Json, JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
 import { parseOrigin } from '../../base/url.ts'
 import type { FieldVerdict } from '../../entities/define.ts'
 import { exposeHeaders, preflightHeaders } from '../../plugins/cors/cors.ts'
+import { chooseOrigin, hasWildcard, type OriginChoice, warnOfOrigin } from '../../plugins/cors/origins.ts'
 import { isFieldName } from '../../plugins/header-field.ts'
 import { headerValue } from '../../plugins/identity.ts'
-import { definePlugin } from '../../plugins/plugin.ts'
+import { definePlugin, type PluginRequest } from '../../plugins/plugin.ts'
 
 const methods = ['HEAD', 'GET', 'POST', 'PUT', 'PATCH', 'DELETE'] as const
 
@@ -51,6 +53,7 @@ export const cors = definePlugin({
       help: 'pass preflight requests to the upstream',
     },
   },
+  warnOfConfig,
   phases: {
     access(request, config) {
       if (request.incoming.method !== 'OPTIONS' || config.preflight_continue) return undefined
@@ -58,7 +61,7 @@ export const cors = definePlugin({
       return {
         status: 204,
         headers: {
-          ...originHeaders(config),
+          ...originHeaders(request, config),
           ...preflightHeaders(request, config),
           'Access-Control-Allow-Methods': allowed,
         },
@@ -66,19 +69,40 @@ export const cors = definePlugin({
     },
     headers({ headers }, config, request) {
       if (request.incoming.method === 'OPTIONS') return
-      for (const [name, value] of Object.entries(originHeaders(config))) headers.set(name, value)
+      headers.remove('Access-Control-Allow-Origin')
+      for (const [name, value] of Object.entries(originHeaders(request, config))) headers.set(name, value)
       exposeHeaders(headers, config)
     },
   },
 })
 
 /** Stored configurations have null for fields that are not set. */
-function originHeaders({ origin, credentials }: { origin?: string | null; credentials: boolean }) {
+interface OriginConfig {
+  readonly origin?: string | null
+  readonly credentials: boolean
+}
+
+function originHeaders({ incoming }: PluginRequest, config: OriginConfig): Record<string, string> {
+  const allowed = originChoice(config)(incoming.headers.get('origin'))
   return {
-    'Access-Control-Allow-Origin': origin ? headerValue(origin) : '*',
-    ...(origin && { Vary: 'Origin' }),
-    ...(credentials && { 'Access-Control-Allow-Credentials': 'true' }),
+    ...(allowed !== undefined && { 'Access-Control-Allow-Origin': allowed }),
+    ...(config.origin && { Vary: 'Origin' }),
+    ...(config.credentials && { 'Access-Control-Allow-Credentials': 'true' }),
   }
+}
+
+const originChoice = memoize(({ origin }: OriginConfig): OriginChoice => {
+  if (origin && hasWildcard(origin)) return chooseOrigin([origin])
+  const allowed = origin ? headerValue(origin) : '*'
+  return () => allowed
+})
+
+/** To name each origin in place of `*` would let every page act with the cookies of its visitors. */
+function warnOfConfig({ origin, credentials }: JsonObject): string | undefined {
+  if (typeof origin === 'string' && origin !== '*') return warnOfOrigin(origin)
+  return credentials
+    ? 'browsers block requests with credentials unless config.origin names an origin'
+    : undefined
 }
 
 /** Kong 0.8 accepts a bare host, which no browser sends. */

@@ -1,14 +1,12 @@
 // Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
-import { describeError } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
-import { Fault } from '../../gateway/fault.ts'
 import { flag, list, record, text } from '../../gateway/fields.ts'
-import { faultOfRegex } from '../../gateway/regex.ts'
 import type { Format } from '../../gateway/schema.ts'
 import { isFieldName } from '../header-field.ts'
-import { compilePattern } from '../pattern.ts'
+import { PerRequest } from '../per-request.ts'
 import { definePlugin, type PluginHeaders, type PluginRequest } from '../plugin.ts'
 import { fieldName, forHttp, notForConsumers } from '../schema-fields.ts'
+import { chooseOrigin, faultOfOrigin, warnOfOrigin } from './origins.ts'
 
 const methods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'] as const
 
@@ -22,7 +20,7 @@ export const cors = definePlugin({
       ...forHttp,
       ...notForConsumers,
       config: record({
-        origins: list(text({ format: origin })),
+        origins: list(text({ format: faultOfOrigin, warn: warnOfOrigin })),
         headers: list(text({ format: fieldNames })),
         exposed_headers: list(text({ format: fieldNames })),
         methods: list(text({ one_of: methods }), { default: methods }),
@@ -36,6 +34,7 @@ export const cors = definePlugin({
   phases: {
     access(request, config) {
       if (!isPreflight(request) || config.preflight_continue) return undefined
+      decided.set(request, true)
       const isPrivate = request.headers.get('access-control-request-private-network') === 'true'
       return {
         status: 200,
@@ -49,6 +48,7 @@ export const cors = definePlugin({
     },
     headers({ headers }, config, request) {
       if (isPreflight(request)) return
+      decided.set(request, true)
       const { Vary: vary, ...others } = originHeaders(request, config)
       headers.remove('Access-Control-Allow-Origin')
       for (const [name, value] of Object.entries(others)) headers.set(name, value)
@@ -57,6 +57,13 @@ export const cors = definePlugin({
     },
   },
 })
+
+const decided = new PerRequest<true>()
+
+/** True if cors has allowed or refused the origin of this request. Later plugins must leave it at that. */
+export function isOriginDecided(request: PluginRequest): boolean {
+  return decided.get(request) === true
+}
 
 function isPreflight({ incoming: { method, headers } }: PluginRequest): boolean {
   return method === 'OPTIONS' && headers.has('origin') && headers.has('access-control-request-method')
@@ -81,44 +88,7 @@ function originHeaders(request: PluginRequest, config: OriginConfig): Record<str
   }
 }
 
-/** Returns the allowed origin for the one that a request names. */
-const originChoice = memoize(({ origins }: OriginConfig): ((sent?: string) => string | undefined) => {
-  const [first = '*', ...others] = origins ?? []
-  if (first === '*' || others.includes('*')) return () => '*'
-  if (others.length === 0 && isPlain(first)) return () => first
-  const texts = new Set([first, ...others].filter(isPlain).map(withoutDefaultPort))
-  const patterns = [first, ...others].filter((entry) => !isPlain(entry)).map(patternOf)
-  return (sent) => {
-    const named = sent === undefined ? '' : withoutDefaultPort(sent)
-    return texts.has(named) || patterns.some((matches) => matches(named)) ? named : undefined
-  }
-})
-
-/** Others are regular expressions. */
-function isPlain(entry: string): boolean {
-  return /^[\w.:/-]+$/.test(entry)
-}
-
-function withoutDefaultPort(text: string): string {
-  return text.replace(/^(http:.*):80$|^(https:.*):443$/, '$1$2')
-}
-
-/** A regular expression without `:` is for the host alone. */
-function patternOf(entry: string): (origin: string) => boolean {
-  const matches = compilePattern(`^(?:${entry})$`)
-  return entry.includes(':') ? matches : (origin) => matches(origin.replace(/^.*?:\/\/|:\d+$/g, ''))
-}
-
-function origin(entry: string): ReturnType<Format> {
-  if (entry === '*' || isPlain(entry)) return undefined
-  try {
-    patternOf(entry)
-    return undefined
-  } catch (error) {
-    const reason = faultOfRegex(entry) === undefined ? `supported: ${describeError(error)}` : 'a valid regex'
-    return new Fault('plugin', `'${entry}' is not ${reason}`)
-  }
-}
+const originChoice = memoize(({ origins }: OriginConfig) => chooseOrigin(origins ?? []))
 
 /** People write a whole list as one entry. */
 function fieldNames(entry: string): ReturnType<Format> {
