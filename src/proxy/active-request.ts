@@ -384,12 +384,20 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
 
   #pipe(response: MutableResponse, reason: string | undefined): void {
     const startPipe = response.preparePipe()
-    this.#sendHead(response, reason)
+    const sendHeadOnce = () => {
+      if (this.#status === undefined) this.#sendHead(response, reason)
+    }
+    if (!response.isHeadHeld) sendHeadOnce()
     this.#bodyTransform = startPipe({
-      write: (chunk) => this.#guard(() => this.#reply.write(chunk)) ?? true,
+      write: (chunk) =>
+        this.#guard(() => {
+          sendHeadOnce()
+          return this.#reply.write(chunk)
+        }) ?? true,
       end: (isWhole) =>
         this.#guard(() => {
           if (!isWhole) this.#abortExchange()
+          sendHeadOnce()
           this.#reply.end()
         }),
       onError: (error) => this.#fail(error),

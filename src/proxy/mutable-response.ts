@@ -12,6 +12,7 @@ export class MutableResponse implements PluginResponse {
   status: number
   readonly headers: Headers
   #isBodyDropped = false
+  #isHeadHeld = false
   #transforms: BodyTransform[] | undefined = undefined
   #originalFields: readonly (string | undefined)[] | undefined
 
@@ -30,7 +31,8 @@ export class MutableResponse implements PluginResponse {
     this.#addTransform({ change })
   }
 
-  pipeBody(pipe: BodyPipe): void {
+  pipeBody(pipe: BodyPipe, { holdsHead = false } = {}): void {
+    this.#isHeadHeld ||= holdsHead
     this.#addTransform({ pipe })
   }
 
@@ -42,6 +44,11 @@ export class MutableResponse implements PluginResponse {
 
   get isBodyDropped(): boolean {
     return this.#isBodyDropped
+  }
+
+  /** True if the head waits for the first chunk of a piped body. */
+  get isHeadHeld(): boolean {
+    return this.#isHeadHeld
   }
 
   get isBodyChanged(): boolean {
@@ -79,7 +86,7 @@ export class MutableResponse implements PluginResponse {
 
   /**
    * Updates the headers for a body that is changed chunk by chunk.
-   * @returns  a function that starts the change, once the head is sent
+   * @returns  a function that starts the change
    * @throws {UpstreamFailed} for an unknown encoding
    */
   preparePipe(): (sink: PipeSink) => PipedResponse {

@@ -1,4 +1,8 @@
+import { once } from 'node:events'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { request } from 'node:http'
+import { createServer, type Http2Server, type Http2Session, type ServerHttp2Stream } from 'node:http2'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -25,10 +29,14 @@ describe('grpc-web', () => {
   })
   beforeEach(() => configure())
 
-  async function configure(config: JsonObject = {}, route: JsonObject = {}): Promise<void> {
+  async function configure(
+    config: JsonObject = {},
+    route: JsonObject = {},
+    port = server.port,
+  ): Promise<void> {
     const { route: id } = await plugin.configure(config)
     const { gateway } = plugin
-    const service = gateway.add('services', { host: '127.0.0.1', port: server.port, protocol: 'grpc' }).id
+    const service = gateway.add('services', { host: '127.0.0.1', port, protocol: 'grpc' }).id
     gateway.add('routes', { id, hosts: ['test'], service, ...route } as Row)
   }
 
@@ -98,6 +106,41 @@ describe('grpc-web', () => {
       'access-control-allow-origin': 'https://app.test',
       'access-control-allow-methods': 'POST',
     })
+  })
+
+  it('allows the headers that a preflight asks for', async () => {
+    const asked = 'authorization,content-type,grpc-timeout'
+    const { headers } = await plugin.send('/', ['Access-Control-Request-Headers', asked], {
+      method: 'OPTIONS',
+    })
+    expect(headers).include({ 'access-control-allow-headers': asked })
+  })
+
+  it('leaves the decision about origins to cors', async () => {
+    const cors = await plugin.setup.add('cors', {
+      origins: ['https://a.test', 'https://c.test'],
+      credentials: true,
+    })
+    const allowed = async (method: string, origin: string) => {
+      const headers = [
+        'Origin',
+        origin,
+        'Content-Type',
+        'application/grpc-web',
+        'Access-Control-Request-Method',
+        'POST',
+      ]
+      const response = await plugin.send('/test.Echo/one', headers, { method, body: frame('a') })
+      return response.headers['access-control-allow-origin']
+    }
+    try {
+      for (const method of ['OPTIONS', 'POST']) {
+        expect(await allowed(method, 'https://a.test')).equal('https://a.test')
+        expect(await allowed(method, 'https://b.test')).equal(undefined)
+      }
+    } finally {
+      plugin.setup.remove('plugins', cors)
+    }
   })
 
   it('sends the path that the route leaves only with pass_stripped_path', async () => {
@@ -180,6 +223,94 @@ describe('grpc-web', () => {
       expect([status, headers['grpc-status'], body]).deep.equal([200, '9', ''])
     })
 
+    it('keeps the digits of large integers, and writes floats in their shortest form', async () => {
+      await configure({ proto: await write('numbers.proto', numbers) })
+      const big = '9007199254740993'
+      const given = `{"bigOne":${big},"many":[-${big}],"inner":{"a":{"big_one":${big},"part":0.3}},"boxed":${big},
+        "part":0.1,"parts":[1.1],"boxed_part":0.7,"wide":0.10000000149011612,"free":10000000000000000}`
+      const response = JSON.parse((await post(json, given)).replace('200 ', ''))
+      expect(response).deep.include({ big_one: big, many: [`-${big}`], boxed: big, free: 1e16 })
+      expect(response).deep.include({ part: 0.1, parts: [1.1], boxed_part: 0.7, wide: Math.fround(0.1) })
+      expect(response.inner.a).include({ big_one: big, part: 0.3 })
+    })
+
+    describe('and a service that fails late', () => {
+      let service: Http2Server
+      let respond: (stream: ServerHttp2Stream) => void
+      const sessions: Http2Session[] = []
+
+      before(async () => {
+        service = createServer().on('session', (session) => sessions.push(session))
+        service.on('stream', (stream) => respond(stream.on('error', () => {}).resume()))
+        await once(service.listen(0, '127.0.0.1'), 'listening')
+      })
+      after(() => {
+        for (const session of sessions) session.destroy()
+        service.close()
+      })
+      beforeEach(() => configure({ proto }, {}, (service.address() as AddressInfo).port))
+
+      const head = { ':status': 200, 'content-type': 'application/grpc' }
+      const endWith = (trailers: Record<string, string>, body?: Buffer) => (stream: ServerHttp2Stream) => {
+        stream.respond(head, { waitForTrailers: true })
+        stream.on('wantTrailers', () => stream.sendTrailers(trailers)).end(body ?? '')
+      }
+      const callJson = (method: string) =>
+        plugin.send(`/test.Echo/${method}`, ['Content-Type', json], { method: 'POST', body: '{}' })
+
+      const failures = [
+        ['a call', 'one', undefined],
+        ['a call with a message', 'one', frame('')],
+        ['a stream without messages', 'twice', undefined],
+      ] as const
+      for (const [name, method, message] of failures)
+        it(`tells scripts the status in the trailers of ${name}`, async () => {
+          respond = endWith({ 'grpc-status': '7', 'grpc-message': 'no' }, message)
+          const { headers, body } = await callJson(method)
+          expect(headers).include({ 'grpc-status': '7', 'grpc-message': 'no' })
+          expect([headers['access-control-expose-headers'], body]).deep.equal([
+            'grpc-status,grpc-message',
+            '',
+          ])
+        })
+
+      it('sends the first message of a stream without waiting for the next', async () => {
+        respond = (stream) => {
+          stream.respond(head)
+          stream.write(frame(''))
+        }
+        const headers = { host: 'test', 'content-type': json }
+        const options = { host: '127.0.0.1', port: plugin.gateway.port, method: 'POST', headers }
+        const [response] = await once(request({ ...options, path: '/test.Echo/twice' }).end(), 'response')
+        expect(String((await once(response, 'data'))[0])).equal(greeting())
+        response.destroy()
+      })
+
+      it('does not take a missing status for success', async () => {
+        respond = endWith({ 'x-other': 'a' })
+        expect((await call('one', 'a')).decoded).include('grpc-status:2\r\n')
+      })
+
+      it('passes on a response that is not gRPC', async () => {
+        respond = (stream) => {
+          stream.respond({ ':status': 503, 'content-type': 'text/plain' })
+          stream.end('no healthy upstream')
+        }
+        for (const type of [json, 'application/grpc-web'])
+          expect(await post(type, '')).equal('503 no healthy upstream')
+      })
+
+      it('responds 502 to a call that breaks off before its message', async () => {
+        respond = (stream) => {
+          stream.respond(head)
+          stream.write(frame('abc').subarray(0, 6), () => stream.destroy(new Error('broken')))
+        }
+        const { status, body } = await callJson('one')
+        expect(status).equal(502)
+        expect(body).include('upstream')
+      })
+    })
+
     it('refuses what is no message, and unknown methods', async () => {
       expect(await post(json, '{"name":1}')).equal('400 .test.Person.name: expected string: 1')
       expect(await post(json, '{')).match(/^400 .*JSON/)
@@ -251,6 +382,18 @@ const echo = `
     rpc one (Person) returns (Greeting) { option (google.api.http) = { post: "/one" body: "*" }; }
     rpc twice (Person) returns (stream Greeting);
     rpc fail (Person) returns (Greeting);
+  }`
+
+const numbers = `
+  syntax = "proto3";
+  package test;
+  import "google/protobuf/struct.proto";
+  import "google/protobuf/wrappers.proto";
+  service Echo { rpc one (Numbers) returns (Numbers); }
+  message Numbers {
+    uint64 big_one = 1; repeated sint64 many = 2; map<string, Numbers> inner = 3; google.protobuf.Int64Value boxed = 4;
+    float part = 5; repeated float parts = 6; google.protobuf.FloatValue boxed_part = 7; double wide = 8;
+    google.protobuf.Value free = 9;
   }`
 
 const fields = `

@@ -3,13 +3,14 @@ import { isAbsolute } from 'node:path'
 import { memoize } from '../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../gateway/fault.ts'
 import { record, text } from '../../gateway/fields.ts'
+import { isOriginDecided } from '../cors/cors.ts'
 import { PerRequest } from '../per-request.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest } from '../plugin.ts'
 import { pathAndQuery } from '../request-target.ts'
 import { forAllProtocols } from '../schema-fields.ts'
 import { removeType, withoutType } from '../untyped-answers.ts'
 import { type JsonMethods, readMethods } from './json-methods.ts'
-import { WebCall, type WebFormat } from './web-call.ts'
+import { exposeStatus, WebCall, type WebFormat } from './web-call.ts'
 
 export const grpcWeb = definePlugin({
   name: 'grpc-web',
@@ -32,7 +33,7 @@ export const grpcWeb = definePlugin({
   phases: {
     access(request, config): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
       const { incoming, headers } = request
-      if (incoming.method === 'OPTIONS') return preflight
+      if (incoming.method === 'OPTIONS') return preflight(request)
       const type = incoming.headers.get('content-type')?.split(';', 1)[0]?.trim().toLowerCase() ?? ''
       // The route may serve other clients as well.
       if (type === 'application/grpc' || type === 'application/grpc+proto') return undefined
@@ -49,15 +50,12 @@ export const grpcWeb = definePlugin({
     },
     headers(response, config, request) {
       const { headers } = response
-      headers.set('Access-Control-Allow-Origin', config.allow_origin_header ?? '*')
+      if (!isOriginDecided(request))
+        headers.set('Access-Control-Allow-Origin', config.allow_origin_header ?? '*')
       removeType(response, config, request)
       const call = calls.get(request)
-      if (!call?.isAnswered) return
-      headers.set('Content-Type', call.type)
-      headers.remove('trailer')
-      // Without a last frame, the status of a failed call is in the head.
-      if (call.format.hasFrames) for (const name of ['grpc-status', 'grpc-message']) headers.remove(name)
-      response.pipeBody((body) => call.encode(body))
+      if (call?.takeResponse()) call.translate(response)
+      else if (request.incoming.method !== 'OPTIONS') exposeStatus(headers)
     },
   },
 })
@@ -132,14 +130,18 @@ function refuse(request: PluginRequest, body: string): PluginAnswer {
   return withoutType(request, { status: 400, body })
 }
 
-const preflight: PluginAnswer = {
-  status: 200,
-  body: 'OK',
-  headers: {
-    'Content-Type': 'application/grpc-web-text+proto',
-    'Access-Control-Allow-Methods': 'POST',
-    'Access-Control-Allow-Headers': 'content-type,x-grpc-web,x-user-agent',
-    'grpc-status': '0',
-    'grpc-message': 'OK',
-  },
+/** Calls have their metadata in headers, such as `authorization` and `grpc-timeout`. */
+function preflight({ incoming }: PluginRequest): PluginAnswer {
+  const asked = incoming.headers.get('access-control-request-headers')
+  return {
+    status: 200,
+    body: 'OK',
+    headers: {
+      'Content-Type': 'application/grpc-web-text+proto',
+      'Access-Control-Allow-Methods': 'POST',
+      'Access-Control-Allow-Headers': asked || 'content-type,x-grpc-web,x-user-agent',
+      'grpc-status': '0',
+      'grpc-message': 'OK',
+    },
+  }
 }

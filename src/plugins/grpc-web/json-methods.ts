@@ -1,8 +1,11 @@
 // Translates the messages of a service between JSON and Protocol Buffers.
 import type { IConversionOptions, NamespaceBase, ReflectionObject, Root, Service, Type } from 'protobufjs'
+import { quoteLongIntegers, shortenFloats } from './json-numbers.ts'
 import { readProto } from './proto-file.ts'
 
 export interface JsonMethod {
+  /** True if it can respond with several messages. */
+  readonly isStream: boolean
   /** @throws {Error} if it is not JSON of the method's request */
   encodeRequest(json: string): Uint8Array
   /** @throws {Error} if it is not a response of the method */
@@ -18,14 +21,17 @@ type ProtoJson = typeof import('protobufjs/ext/protojson.js')
 export async function readMethods(path: string): Promise<JsonMethods> {
   const root = await readProto(path)
   const { default: protoJson } = await import('protobufjs/ext/protojson.js')
+  const definitions = definitionsIn(root)
+  for (const type of definitions.filter((each) => 'fieldsArray' in each)) writeFloats(type as Type)
   writeGoogleTypes(root, protoJson)
-  const methods = servicesIn(root).flatMap((service) =>
+  const services = definitions.filter((each) => 'methodsArray' in each) as Service[]
+  const methods = services.flatMap((service) =>
     service.methodsArray.map((method) => {
       const [input, output] = [method.resolvedRequestType as Type, method.resolvedResponseType as Type]
       const translator: JsonMethod = {
+        isStream: method.responseStream === true,
         encodeRequest: (json) =>
-          // Clients may be newer than the file.
-          input.encode(protoJson.fromJsonString(input, json, { ignoreUnknownFields: true })).finish(),
+          input.encode(protoJson.fromJsonString(input, quoteLongIntegers(input, json), fromJson)).finish(),
         decodeResponse: (message) => JSON.stringify(output.toObject(output.decode(message), asJson), exact),
       }
       return [`/${service.fullName.slice(1)}/${method.name}`, translator] as const
@@ -34,6 +40,9 @@ export async function readMethods(path: string): Promise<JsonMethods> {
   if (methods.length === 0) throw new Error(`${path} has no service with methods`)
   return new Map(methods)
 }
+
+/** Clients may be newer than the file. */
+const fromJson = { ignoreUnknownFields: true }
 
 /** As Kong's clients know it: fields have the names of the file, and are there with their default value, too. */
 const asJson: IConversionOptions = { defaults: true, enums: String, bytes: String, longs: BigInt, json: true }
@@ -44,11 +53,16 @@ function exact(_name: string, value: unknown): unknown {
   return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
 }
 
-function servicesIn(parent: NamespaceBase): Service[] {
-  return parent.nestedArray.flatMap((child: ReflectionObject) => {
-    if ('methodsArray' in child) return [child as Service]
-    return 'nestedArray' in child ? servicesIn(child as NamespaceBase) : []
-  })
+function definitionsIn(parent: NamespaceBase): ReflectionObject[] {
+  return parent.nestedArray.flatMap((child) =>
+    'nestedArray' in child ? [child, ...definitionsIn(child as NamespaceBase)] : [child],
+  )
+}
+
+function writeFloats(type: Type): void {
+  if (!type.fieldsArray.some((field) => field.type === 'float')) return
+  const plain = type.setup().toObject
+  type.toObject = (message, options) => shortenFloats(type, plain.call(type, message, options))
 }
 
 const textLike = ['Duration', 'FieldMask', 'ListValue', 'Struct', 'Timestamp', 'Value']
@@ -62,7 +76,10 @@ function writeGoogleTypes(root: Root, { toJson }: ProtoJson): void {
   }
   for (const name of textLike) replace(name, (type) => (message) => toJson(type, message))
   for (const name of boxes)
-    replace(`${name}Value`, (_type, plain) => (message, options) => plain(message, options).value)
+    replace(
+      `${name}Value`,
+      (type, plain) => (message, options) => shortenFloats(type, plain(message, options)).value,
+    )
   replace('Any', (type, plain) => (message, options) => {
     try {
       return plain(message, options)

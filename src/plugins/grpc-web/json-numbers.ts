@@ -1,0 +1,66 @@
+// Keeps the digits of numbers between JSON and Protocol Buffers, where the numbers of JavaScript would change them.
+import type { Field, Type } from 'protobufjs'
+
+/**
+ * Turns the integers of 64-bit fields into texts where a number would be rounded. Both forms are valid.
+ * @throws {SyntaxError} if it is not JSON
+ */
+export function quoteLongIntegers(type: Type, json: string): string {
+  if (!/\d{16}/.test(json)) return json
+  return JSON.stringify(inMessage(type, JSON.parse(json, keepDigits)), (_name, value) =>
+    typeof value === 'bigint' ? Number(value) : value,
+  )
+}
+
+function keepDigits(_name: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
+  return /^-?\d{16,20}$/.test(source) ? BigInt(source) : value
+}
+
+function inMessage(type: Type, message: unknown): unknown {
+  if (/^\.google\.protobuf\.U?Int64Value$/.test(type.fullName)) return quoted(message)
+  if (typeof message !== 'object' || message === null || type.fullName.startsWith('.google.protobuf.'))
+    return message
+  for (const field of type.fieldsArray) {
+    const inner = field.resolvedType
+    const convert = inner && 'fieldsArray' in inner ? (value: unknown) => inMessage(inner, value) : quoted
+    if (!inner && !field.type.endsWith('64')) continue
+    for (const name of new Set([field.name, field.jsonName])) convertMember(message, name, field, convert)
+  }
+  return message
+}
+
+function quoted(value: unknown): unknown {
+  return typeof value === 'bigint' ? String(value) : value
+}
+
+/** Gives the `float` fields of a decoded message their shortest form: 0.1 would be written as 0.10000000149011612. */
+export function shortenFloats<Message extends object>(type: Type, message: Message): Message {
+  for (const field of type.fieldsArray)
+    if (field.type === 'float') convertMember(message, field.name, field, shortestFloat)
+  return message
+}
+
+/** Nine digits tell all floats apart. */
+function shortestFloat(value: unknown): unknown {
+  if (typeof value !== 'number') return value
+  for (let digits = 1; digits <= 9; digits++) {
+    const short = Number(value.toPrecision(digits))
+    if (Math.fround(short) === value) return short
+  }
+  return value
+}
+
+/** Converts the value of a field, or each value of a list or a map. */
+function convertMember(
+  message: object,
+  name: string,
+  field: Field,
+  convert: (value: unknown) => unknown,
+): void {
+  if (!Object.hasOwn(message, name)) return
+  const members = message as Record<string, unknown>
+  const value = members[name]
+  if (!field.repeated && !field.map) members[name] = convert(value)
+  else if (typeof value === 'object' && value !== null)
+    for (const [key, each] of Object.entries(value)) Reflect.set(value, key, convert(each))
+}
