@@ -3,9 +3,11 @@ import type { JsonObject, Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { validate } from '../../src/entities/validate.ts'
 import { requestTransformer } from '../../src/kong08/plugins/request-transformer.ts'
+import { requestTransformer as forRoutes } from '../../src/plugins/request-transformer/request-transformer.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { ModelSetup, route } from '../support/models.ts'
+import { pluginWarnings } from '../support/plugin-warnings.ts'
 import { ask } from '../support/raw-http.ts'
 
 const form = 'application/x-www-form-urlencoded'
@@ -456,10 +458,20 @@ describe('request-transformer for a route', () => {
     expect([status, JSON.parse(body).request_id]).deep.equal([500, headers['x-kong-request-id']])
   })
 
-  it('appends to a JSON text, and replaces a number by the list', async () => {
+  it('keeps a JSON text or number in the list that it appends to', async () => {
     await configure({ append: { body: ['text:b', 'number:b'] } })
     const { seen } = await send('/', ['Content-Type', json], '{"text":"a","number":1}')
-    expect(seen.body).equal('{"text":["a","b"],"number":["b"]}')
+    expect(seen.body).equal('{"text":["a","b"],"number":[1,"b"]}')
+  })
+
+  it('warns of a template that reads a member of a text', () => {
+    const warnings = pluginWarnings(forRoutes, {
+      replace: { uri: '/$(query_params.a.b)' },
+      add: { headers: ['a:$(headers["a.b"])', 'b:$(headers.a.b)'], body: ['a:$(headers.a.b)'] },
+    })
+    expect(warnings.map((warning) => warning.replace(/ reads a member of a text.*/, ''))).deep.equal([
+      ...['config.replace.uri: .b', 'config.add.headers[1]: .b', 'config.add.body[0]: .b'],
+    ])
   })
 
   it('accepts and ignores Connection and Upgrade', async () => {

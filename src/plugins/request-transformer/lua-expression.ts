@@ -1,10 +1,6 @@
 // Lua expressions as templates have them: values of the request, texts and numbers, with operators and the usual methods
 // of strings. They become functions; no Lua runs.
-import { regexOf } from '../../gateway/lua-pattern.ts'
-import { compileProgram } from '../pattern.ts'
-
-/** Undefined is Lua's nil. */
-export type Value = string | number | boolean | undefined
+import { functions, isTrue, textOf, type Value } from './lua-functions.ts'
 
 /** Parts of a request that expressions can read, by name. */
 export interface Tables {
@@ -25,16 +21,23 @@ const supported =
 /** Brackets and `not` within each other, as the stack bears them. */
 const depthMax = 50
 
+export interface ParsedExpression {
+  readonly expression: Expression
+  /** The index after its closing bracket. */
+  readonly end: number
+  /** About parts that are valid, but never give a value. */
+  readonly warnings: readonly string[]
+}
+
 /**
  * Reads the expression that starts at `from`, up to the bracket that closes it.
- * @returns  the expression, and the index after the bracket
  * @throws {SyntaxError}
  */
-export function parseExpression(text: string, from: number): [expression: Expression, end: number] {
+export function parseExpression(text: string, from: number): ParsedExpression {
   const parser = new Parser(text, from)
   const expression = parser.parse()
   parser.expect(')')
-  return [expression, parser.at]
+  return { expression, end: parser.at, warnings: parser.warnings }
 }
 
 const tokens =
@@ -47,6 +50,7 @@ type TokenKind = 'text' | 'number' | 'word' | 'sign'
 
 class Parser {
   at: number
+  readonly warnings: string[] = []
   readonly #text: string
   #depth = 0
 
@@ -128,7 +132,11 @@ class Parser {
         this.expect('(')
         operand = this.#call(name, [operand, ...this.#arguments()])
       } else if (this.#take('.')) {
-        operand = memberOfText(operand, this.#next('word'))
+        const name = this.#next('word')
+        this.warnings.push(
+          `.${name} reads a member of a text, which gives nothing, or 500 if the text is missing; write a name with a dot as in headers["a.b"]`,
+        )
+        operand = memberOfText(operand, name)
       } else {
         return operand
       }
@@ -149,7 +157,11 @@ class Parser {
     const start = this.at
     const word = this.#next('word')
     if (Object.hasOwn(constants, word)) return literal(constants[word])
-    if (word === 'tostring' && this.#take('(')) return this.#call(word, this.#arguments())
+    if (word === 'tostring' && this.#take('(')) {
+      const value = this.parse()
+      this.expect(')')
+      return (tables) => String(value(tables) ?? 'nil')
+    }
     if (word === 'string' && this.#take('.')) {
       const name = this.#next('word')
       this.expect('(')
@@ -187,7 +199,7 @@ class Parser {
   #call(name: string, [subject, ...others]: readonly Expression[]): Expression {
     const make = Object.hasOwn(functions, name) ? functions[name] : undefined
     if (!make || !subject) throw new SyntaxError(`${name} is not supported; ${supported}`)
-    const apply = make(others)
+    const apply = make(others.map(({ constant }) => constant))
     return (tables) => apply(textOf(subject(tables)), ...others.map((other) => other(tables)))
   }
 
@@ -234,52 +246,6 @@ const comparisons: Readonly<Record<string, (left: Value, right: Value) => boolea
   '>': (left, right) => order(left, right) > 0,
 }
 
-type Apply = (text: string, ...others: Value[]) => Value
-
-/** Each gets the arguments behind the text, since patterns are compiled once. */
-const functions: Readonly<Record<string, (others: readonly Expression[]) => Apply>> = {
-  tostring: () => String,
-  lower: () => (text) => text.toLowerCase(),
-  upper: () => (text) => text.toUpperCase(),
-  len: () => (text) => text.length,
-  sub: () => (text, from, to) => part(text, Number(from ?? 1), Number(to ?? -1)),
-  match([pattern]) {
-    const program = programOf(pattern)
-    return (text) => {
-      const matcher = program.matcher(text)
-      if (!matcher.find()) return undefined
-      return matcher.group(matcher.groupCount() > 0 ? 1 : 0) ?? undefined
-    }
-  },
-  find([pattern, , isPlain]) {
-    const plain = isPlain?.constant === true ? String(pattern?.constant) : undefined
-    const program = plain === undefined ? programOf(pattern) : undefined
-    return (text) => {
-      if (!program) return text.indexOf(plain as string) + 1 || undefined
-      const matcher = program.matcher(text)
-      return matcher.find() ? matcher.start() + 1 : undefined
-    }
-  },
-  gsub([pattern]) {
-    const program = programOf(pattern)
-    return (text, _, replacement) => {
-      const matcher = program.matcher(text)
-      // Without groups, `%1` is the whole match as well.
-      const group = (found: readonly string[], digit: number) =>
-        found[digit <= matcher.groupCount() ? digit : 0] ?? ''
-      return matcher.replaceAll((...found: string[]) =>
-        textOf(replacement).replace(/%(.)/gs, (_, char) => (/\d/.test(char) ? group(found, +char) : char)),
-      )
-    }
-  },
-}
-
-/** Clients choose the text, so patterns have to run in linear time. */
-function programOf(pattern: Expression | undefined): ReturnType<typeof compileProgram> {
-  if (typeof pattern?.constant !== 'string') throw new SyntaxError('a pattern has to be a text in quotes')
-  return compileProgram(`(?s)${regexOf(pattern.constant)}`)
-}
-
 /** In Lua, indexing a string gives nil, and indexing another value is an error. */
 function memberOfText(subject: Expression, name: string): Expression {
   return (tables) => {
@@ -293,21 +259,20 @@ function literal(value: Value): Expression {
   return Object.assign(() => value, { constant: value })
 }
 
+const escapes: Readonly<Record<string, string>> = {
+  ...{ a: '\x07', b: '\b', f: '\f', n: '\n' },
+  ...{ r: '\r', t: '\t', v: '\v' },
+}
+
+/** Escapes with numbers stand for bytes, so `\195\164` is one letter in UTF-8. */
 function unquoted(text: string): string {
-  return text
-    .slice(1, -1)
-    .replace(/\\(.)/gs, (_, char) => ({ n: '\n', r: '\r', t: '\t' })[char as 'n'] ?? char)
-}
-
-function isTrue(value: Value): boolean {
-  return value !== undefined && value !== false
-}
-
-/** @throws {TypeError} as Lua does */
-function textOf(value: Value): string {
-  if (typeof value === 'string') return value
-  if (typeof value === 'number') return String(value)
-  throw new TypeError(`a template needs a text, got ${value === undefined ? 'nil' : value}`)
+  const bytes = Buffer.from(text.slice(1, -1))
+    .toString('latin1')
+    .replace(/\\(?:(\d{1,3})|x([\da-fA-F]{2})|(.))/gs, (_, decimal?: string, hex = '', char?: string) => {
+      if (char !== undefined) return escapes[char] ?? char
+      return String.fromCharCode(decimal === undefined ? Number.parseInt(hex, 16) : Number(decimal))
+    })
+  return Buffer.from(bytes, 'latin1').toString()
 }
 
 /** @throws {TypeError} as Lua does */
@@ -316,10 +281,4 @@ function order(left: Value, right: Value): number {
   if (typeof left !== 'string' || typeof right !== 'string')
     throw new TypeError(`a template compares ${typeof left} with ${typeof right}`)
   return left < right ? -1 : Number(left > right)
-}
-
-/** Counts from 1, and from -1 at the end. */
-function part(text: string, from: number, to: number): string {
-  const start = from < 0 ? Math.max(text.length + from, 0) : Math.max(from - 1, 0)
-  return text.slice(start, to < 0 ? Math.max(text.length + to + 1, 0) : to)
 }

@@ -15,8 +15,9 @@ import { type Edits, editsOf, headerEditsOf, mapValues } from '../transforming/e
 import type { Tables } from './lua-expression.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
 import { requestTables } from './request-tables.ts'
-import { encodeForPath, parseTemplate, type Template } from './template.ts'
+import { encodeForUri, parseTemplate, type Template, warnOfTemplate } from './template.ts'
 
+const template = { format: faultOfTemplate, warn: warnOfTemplate }
 const values = { headers: headerPairs(template), querystring: pairs(template), body: pairs(template) }
 
 export const requestTransformer = definePlugin({
@@ -30,7 +31,7 @@ export const requestTransformer = definePlugin({
         http_method: text({ match: new LuaPattern('^%u+$'), format: method }),
         remove: record({ headers: headerNames, querystring: names, body: names }),
         rename: record({ headers: headerRenames, querystring: pairs(), body: pairs() }),
-        replace: record({ uri: text({ format: path, redact: maskUrl }), ...values }),
+        replace: record({ uri: text({ format: path, warn: warnOfTemplate, redact: maskUrl }), ...values }),
         add: record(values),
         append: record(values),
       }),
@@ -67,7 +68,7 @@ const changesOf = memoize((config: JsonObject): ((request: PluginRequest) => Cha
   const parse = (edits: Edits) => mapValues(edits, (text) => parseTemplate(text))
   const headers = parse(headerEditsOf(config))
   const [querystring, body] = [parse(editsOf(config, 'querystring')), parse(editsOf(config, 'body'))]
-  const path = uri ? parseTemplate(uri, encodeForPath) : undefined
+  const path = uri ? parseTemplate(uri, encodeForUri) : undefined
   const fill = (tables: Tables): Changes => {
     const render = (template: Template) => template(tables)
     return {
@@ -75,7 +76,7 @@ const changesOf = memoize((config: JsonObject): ((request: PluginRequest) => Cha
       // People put a blank after the colon.
       headers: mapValues(headers, (template) => headerValue(template(tables).trim())),
       querystring: mapValues(querystring, render),
-      body: { ...mapValues(body, render), dropsNonText: true },
+      body: mapValues(body, render),
     }
   }
   if (JSON.stringify(config).includes('$(')) return (request) => fill(requestTables(request))
@@ -83,7 +84,7 @@ const changesOf = memoize((config: JsonObject): ((request: PluginRequest) => Cha
   return () => changes
 })
 
-function template(value: string): ReturnType<Format> {
+function faultOfTemplate(value: string): ReturnType<Format> {
   try {
     parseTemplate(value)
     return undefined
@@ -95,7 +96,7 @@ function template(value: string): ReturnType<Format> {
 function path(uri: string): ReturnType<Format> {
   if (/^\w+:\/\//.test(uri))
     return new Fault('plugin', `expected a path such as /v2/$(uri_captures.id), got '${uri}'`)
-  return template(uri)
+  return faultOfTemplate(uri)
 }
 
 function method(name: string): ReturnType<Format> {

@@ -56,13 +56,7 @@ export const responseTransformer = definePlugin({
           // The last one of each name counts.
           add: [...new Map(headers.add.map((pair) => [pair[0].toLowerCase(), pair])).values()],
         },
-        json: {
-          ...json,
-          replace: typed('replace'),
-          add: typed('add'),
-          append: typed('append'),
-          dropsNonText: true,
-        },
+        json: { ...json, replace: typed('replace'), add: typed('add'), append: typed('append') },
       }
     }),
   ),

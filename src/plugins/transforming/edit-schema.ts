@@ -23,17 +23,27 @@ export const memberPairs = list(text({ match: withColon }), withValues)
 /** `old:new` for members of JSON objects. */
 export const memberRenames = list(text({ match: withColon }), optional)
 
-/** `name:value`. @param check  of the value */
-export function pairs(check?: Format) {
-  const format: Format = (pair) =>
-    pair.includes(':') ? check?.(pairOf(pair)[1]) : new Fault('plugin', `key '${pair}' has no value`)
-  return list(text({ format }), withValues)
+/** Checks of the value in `name:value`. */
+interface ValueChecks {
+  readonly format?: Format
+  readonly warn?: (value: string) => string | undefined
 }
 
-/** `name:value` for headers. @param check  of the value */
-export function headerPairs(check?: Format) {
-  const format: Format = (pair) => header(pair) ?? check?.(pairOf(pair)[1])
-  return list(text({ match: withColon, format }), withValues)
+/** `name:value` */
+export function pairs(value: ValueChecks = {}) {
+  const format: Format = (pair) =>
+    pair.includes(':') ? value.format?.(pairOf(pair)[1]) : new Fault('plugin', `key '${pair}' has no value`)
+  return list(text({ format, warn: warningOf(value) }), withValues)
+}
+
+/** `name:value` for headers. */
+export function headerPairs(value: ValueChecks = {}) {
+  const format: Format = (pair) => header(pair) ?? value.format?.(pairOf(pair)[1])
+  return list(text({ match: withColon, format, warn: warningOf(value) }), withValues)
+}
+
+function warningOf({ warn }: ValueChecks) {
+  return (pair: string) => warn?.(pairOf(pair)[1])
 }
 
 /** `old:new` */

@@ -9,8 +9,7 @@ export interface Editable<Value = string> {
   has(name: string): boolean
   /** Replaces all values of that name, or adds one. */
   set(name: string, value: Value): void
-  /** @param dropsNonText  see `Edits` */
-  append(name: string, value: Value, dropsNonText?: boolean): void
+  append(name: string, value: Value): void
   remove(name: string): void
   /** Replaces values that already have the new name. */
   rename(name: string, to: string): void
@@ -22,21 +21,19 @@ export interface Edits<Value = string> {
   readonly replace: readonly Pair<Value>[]
   readonly add: readonly Pair<Value>[]
   readonly append: readonly Pair<Value>[]
-  /** As in Kong 3: a JSON number, boolean or null does not become part of the list that `append` makes. */
-  readonly dropsNonText?: boolean
 }
 
 export type Pair<Value = string> = readonly [name: string, value: Value]
 
 export function edit<Value>(
   values: Editable<Value>,
-  { remove, rename, replace, add, append, dropsNonText }: Edits<Value>,
+  { remove, rename, replace, add, append }: Edits<Value>,
 ): void {
   for (const name of remove) values.remove(name)
   for (const [name, to] of rename) if (values.has(name)) values.rename(name, to)
   for (const [name, value] of replace) if (values.has(name)) values.set(name, value)
   for (const [name, value] of add) if (!values.has(name)) values.set(name, value)
-  for (const [name, value] of append) values.append(name, value, dropsNonText)
+  for (const [name, value] of append) values.append(name, value)
 }
 
 export function isEmpty({ remove, rename, replace, add, append }: Edits<unknown>): boolean {

@@ -44,10 +44,9 @@ export class JsonMembers implements Editable<Scalar> {
   }
 
   /** Turns the value into a list and appends to it; a missing one becomes a list, too. */
-  append(name: string, value: Scalar, dropsNonText = false): void {
-    const before = this.#members.find((member) => member.name === name)?.source
-    const kept = dropsNonText && !/^["[{]/.test(before ?? '') ? undefined : before
-    this.#put({ name, source: appended(kept, JSON.stringify(value)) })
+  append(name: string, value: Scalar): void {
+    const before = this.#members.findLast((member) => member.name === name)?.source
+    this.#put({ name, source: appended(before, JSON.stringify(value)) })
   }
 
   rename(name: string, to: string): void {

@@ -1,11 +1,14 @@
 import { expect } from 'chai'
-import type { Tables, Value } from '../../../src/plugins/request-transformer/lua-expression.ts'
-import { encodeForPath, parseTemplate } from '../../../src/plugins/request-transformer/template.ts'
+import type { Tables } from '../../../src/plugins/request-transformer/lua-expression.ts'
+import type { Value } from '../../../src/plugins/request-transformer/lua-functions.ts'
+import { encodeForUri, parseTemplate } from '../../../src/plugins/request-transformer/template.ts'
 
 const values: Readonly<Record<string, Value>> = {
   'x-user': 'joe',
   authorization: 'Bearer abc.def',
   id: '12',
+  code: 'ab-cd-ef',
+  dash: '-',
   flag: true,
   none: undefined,
 }
@@ -36,6 +39,14 @@ describe('templates', () => {
     ["$(headers.authorization:find('.d', 1, true))", '11'],
     ["$(headers.id:sub(-1) .. ('ab'):sub(5) .. ('AB'):lower())", '2ab'],
     ['$(1 < 2 and "a" <= "b" and "ordered")', 'ordered'],
+    ['$(headers.code:gsub("-", "_", 1))', 'ab_cd-ef'],
+    ['$(headers.code:match("%a+", 3))', 'cd'],
+    ['$(headers.code:match("^%a+", -2))', 'ef'],
+    ['$(headers.code:find("-", 4, true))', '6'],
+    ['$(headers.code:find("%-", 4))', '6'],
+    ['$(headers.code:find(headers.dash, 1, true))', '3'],
+    ['$("\\65\\x42\\195\\164ö\\\\65")', 'ABäö\\65'],
+    ['$(tostring(headers.none) .. tostring(headers.flag))', 'niltrue'],
   ]
   for (const [template, text] of cases)
     it(`make ${JSON.stringify(text)} of ${template}`, () => expect(render(template)).equal(text))
@@ -67,9 +78,30 @@ describe('templates', () => {
   })
 
   it('encode what would leave a path, and refuse dot segments', () => {
+    const encodeForPath = (value: string) => encodeForUri(value, '/v2/')
     expect(encodeForPath('a/b%20c?d#e%')).equal('a/b%20c%3Fd%23e%25')
-    for (const value of ['..', 'a/../b', '%2e%2E/b', 'a%2f..', 'a\\..\\b', './b'])
+    for (const value of [
+      '..',
+      'a/../b',
+      '%2e%2E/b',
+      'a%2f..',
+      'a\\..\\b',
+      './b',
+      '..;',
+      'a/..;b/c',
+      '..%3Bb',
+    ])
       expect(() => encodeForPath(value), value).throw('Bad request')
     for (const value of ['...', 'a..b', '.well-known/x', 'a.b']) expect(encodeForPath(value)).equal(value)
+  })
+
+  it('keep the value of a parameter in a URI from adding others', () => {
+    const fill = (uri: string, value: string) =>
+      parseTemplate(uri, encodeForUri)({ ...tables, headers: () => value })
+    expect(fill('/$(headers.a)?id=$(headers.a)&b=1', 'a+b&admin=1')).equal(
+      '/a+b&admin=1?id=a%2Bb%26admin=1&b=1',
+    )
+    expect(fill('/find?in=$(headers.a)', '../b')).equal('/find?in=../b')
+    expect(fill('/find?$(headers.a)', 'a=1&b=2')).equal('/find?a=1&b=2')
   })
 })
