@@ -102,13 +102,13 @@ describe('response-ratelimiting', () => {
           const refused = await get('video=2')
           expect(told(refused, 'video-day')).deep.equal([429, 0])
           expect([refused.body, refused.headers['content-length']]).deep.equal(['', '0'])
+          expect(refused.headers).not.have.property('content-type')
         })
 
         it('counts each limit separately, and nothing for a refused request [contract 369]', async () => {
           await limit({ video: { day: 6, month: 10 }, image: { month: 4 } }, { policy })
           const shown = ['video-day', 'video-month', 'image-month']
-          // For a route, the headers show the usage as if it counted.
-          const refused = isApi ? [429, 0, 4, 1] : [429, 0, 2, 0]
+          const refused = [429, 0, 4, 1]
           const answers = []
           for (let i = 0; i < 5; i++) answers.push(told(await get('video=2, image=1'), ...shown))
           expect(answers).deep.equal([[200, 4, 8, 3], [200, 2, 6, 2], [200, 0, 4, 1], refused, refused])

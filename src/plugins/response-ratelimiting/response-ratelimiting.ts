@@ -55,7 +55,6 @@ export const responseRatelimiting = definePlugin({
       onFailure(_error, { fault_tolerant }) {
         if (!fault_tolerant) throw new Refusal(500, 'An unexpected error occurred')
       },
-      showsRefusedUsage: true,
       setHeaders(headers, quota, increment, { hide_client_headers }) {
         if (hide_client_headers) return
         setLimitHeaders(headers, quota, increment)

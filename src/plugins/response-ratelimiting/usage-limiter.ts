@@ -24,8 +24,6 @@ export interface UsageRules<Config> {
   subjectOf(request: PluginRequest, config: Config, tools: AccessTools): Pick<Ask, 'api' | 'identifier'>
   /** Throws unless requests pass whose usage cannot be read. */
   onFailure(error: unknown, config: Config): void
-  /** True if a response that exceeds a limit keeps its type, and its headers show the usage as if it counted. */
-  readonly showsRefusedUsage?: boolean
   /** Sets the headers of a limit; `increment` is what this response uses. */
   setHeaders(headers: PluginHeaders, quota: Quota, increment: number, config: Config): void
   stop?(): Promise<void>
@@ -64,15 +62,13 @@ export function limitUsage<Config extends UsageConfig>(
       const quotas = quotasByRequest.get(request) ?? []
       const isOver = quotas.some((quota) => quota.leastLeft <= 0 && (increments.get(quota.name) ?? 0) > 0)
       for (const quota of quotas) {
-        const increment = increments.get(quota.name) ?? 0
-        rules.setHeaders(response.headers, quota, isOver && !rules.showsRefusedUsage ? 0 : increment, config)
-        if (increment > 0 && !isOver) rules.countingOf(config).add(quota.ask, increment)
+        const increment = isOver ? 0 : (increments.get(quota.name) ?? 0)
+        rules.setHeaders(response.headers, quota, increment, config)
+        if (increment > 0) rules.countingOf(config).add(quota.ask, increment)
       }
       if (!isOver) return
-      const type = response.headers.get('content-type')
       response.status = 429
       response.dropBody()
-      if (rules.showsRefusedUsage && type !== undefined) response.headers.set('Content-Type', type)
     },
     stop: () => rules.stop?.(),
   }
