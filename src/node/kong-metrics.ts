@@ -1,10 +1,12 @@
 // Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at grafana.com.
+import { kongVersion } from '../admin/routes/information.ts'
 import type { Health } from '../balancing/monitored-upstream.ts'
 import { Histogram } from '../base/histogram.ts'
 import type { SeriesMetric } from '../plugins/plugin.ts'
 import { seriesMetrics } from '../plugins/prometheus/metrics.ts'
 import type { Counter } from '../proxy/proxy-counters.ts'
 import type { Family, FamilyGroup, MetricsSnapshot } from './metrics-snapshot.ts'
+import { nodeIdOf } from './node-id.ts'
 
 const healths: readonly Health[] = ['HEALTHCHECKS_OFF', 'HEALTHY', 'UNHEALTHY', 'DNS_ERROR']
 
@@ -41,7 +43,7 @@ export const kongMetrics: FamilyGroup = {
       labels: ['node_id', 'subsystem', 'state'],
       read: ({ name, proxy }) =>
         Object.entries(connectionCounters).map(([state, counter]) => ({
-          labels: { node_id: name, subsystem: 'http', state },
+          labels: { node_id: nodeIdOf(name), subsystem: 'http', state },
           value: proxy.get(counter),
         })),
     },
@@ -56,22 +58,11 @@ export const kongMetrics: FamilyGroup = {
       read: ({ series }) => [{ labels: {}, value: series.summed }],
     },
     {
-      name: 'kong_nginx_timers',
-      type: 'gauge',
-      help: 'Background jobs of the main thread that wait for a timer.',
-      labels: ['state'],
-      read: ({ timers }) => [
-        { labels: { state: 'pending' }, value: timers },
-        // Callbacks of timers cannot run while this one does.
-        { labels: { state: 'running' }, value: 0 },
-      ],
-    },
-    {
       name: 'kong_node_info',
       type: 'gauge',
-      help: 'Always 1.',
+      help: 'Always 1. The labels are those of `GET /`; `troop_info` has the name of the node and the version of Troop.',
       labels: ['node_id', 'version'],
-      read: ({ name, version }) => [{ labels: { node_id: name, version }, value: 1 }],
+      read: ({ name }) => [{ labels: { node_id: nodeIdOf(name), version: kongVersion }, value: 1 }],
     },
     {
       name: 'kong_datastore_reachable',
@@ -124,6 +115,6 @@ function ofNode(
 ): Family {
   return {
     ...{ name, help, type: 'gauge', labels: ['node_id', ...Object.keys(others)] },
-    read: (snapshot) => [{ labels: { node_id: snapshot.name, ...others }, value: read(snapshot) }],
+    read: (snapshot) => [{ labels: { node_id: nodeIdOf(snapshot.name), ...others }, value: read(snapshot) }],
   }
 }

@@ -51,8 +51,6 @@ export interface MetricsSnapshot {
   readonly transport: TransportStats | undefined
   readonly datastore: { readonly reachable: boolean; readonly pools: Readonly<Record<string, PoolUse>> }
   readonly residentBytes: number
-  /** Timers that keep the main thread alive. */
-  readonly timers: number
   /** Undefined if unknown. */
   readonly files: { readonly open: number | undefined; readonly max: number | undefined }
   /** `workers` is a sum; undefined if one of them did not respond. */

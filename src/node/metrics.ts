@@ -85,7 +85,6 @@ export class Metrics {
       datastore: { reachable: agent.reachability.reachable, pools: database.pools() },
       files: { open: openFiles(), max: openFilesMax() },
       residentBytes: process.memoryUsage.rss(),
-      timers: process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length,
       cpuMicroseconds: process.cpuUsage(),
       loopDelay: { agent: this.#loopDelay, workers: workers.loopDelay() },
     }

@@ -1,7 +1,7 @@
 // The plugins for routes that send records and metrics, each to a receiver on a real socket.
 import { once } from 'node:events'
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import type { ServerResponse } from 'node:http'
+import { get, type ServerResponse } from 'node:http'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,8 +11,9 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { workspace } from '../../src/gateway/logged-row.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
-import { TestGateway } from '../support/gateway.ts'
+import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 import { ModelSetup, route } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
 import { UdpSink } from '../support/udp-sink.ts'
@@ -24,10 +25,19 @@ describe('log plugins for routes', () => {
 
   beforeEach(async () => {
     upstream = await new Upstream().start()
-    gateway = await new TestGateway().start()
+    await start()
+  })
+
+  async function start(options?: TestGatewayOptions): Promise<void> {
+    gateway = await new TestGateway(options).start()
     setup = new ModelSetup(route, gateway, upstream)
     setup.configure('recorder', {})
-  })
+  }
+
+  async function restart(options: TestGatewayOptions): Promise<void> {
+    await gateway.stop()
+    await start(options)
+  }
 
   afterEach(async () => {
     await gateway.stop()
@@ -38,6 +48,45 @@ describe('log plugins for routes', () => {
     ask(gateway.port, path, { headers: ['Host', 'test', ...headers] })
   const errorOf = (plugin: string, config: JsonObject) =>
     Promise.resolve(route.complete(plugin, config)).then(() => undefined, String)
+
+  it('do not count the time of a download as that of the gateway', async () => {
+    const clock = new ManualClock()
+    await restart({ clock })
+    upstream.answer = (_, response) => void response.write('begun')
+    const download = get({ port: gateway.port, host: '127.0.0.1', headers: { host: 'test' } })
+    const [response] = await once(download, 'response')
+    clock.advance(500)
+    response.destroy()
+    await until(() => gateway.records.length === 1)
+    expect(gateway.records[0]?.latencies).deep.equal({ kong: 0, proxy: 0, receive: 500, request: 500 })
+  })
+
+  describe('with proxy.log_receiver_verify', () => {
+    const configs = {
+      'http-log': (port: number) => ({ http_endpoint: `https://localhost:${port}` }),
+      'tcp-log': (port: number) => ({ host: '127.0.0.1', port, tls: true, tls_sni: 'localhost' }),
+    }
+    for (const [plugin, configOf] of Object.entries(configs))
+      for (const isTrusted of [true, false])
+        it(`${plugin} sends ${isTrusted ? 'records to a trusted' : 'nothing to an unknown'} receiver`, async () => {
+          await restart({
+            trust: { verifiesLogReceivers: true, authorities: isTrusted ? certificate : undefined },
+          })
+          const isReceived = Promise.withResolvers<boolean>()
+          const server = createTlsServer({ key: certificateKey, cert: certificate }, (socket) => {
+            socket.on('error', () => {}).on('close', () => isReceived.resolve(false))
+            socket.once('data', () => {
+              isReceived.resolve(true)
+              socket.end('HTTP/1.1 204 No Content\r\n\r\n')
+            })
+          })
+          server.on('tlsClientError', () => isReceived.resolve(false))
+          await once(server.listen(0, '127.0.0.1'), 'listening')
+          await setup.add(plugin, configOf((server.address() as AddressInfo).port))
+          await call()
+          expect(await isReceived.promise.finally(() => server.close())).equal(isTrusted)
+        })
+  })
 
   describe('http-log', () => {
     let receiver: Upstream
@@ -329,12 +378,12 @@ describe('log plugins for routes', () => {
       ])
     })
 
-    it('datadog sends -1 as the latency of an upstream that got no request', async () => {
+    it('datadog sends no latency of an upstream that got no request', async () => {
       await setup.add('key-auth')
       await setup.add('datadog', to)
       await call('/')
-      await until(() => lines().length === 6)
-      expect(lines()).include('kong.upstream_latency:-1|ms|#name:127.0.0.1,status:401,app:kong')
+      await until(() => lines().length >= 5)
+      expect(lines().join()).include('kong.kong_latency').not.include('upstream_latency')
     })
 
     it('refuses hosts that have a port', async () => {

@@ -10,7 +10,7 @@ import type { Store } from '../../store/store.ts'
 import { queryOf } from '../listing.ts'
 
 /** Tools test for this version of Kong's API. */
-const apiVersion = '3.9.3'
+export const kongVersion = '3.9.3'
 
 export interface NodeInformation extends Information {
   /** A UUID. */
@@ -51,7 +51,7 @@ async function describeNode(node: NodeInformation): Promise<JsonObject> {
   const { version, hostname, nodeId, store, plugins, configuration } = node
   return {
     tagline: 'Welcome to kong',
-    version: apiVersion,
+    version: kongVersion,
     troop: { version },
     edition: 'community',
     hostname,

@@ -96,7 +96,7 @@ function linesOf(record: LogRecord, config: Config, random: Random): string[] {
     `${status_tag ?? 'status'}:${recordMember(record, 'response', 'status')}`,
   ]
   return metrics.flatMap((metric) => {
-    const measured = measure(metric.name, record, -1)
+    const measured = measure(metric.name, record)
     if (!measured || !isSampled(metric, random)) return []
     const consumer = consumerOf(record, metric.consumer_identifier ?? 'custom_id')
     const ofConsumer = consumer === undefined ? [] : [`${consumer_tag ?? 'consumer'}:${consumer}`]

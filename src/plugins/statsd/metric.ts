@@ -20,15 +20,12 @@ export interface Measurement {
   readonly value: number
 }
 
-/**
- * Returns undefined for other metrics.
- * @param valueMin  smaller values are left out; the latency of an upstream that got no request is -1
- */
-export function measure(metric: string, record: LogRecord, valueMin = 0): Measurement | undefined {
+/** Returns undefined for other metrics, and for the latency of an upstream that got no request, which is -1. */
+export function measure(metric: string, record: LogRecord): Measurement | undefined {
   if (!Object.hasOwn(measurements, metric)) return undefined
   const { stat, path } = measurements[metric as keyof typeof measurements]
   const value = path ? recordMember(record, ...path) : 1
-  return typeof value === 'number' && value >= valueMin ? { stat, value } : undefined
+  return typeof value === 'number' && value >= 0 ? { stat, value } : undefined
 }
 
 const types = {

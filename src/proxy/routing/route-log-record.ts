@@ -14,7 +14,7 @@ const rowOf = memoize(loggedRow)
 export function routeLogRecord(completed: CompletedRequest): JsonObject {
   const { route, service, consumer, credential, id, clientAddress, incoming, path, query } = completed.request
   const { request, response, latencies } = recordParts(completed)
-  const { upstreamStatus, headAt, endedAt } = completed
+  const { upstreamStatus, startedAt, sentAt, headAt, endedAt } = completed
   const tls = tlsOf(incoming)
   return {
     request: {
@@ -24,7 +24,12 @@ export function routeLogRecord(completed: CompletedRequest): JsonObject {
       ...(tls && { tls }),
     },
     response,
-    latencies: { ...latencies, receive: Math.floor(endedAt - (headAt ?? endedAt)) },
+    latencies: {
+      ...latencies,
+      // The time of a long download or of a stream is not the gateway's.
+      kong: Math.floor((sentAt ?? endedAt) - startedAt),
+      receive: Math.floor(endedAt - (headAt ?? endedAt)),
+    },
     ...(service && { upstream_uri: query === undefined ? path : `${path}?${query}` }),
     upstream_status: statusesOf(completed).join(', '),
     tries: triesOf(completed),

@@ -4,6 +4,7 @@ import { cacheCounterNames } from '../../../src/cache/cache.ts'
 import { familyGroups } from '../../../src/node/metric-families.ts'
 import { exposition } from '../../../src/node/metrics.ts'
 import type { MetricsSnapshot } from '../../../src/node/metrics-snapshot.ts'
+import { nodeIdOf } from '../../../src/node/node-id.ts'
 import { latencies } from '../../../src/plugins/prometheus/metrics.ts'
 import { SeriesTable } from '../../../src/plugins/prometheus/series-table.ts'
 import { ProxyCounters } from '../../../src/proxy/proxy-counters.ts'
@@ -57,7 +58,6 @@ const snapshot: MetricsSnapshot = {
   transport: undefined,
   datastore: { reachable: true, pools: { primary: { inUse: 1, idle: 2, waiting: 3 } } },
   residentBytes: 100,
-  timers: 3,
   files: { open: 30, max: 1024 },
   heaps: { agent: heap, workers: undefined },
   cpuMicroseconds: { user: 2_000_000, system: 500_000 },
@@ -94,6 +94,15 @@ describe('the metrics of a node', () => {
         expect(own, name).to.deep.equal([...labels])
       }
     }
+  })
+
+  it('name the node as GET / does where they have the names of Kong, which have no timers', async () => {
+    const metrics = await shown()
+    const node_id = nodeIdOf('node-1')
+    expect(metrics.value('kong_node_info', { node_id, version: '3.9.3' })).to.equal(1)
+    const samples = [...metrics.families.values()].flatMap((family) => family.samples)
+    expect(new Set(samples.flatMap(({ labels }) => labels.node_id ?? []))).to.deep.equal(new Set([node_id]))
+    expect(metrics.families.has('kong_nginx_timers')).to.equal(false)
   })
 
   it('have times in seconds, cumulative buckets, and the lag in events', async () => {
