@@ -134,6 +134,7 @@ describe('proxy-cache', () => {
     ],
     ['parameters, if the configured list is empty,', { vary_query_params: [] }, ['/?a=1'], ['/?a=2']],
     ['letter cases in the query', { ignore_uri_case: true }, ['/?code=aB'], ['/?code=Ab']],
+    ['URLs with and without ignored parameters', { vary_query_params: ['a'] }, ['/'], ['/?b=1']],
     ['ranges', {}, ['/', ['Range', 'bytes=0-3']], ['/']],
   ]
   for (const [what, config, one, other] of separate)

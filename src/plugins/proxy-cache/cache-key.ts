@@ -58,7 +58,8 @@ function urlParts({ host, path, query }: Url, { ignore_uri_case, vary_query_para
   const parameters = new Parameters(query)
   if (names?.length) parameters.keep((name) => names.includes(name) || namesCaller(name))
   parameters.sort()
-  return [host, ignore_uri_case ? path.toLowerCase() : path, parameters.text]
+  // As in Kong, a URL without a query differs from one whose parameters are all ignored.
+  return [host, ignore_uri_case ? path.toLowerCase() : path, query && (parameters.text ?? '')]
 }
 
 function headersWhere(headers: Readonly<Record<string, string>>, isKept: (name: string) => boolean) {
