@@ -6,7 +6,8 @@ import type { Json } from '../base/json.ts'
 import { isMeantAsReference } from '../entities/reference-text.ts'
 import { Fault } from './fault.ts'
 import { type Host, parseHost } from './host.ts'
-import { faultOfRegex } from './regex.ts'
+import { PathRegex } from './path-regex.ts'
+import { faultOfLinearRegex } from './regex.ts'
 import type { Format } from './schema.ts'
 
 /** RFC 3986, 2.3, and letters of any script: names stand in paths of the Admin API. */
@@ -64,9 +65,10 @@ export const path: Format = (value) => {
 
 /** `/prefix` in the form in which requests are compared with it, or `~/regex`. */
 export const routePath: Format = (value) => {
-  if (value.startsWith('~')) {
-    const regex = value.slice(1)
-    const reason = faultOfRegex(regex)
+  if (value.startsWith(PathRegex.mark)) {
+    const regex = value.slice(PathRegex.mark.length)
+    // Kong reports look-around and back-references for the route as a whole, and so does entities/routes.ts.
+    const reason = faultOfLinearRegex(regex) === undefined ? new PathRegex(value).fault : undefined
     return reason === undefined ? undefined : new Fault('route-regex', regex, reason)
   }
   const normal = normalizePath(value)

@@ -32,6 +32,11 @@ export interface Plugin {
   readonly checkConfig?: (config: JsonObject) => string | undefined
   /** Says why a valid configuration for APIs will not do what its author means. A `schema` has `warn` for that. */
   readonly warnOfConfig?: (config: JsonObject) => string | undefined
+  /**
+   * Says why this node can't run a stored configuration, such as one of an older version. Requests that it applies to then get
+   * 503, and `troop status` names the row. Values of vaults are filled in; a missing one is null.
+   */
+  readonly checkStored?: (config: JsonObject) => string | undefined
   /** A valid configuration, if the defaults alone are not one. */
   readonly example?: JsonObject
   /**
@@ -373,11 +378,6 @@ export class Refusal extends Error {
     this.hasBody = typeof body !== 'string'
     this.answer = { status, body: typeof body === 'string' ? { message: body } : body, headers }
   }
-}
-
-/** Refuses a request that this node cannot check, because a secret refers to a vault and has no value. */
-export function secretMissing(): Refusal {
-  return new Refusal(503, 'A secret that this request needs is not available')
 }
 
 type Optional = 'priority' | 'perConsumer' | 'entities' | 'migrations'

@@ -2,7 +2,7 @@
 import type { Row } from '../base/json.ts'
 import { isMeantAsReference } from '../entities/reference-text.ts'
 import { sharedSecret } from '../gateway/fields.ts'
-import { type AccessTools, secretMissing } from './plugin.ts'
+import { type AccessTools, Refusal } from './plugin.ts'
 
 const fields = { secret: sharedSecret }
 
@@ -13,6 +13,6 @@ const fields = { secret: sharedSecret }
 export function withSharedSecret(credential: Row, vaults: AccessTools['vaults']): Row {
   if (!isMeantAsReference(credential.secret)) return credential
   const filled = vaults?.fill(credential, fields, { name: 'credential', id: credential.id ?? null })
-  if (!filled?.secret || isMeantAsReference(filled.secret)) throw secretMissing()
+  if (!filled?.secret || isMeantAsReference(filled.secret)) throw new Refusal(503, 'A secret that this request needs is not available')
   return filled
 }

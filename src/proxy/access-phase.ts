@@ -2,9 +2,8 @@
 import type { Row } from '../base/json.ts'
 import type { View } from '../catalog/catalog.ts'
 import { andThen } from '../plugins/plugin.ts'
-import { PluginMissing } from './errors.ts'
 import type { Match } from './match.ts'
-import { type Chain, emptyChain, type PluginStep } from './plugin-chains.ts'
+import { emptyChain, type PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 import type { GatewayResponse } from './request.ts'
 
@@ -38,13 +37,13 @@ export class AccessPhase {
 
   /**
    * @returns  the response of a plugin, or undefined if the request may go upstream
-   * @throws {Refusal} of a plugin, {LookupUnavailable}, {PluginMissing}, and any error of a plugin
+   * @throws {Refusal} of a plugin, {LookupUnavailable}, {RowUnusable}, and any error of a plugin
    */
   start(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     return andThen(this.#match.plugins(this.#view), (chain) => {
       this.#general = chain
       this.#steps = chain.steps
-      requireInstalled(chain)
+      if (chain.unusable) throw chain.unusable
       return this.#run()
     })
   }
@@ -78,7 +77,7 @@ export class AccessPhase {
   /** Applies a consumer's configurations to the plugins that have not run yet. */
   #applyConsumerPlugins(consumer: Row): undefined | Promise<undefined> {
     return andThen(this.#match.consumerPlugins(this.#view, consumer, this.#general), (chain) => {
-      requireInstalled(chain)
+      if (chain.unusable) throw chain.unusable
       // Usually the consumer has no configurations and no other was identified before, so nothing changes.
       if (chain.steps !== this.#steps) {
         const run = this.#steps.slice(0, this.#next)
@@ -88,8 +87,4 @@ export class AccessPhase {
       return undefined
     })
   }
-}
-
-function requireInstalled({ missing }: Chain): void {
-  if (missing !== undefined) throw new PluginMissing(missing)
 }

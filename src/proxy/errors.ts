@@ -3,6 +3,7 @@
 
 import { codeOf, TroopError } from '../base/errors.ts'
 import { http } from '../base/http.ts'
+import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import { Refusal } from '../plugins/plugin.ts'
 import type { GatewayResponse } from './request.ts'
@@ -71,15 +72,14 @@ export class ListenFailed extends TroopError {
   }
 }
 
-/** Requests that need the plugin are refused, never proxied without it. */
-export class PluginMissing extends TroopError {
-  readonly plugin: string
+/** A stored row that this node can't run. Requests that it could concern are refused, never proxied without it. */
+export class RowUnusable extends TroopError {
+  readonly id: string
 
-  constructor(plugin: string) {
-    super('plugin-missing', `the plugin ${plugin} is configured but not installed on this node`, {
-      hint: `install it and name it in custom_plugins, or disable its configurations`,
-    })
-    this.plugin = plugin
+  constructor(kind: 'route' | 'plugin', { id, name }: Row, reason: string) {
+    const label = typeof name === 'string' ? `${name} (${id})` : id
+    super('row-unusable', `${kind} ${label}: ${reason}`, { hint: 'troop status lists such rows' })
+    this.id = String(id)
   }
 }
 
@@ -214,6 +214,7 @@ export function resolutionFailed(error: unknown): GatewayResponse {
   if (error instanceof NotFresh)
     return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
   if (error instanceof PathAmbiguous) return pathRefused(error)
+  if (error instanceof RowUnusable) return unavailable('The configuration for this request cannot be used')
   if (codeOf(error) === 'write-failed')
     return unavailable('The changes of this request cannot be stored at the moment')
   if (codeOf(error) !== 'unknown') return { status: 500, body: { message: failureTexts[500] } }

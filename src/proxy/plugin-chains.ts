@@ -1,15 +1,11 @@
 // The open plugins of one worker, and the order in which they run (docs/plugins.md). Each phase gets the `config` of
 // the row that applies: routing/plugin-scopes.ts selects it for a route, kong08/routing/api-plugins.ts for an API.
-
-import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../base/json.ts'
-import { trimTable } from '../entities/trimming.ts'
-import { fillRow } from '../gateway/row.ts'
-import { findUnusableSetting } from '../gateway/unusable-secrets.ts'
-import { type Phases, type Plugin, type PluginHost, secretMissing } from '../plugins/plugin.ts'
-import { PluginFailed } from './errors.ts'
+import type { Phases, Plugin, PluginHost } from '../plugins/plugin.ts'
+import { PluginFailed, RowUnusable } from './errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
 import type { Vaults } from './routing/vaults.ts'
+import { completeConfig, fillConfig, findConfigFault, notInstalled } from './stored-config.ts'
 
 /** An open plugin. Plugins with a lower `order` run earlier. */
 interface OpenedPlugin {
@@ -32,8 +28,8 @@ export interface PluginStep extends OpenedPlugin {
 /** The steps of a list of rows, in order. */
 export interface Chain {
   readonly steps: readonly PluginStep[]
-  /** Name of a configured plugin that is not installed. */
-  readonly missing: string | undefined
+  /** Refuses the requests: a row applies to them that this node can't run. */
+  readonly unusable: RowUnusable | undefined
 }
 
 export class PluginChains {
@@ -102,52 +98,34 @@ export class PluginChains {
    */
   makeChain(rows: Iterable<Row>, vaults?: Vaults): Chain {
     const steps: PluginStep[] = []
-    let missing: string | undefined
+    let unusable: RowUnusable | undefined
     for (const row of rows) {
-      const { name } = row
-      const installed = this.#installed.get(name as string)
-      if (!installed) {
-        missing ??= name as string
-        continue
-      }
-      steps.push(makeStep(installed, row, vaults))
+      const step = this.#makeStep(row, vaults)
+      if (step instanceof RowUnusable) unusable ??= step
+      else steps.push(step)
     }
-    if (steps.length === 0 && missing === undefined) return emptyChain
-    return { steps: steps.sort((a, b) => a.order - b.order), missing }
+    if (steps.length === 0 && unusable === undefined) return emptyChain
+    return { steps: steps.sort((a, b) => a.order - b.order), unusable }
+  }
+
+  #makeStep(row: Row, vaults: Vaults | undefined): PluginStep | RowUnusable {
+    const installed = this.#installed.get(row.name as string)
+    if (!installed) return new RowUnusable('plugin', row, notInstalled)
+    const { plugin, phases } = installed
+    const complete = cachedConfig(installed, row.config as JsonObject)
+    const config = fillConfig(plugin, complete, row, vaults)
+    const fault = findConfigFault(plugin, complete, config, phases.access !== undefined)
+    return fault?.closes ? new RowUnusable('plugin', row, fault.reason) : { ...installed, row, config, vaults }
   }
 }
 
-function makeStep(installed: OpenedPlugin, row: Row, vaults: Vaults | undefined): PluginStep {
-  const { plugin, phases } = installed
-  const complete = completeConfig(installed, row.config as JsonObject)
-  const fields = plugin.schema?.fields.config?.fields
-  const config = fields && vaults ? vaults.fill(complete, fields, row) : complete
-  // Limits need their secret only to count, and `fault_tolerant` decides what happens if they can't.
-  const isGuard = phases.access !== undefined && config.fault_tolerant === undefined
-  const isClosed = isGuard && findUnusableSetting(fields ?? plugin.config, complete, config) !== undefined
-  return { ...installed, phases: isClosed ? withoutSecret : phases, row, config, vaults }
-}
-
-/** Stands in for a guard that lacks its secret: it might accept an empty one, or the text of the reference. */
-const withoutSecret: Phases = {
-  access() {
-    throw secretMissing()
-  },
-}
-
-/**
- * Rows of older versions can lack fields, and have empty list elements, which match nothing, or everything. So can rows that
- * SQL has written.
- */
-function completeConfig({ plugin, configs }: OpenedPlugin, stored: JsonObject): JsonObject {
+function cachedConfig({ plugin, configs }: OpenedPlugin, stored: JsonObject): JsonObject {
   let config = configs.get(stored)
   if (!config) {
-    const fields = plugin.schema?.fields.config?.fields
-    const complete = fields ? fillRow(fields, stored, () => null) : trimTable(plugin.config, stored)
-    config = isDeepStrictEqual(complete, stored) ? stored : complete
+    config = completeConfig(plugin, stored)
     configs.set(stored, config)
   }
   return config
 }
 
-export const emptyChain: Chain = { steps: [], missing: undefined }
+export const emptyChain: Chain = { steps: [], unusable: undefined }

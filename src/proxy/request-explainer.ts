@@ -7,6 +7,7 @@ import { isObject, type Json, type Row } from '../base/json.ts'
 import type { ExplainedPlugin, RequestExplanation, RequestQuestion } from '../base/request-explanation.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Phases, Plugin, PluginHost, PluginRequest } from '../plugins/plugin.ts'
+import { RowUnusable } from './errors.ts'
 import { Headers } from './headers.ts'
 import { maskedConfig } from './masked-config.ts'
 import type { Match } from './match.ts'
@@ -156,7 +157,7 @@ class Forecasts {
 }
 
 function outcomeOf(
-  { match, request, response }: Resolution,
+  { match, request, response, error }: Resolution,
   outbound: RequestExplainerDeps['outbound'],
 ): Pick<RequestExplanation, 'outcome' | 'status' | 'message' | 'target' | 'url' | 'targets'> {
   const configured = match && request && !response ? match.upstreamOf(request) : undefined
@@ -180,7 +181,9 @@ function outcomeOf(
   const { status } = own
   const isUnmatched = status === 404 && !match?.subject.id
   const outcome = isUnmatched ? 'unmatched' : status < 400 ? 'answered' : 'refused'
-  return { outcome, status, message: messageOf(own), target: null, url: null, targets }
+  // The response does not name the row, as any client gets it.
+  const message = error instanceof RowUnusable ? error.message : messageOf(own)
+  return { outcome, status, message, target: null, url: null, targets }
 }
 
 function messageOf({ status, body }: GatewayResponse): string {

@@ -13,8 +13,8 @@ import {
   failureTexts,
   NotFresh,
   PathAmbiguous,
-  PluginMissing,
   PositionNotReached,
+  RowUnusable,
   resolutionFailed,
 } from './errors.ts'
 import type { Headers } from './headers.ts'
@@ -166,9 +166,9 @@ interface LogLine extends LogFields {
 
 function logLineFor(error: unknown, match: Match | undefined, plugin: string | undefined): LogLine {
   const fields = { error, ...(match && { [match.wording.subject]: match.subject.id }) }
-  if (error instanceof PluginMissing) {
-    const sentence = 'requests refused: a configured plugin is not installed'
-    return { level: 'error', sentence, key: `missing ${error.plugin}`, ...fields }
+  if (error instanceof RowUnusable) {
+    const sentence = 'requests answered 503: this node cannot run a row that concerns them'
+    return { level: 'error', sentence, key: `unusable ${error.id}`, ...fields }
   }
   if (error instanceof NotFresh)
     return { level: 'warn', sentence: 'requests answered 503: this node may be missing changes' }

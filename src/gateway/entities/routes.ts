@@ -16,7 +16,8 @@ import {
 } from '../fields.ts'
 import { headerName, ipRange, name, routePath, wildcardHost } from '../formats.ts'
 import { LuaPattern } from '../lua-pattern.ts'
-import { faultOfLinearRegex, faultOfRegex } from '../regex.ts'
+import { faultOfLinearRegex } from '../regex.ts'
+import { findPatternFault, warnOfPath } from '../route-patterns.ts'
 import type { Constraints, Entity, EntityCheck, Field, Fields, Shape } from '../schema.ts'
 
 const withServerName = ['grpcs', 'https', 'tls', 'tls_passthrough']
@@ -46,6 +47,7 @@ const paths = list(
       fault: new Fault('route-path-start'),
     },
     format: routePath,
+    warn: warnOfPath,
   }),
 )
 
@@ -215,18 +217,10 @@ function matcher(
 }
 
 /** The router matches in linear time, and compares each header with at least one value. */
-function checkMatching({ paths, headers }: Row): Fault | undefined {
+function checkMatching(route: Row): Fault | undefined {
+  const { headers } = route
   const values = isObject(headers) ? Object.values(headers).map((list) => list as readonly string[]) : []
   if (values.some((list) => list.length === 0)) return new Fault('route-expression', 'expected term')
-  const ofPaths = ((paths ?? []) as string[])
-    .filter((path) => path.startsWith('~'))
-    .map((path) => path.slice(1))
-  const ofHeaders = values
-    .flat()
-    .filter((value) => value.startsWith('~*'))
-    .map((value) => value.slice(2))
-  const reason =
-    ofHeaders.map(faultOfRegex).find((fault) => fault !== undefined) ??
-    [...ofPaths, ...ofHeaders].map(faultOfLinearRegex).find((fault) => fault !== undefined)
-  return reason === undefined ? undefined : new Fault('route-expression', reason)
+  const fault = findPatternFault(route)
+  return fault && new Fault('route-expression', faultOfLinearRegex(fault.pattern) ?? fault.reason)
 }

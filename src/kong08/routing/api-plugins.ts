@@ -27,12 +27,12 @@ export class ApiPlugins {
     const rows = view.many(pluginEntity, ofConsumer, consumer.id as string)
     return andThen(rows, (rows) => {
       if (rows.length === 0) return general
-      const { steps, missing } = this.#consumerChain(rows, api.id as string)
+      const { steps, unusable } = this.#consumerChain(rows, api.id as string)
       const own = steps.filter(({ plugin }) => plugin.perConsumer)
-      if (own.length === 0) return missing === undefined ? general : { ...general, missing }
+      if (own.length === 0) return unusable === undefined ? general : { ...general, unusable }
       const replaced = new Set(own.map(({ order }) => order))
       const rest = general.steps.filter(({ order }) => !replaced.has(order))
-      return { steps: [...rest, ...own].sort((a, b) => a.order - b.order), missing }
+      return { steps: [...rest, ...own].sort((a, b) => a.order - b.order), unusable }
     })
   }
 

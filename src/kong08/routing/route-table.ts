@@ -1,5 +1,6 @@
 // Indexes of APIs by host and path, updated API by API. A lookup takes a step for each label of the host and each
 // segment of the path, however many APIs there are.
+import { comparedName } from '../../base/host-name.ts'
 import type { Row } from '../../base/json.ts'
 import { addRow, byAge, removeRow, SegmentTrie } from './segment-trie.ts'
 
@@ -35,7 +36,7 @@ export class RouteTable {
     this.#unindex(current)
   }
 
-  /** @param host  in lower case */
+  /** @param host  as `comparedName` returns it */
   exact(host: string): Row | undefined {
     return this.#hosts.get(host)?.[0]
   }
@@ -96,7 +97,7 @@ function keysOf(row: Row): { host: Host | undefined; path: readonly string[] | u
 }
 
 function hostKey(requestHost: string): Host {
-  const name = requestHost.toLowerCase()
+  const name = comparedName(requestHost)
   if (name.startsWith('*.')) return { kind: 'suffix', labels: name.slice(2).split('.').reverse() }
   if (name.endsWith('.*')) return { kind: 'prefix', labels: name.slice(0, -2).split('.') }
   return { kind: 'exact', name }

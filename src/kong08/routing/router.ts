@@ -1,5 +1,6 @@
 // Matches requests to APIs: by host first, by path only if no host matches (docs/kong-0.8.md). A projection of the
 // table `apis`, patched row by row.
+import { comparedName } from '../../base/host-name.ts'
 import type { Row } from '../../base/json.ts'
 import type { Projection, ProjectionBuilder } from '../../catalog/catalog.ts'
 import { headerFlags } from '../../proxy/field-names.ts'
@@ -75,10 +76,10 @@ export class Router implements Projection {
   }
 
   #matchHost(host: string): FoundApi | undefined {
-    const lower = host.toLowerCase()
-    const exact = this.#table.exact(lower)
+    const name = comparedName(host)
+    const exact = this.#table.exact(name)
     if (exact) return { api: exact, by: 'host', host }
-    const wild = this.#table.wildcard(lower)
+    const wild = this.#table.wildcard(name)
     return wild && { api: wild, by: 'wildcard', host }
   }
 }

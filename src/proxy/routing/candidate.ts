@@ -4,9 +4,9 @@
 //
 // There is one for each path of each route, so what few routes set is in an object of its own.
 import { hash } from 'node:crypto'
+import { PathRegex } from '../../gateway/path-regex.ts'
 import { type HeaderCondition, headerConditions } from './header-condition.ts'
 import { type NamePattern, parseNamePattern } from './name-pattern.ts'
-import { PathRegex } from './path-regex.ts'
 import { type Priority, priorityOf } from './priority.ts'
 import { isForRequests, type Route } from './route.ts'
 import type { CachedPlan } from './route-plan.ts'
@@ -39,31 +39,30 @@ export function candidatesOf(route: Route): Candidate[] {
   const input = {
     attributes: attributes.filter((values) => values && values.length > 0).length,
     headers: Object.keys(route.headers ?? {}).length,
-    hasPlainHosts: route.hosts?.every((host) => !host.includes('*')) ?? false,
+    hasPlainHosts: listed(route.hosts)?.every((host) => !host.includes('*')) ?? false,
   }
   if (input.attributes === 0 || !isForRequests(route)) return []
   const methods = listed(route.methods)
   const shared = furtherConditions(route)
   return partsOf(route).flatMap(({ id, paths }) => {
-    const isRegex = paths[0]?.startsWith(regexMark) ?? false
-    const { high, low } = priorityOf({
+    const isRegex = paths[0]?.startsWith(PathRegex.mark) ?? false
+    const { tier, withinTier } = priorityOf({
       ...input,
       isRegex,
-      regexPriority: isRegex ? (route.regex_priority ?? 0) : 0,
-      pathLength: isRegex ? 0 : Buffer.byteLength(paths[0] ?? ''),
+      regexPriority: route.regex_priority ?? 0,
+      pathLength: Buffer.byteLength(paths[0] ?? ''),
     })
     return paths.map((value) => {
       const rank = route.paths?.indexOf(value) ?? 0
       if (!isRegex)
-        return { route, id, high, low, rank, path: value, methods, further: shared, plan: undefined }
-      const regex = new PathRegex(value.slice(regexMark.length))
+        return { route, id, tier, withinTier, rank, path: value, methods, further: shared, plan: undefined }
+      const regex = new PathRegex(value)
       const further = { ...(shared ?? nothingFurther), regex }
-      return { route, id, high, low, rank, path: regex.beginning, methods, further, plan: undefined }
+      return { route, id, tier, withinTier, rank, path: regex.beginning, methods, further, plan: undefined }
     })
   })
 }
 
-const regexMark = '~'
 const nothingFurther: FurtherConditions = {
   hosts: undefined,
   serverNames: undefined,
@@ -79,7 +78,7 @@ function furtherConditions({ hosts, snis, headers }: Route): FurtherConditions |
   const hostPatterns = hosts?.map(parseNamePattern)
   const further = {
     hosts: hostPatterns?.some(({ port }) => port !== undefined) ? hostPatterns : undefined,
-    serverNames: listed(snis)?.map((name) => parseNamePattern(name.replace(/\.$/, ''))),
+    serverNames: listed(snis)?.map(parseNamePattern),
     headers: headerConditions(headers ?? {}),
     regex: undefined,
   }
@@ -94,7 +93,8 @@ interface Part {
 
 function partsOf({ id, paths }: Route): Part[] {
   if (!paths || paths.length === 0) return [{ id, paths: [''] }]
-  const kindOf = (path: string) => (path.startsWith(regexMark) ? regexMark : Buffer.byteLength(path))
+  const kindOf = (path: string) =>
+    path.startsWith(PathRegex.mark) ? PathRegex.mark : Buffer.byteLength(path)
   const parts = [...Map.groupBy(new Set(paths), kindOf).values()]
   return parts.map((part, i) => ({ id: parts.length === 1 ? id : partId(id, i + 1), paths: part }))
 }
@@ -112,8 +112,8 @@ function partId(routeId: string, number: number): string {
 
 /** Below zero if `a` wins. Zero only for the same path of the same route. */
 export function compareCandidates(a: Candidate, b: Candidate): number {
-  if (a.high !== b.high) return b.high - a.high
-  if (a.low !== b.low) return b.low - a.low
+  if (a.tier !== b.tier) return b.tier - a.tier
+  if (a.withinTier !== b.withinTier) return b.withinTier - a.withinTier
   if (a.id !== b.id) return a.id > b.id ? -1 : 1
   return a.rank - b.rank
 }

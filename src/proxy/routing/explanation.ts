@@ -85,7 +85,7 @@ export class Explanation {
     if (!winner) return []
     return losers.map(({ candidate }) => ({
       route: candidate.route,
-      lostBy: criterionOf(winner.candidate, candidate),
+      lostBy: decisiveCriterion(winner.candidate, candidate),
       path: pathOf(candidate),
     }))
   }
@@ -143,12 +143,6 @@ function lengthShared(a: string, b: string): number {
   let length = 0
   while (length < a.length && a[length] === b[length]) length++
   return length
-}
-
-function criterionOf(winner: Candidate, loser: Candidate): Criterion {
-  const criterion = decisiveCriterion(winner, loser)
-  const headersOf = ({ further }: Candidate) => further?.headers.length ?? 0
-  return criterion === 'headers' && headersOf(winner) === headersOf(loser) ? 'regex-priority' : criterion
 }
 
 function betterOf(a: Found | undefined, b: Found): Found {

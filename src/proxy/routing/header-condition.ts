@@ -1,6 +1,6 @@
 // What a route asks of one request header.
+import { HeaderRegex } from '../../gateway/header-regex.ts'
 import type { Headers } from '../headers.ts'
-import { hasTexts, literalsOf, regexProgram } from './regex.ts'
 
 export interface HeaderCondition {
   /** As `headerKey` returns it. */
@@ -10,33 +10,17 @@ export interface HeaderCondition {
   readonly regexes: readonly HeaderRegex[]
 }
 
-interface HeaderRegex {
-  readonly regex: string
-  /** What all matches have, in lower case. */
-  readonly texts: readonly string[]
-}
-
-const regexMark = '~*'
-
 export function headerConditions(headers: { readonly [name: string]: readonly string[] }): HeaderCondition[] {
   return Object.entries(headers).map(([name, values]) => ({
     key: headerKey(name),
     values: values
-      .filter((value) => !value.startsWith(regexMark))
+      .filter((value) => !value.startsWith(HeaderRegex.mark))
       // Like the request's values: each byte is one character.
       .map((value) => Buffer.from(value).toString('latin1').toLowerCase()),
-    // Kong lowercases value and expression, which turns `\D` into `\d`.
     regexes: values
-      .filter((value) => value.startsWith(regexMark))
-      .map((value) => regexOf(value.slice(regexMark.length))),
+      .filter((value) => value.startsWith(HeaderRegex.mark))
+      .map((value) => new HeaderRegex(value)),
   }))
-}
-
-function regexOf(regex: string): HeaderRegex {
-  const { beginning, others } = literalsOf(regex)
-  // Other letters have more than two cases.
-  const texts = [beginning, ...others].filter((text) => /^[ -~]+$/.test(text))
-  return { regex: `(?i)${regex}`, texts: texts.map((text) => text.toLowerCase()) }
 }
 
 /** Names ignore case, and `_` is `-`. */
@@ -45,13 +29,9 @@ export function headerKey(name: string): string {
 }
 
 export function isHeaderMet({ key, values, regexes }: HeaderCondition, headers: Headers): boolean {
-  return headerValues(headers, key).some((value) => {
-    const lower = value.toLowerCase()
-    if (values.includes(lower)) return true
-    return regexes.some(
-      ({ regex, texts }) => hasTexts(lower, texts) && (regexProgram(regex, value)?.test(value) ?? false),
-    )
-  })
+  return headerValues(headers, key).some(
+    (value) => values.includes(value.toLowerCase()) || regexes.some((regex) => regex.matches(value)),
+  )
 }
 
 /** Returns the values of all fields of that name, as they were sent. */

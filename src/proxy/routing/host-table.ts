@@ -15,6 +15,9 @@ import type { TableLimits } from './table-limits.ts'
 
 type Lists = ShardedMap<string, CandidateList>
 
+/** Names in DNS are shorter (RFC 1035, 2.3.4). It bounds the look-ups for a `Host` with thousands of dots. */
+const nameCharsMax = 255
+
 export class HostTable {
   readonly #growth: Growth
   readonly #lists: Readonly<Record<NamePattern['kind'], Lists>>
@@ -56,8 +59,8 @@ export class HostTable {
       searchIn(exact, hostName, search)
       if (ending.size > 0 || beginning.size > 0) {
         for (let dot = hostName.indexOf('.'); dot >= 0; dot = hostName.indexOf('.', dot + 1)) {
-          searchIn(ending, hostName.slice(dot), search)
-          searchIn(beginning, hostName.slice(0, dot + 1), search)
+          if (hostName.length - dot <= nameCharsMax) searchIn(ending, hostName.slice(dot), search)
+          if (dot < nameCharsMax) searchIn(beginning, hostName.slice(0, dot + 1), search)
         }
       }
     }

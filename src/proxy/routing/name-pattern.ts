@@ -1,4 +1,5 @@
 // Values of `hosts` and `snis`: a name, `*.name` with any labels in front, or `name.*` with any behind.
+import { comparedName } from '../../base/host-name.ts'
 import { splitHost } from './request-attributes.ts'
 
 export interface NamePattern {
@@ -9,7 +10,8 @@ export interface NamePattern {
 }
 
 export function parseNamePattern(value: string): NamePattern {
-  const { name, port } = splitHost(value)
+  const { name: written, port } = splitHost(value)
+  const name = comparedName(written)
   if (name.startsWith('*')) return { kind: 'ending', text: name.slice(1), port }
   if (name.endsWith('*')) return { kind: 'beginning', text: name.slice(0, -1), port }
   return { kind: 'exact', text: name, port }

@@ -1,58 +1,54 @@
-// Which of two matching routes wins. This is the number that Kong 3.9.3 computes, accidents included, in two parts that are
-// small integers: Kong's 64 bits would be a heap object here.
+// Which of two matching routes wins, in the order of docs/proxying.md. Kong 3.9.3 packs the same criteria into bits that
+// overlap, so that a `regex_priority` of -1 beats every route there.
 
 export interface PriorityInput {
   /** How many of methods, hosts, headers, snis and paths the route sets. */
   readonly attributes: number
   readonly headers: number
-  /** Whether `hosts` is set, even to an empty list, and has no wildcard. */
+  /** Whether the route has `hosts`, and no wildcard among them. */
   readonly hasPlainHosts: boolean
   readonly isRegex: boolean
-  /** 0 for prefixes. */
   readonly regexPriority: number
-  /** In bytes; 0 for regular expressions. */
+  /** Of a prefix, in bytes. */
   readonly pathLength: number
 }
 
 export interface Priority {
-  /** Compared first. 4: four attributes or more; else 2 for plain hosts plus 1 for a regular expression. */
-  readonly high: number
-  /** Signed, 32 bits: attributes from bit 29, headers from 20, `regex_priority` from 19, length of the path. */
-  readonly low: number
+  /** Compared first: the criteria of `tierBits`, in one small integer. */
+  readonly tier: number
+  /** Decides within a tier: the `regex_priority` of a regular expression, or the length of a prefix. */
+  readonly withinTier: number
 }
+
+/** The lowest bit of each criterion in a tier, the most important first. */
+const tierBits = { 'four-attributes': 25, 'plain-host': 24, regex: 23, attributes: 20, headers: 0 } as const
+
+const headersMax = 2 ** tierBits.attributes - 1
 
 export function priorityOf(input: PriorityInput): Priority {
   const { attributes, headers, hasPlainHosts, isRegex, regexPriority, pathLength } = input
-  // Not a sum: a `regex_priority` above 1 shares bits with the headers.
-  const low = (attributes << 29) | (Math.min(headers, 255) << 20) | (regexPriority << 19) | pathLength
-  // The fourth attribute reaches the sign bit, which Kong extends over the upper half.
-  return { high: low < 0 ? 4 : 2 * Number(hasPlainHosts) + Number(isRegex), low }
+  const tier =
+    (Number(attributes >= 4) << tierBits['four-attributes']) |
+    (Number(hasPlainHosts) << tierBits['plain-host']) |
+    (Number(isRegex) << tierBits.regex) |
+    (attributes << tierBits.attributes) |
+    Math.min(headers, headersMax)
+  return { tier, withinTier: isRegex ? regexPriority : pathLength }
 }
 
-/** Returns how many attributes the route sets; 4 stands for more, too. */
-export function attributesOf({ high, low }: Priority): number {
-  return high === 4 ? 4 : low >>> 29
+/** Returns how many attributes the route sets. */
+export function attributesOf({ tier }: Priority): number {
+  return (tier >> tierBits.attributes) & 0b111
 }
 
-export type Criterion =
-  | 'four-attributes'
-  | 'plain-host'
-  | 'regex'
-  | 'attributes'
-  | 'headers'
-  | 'regex-priority'
-  | 'path-length'
-  | 'id'
+export type Criterion = keyof typeof tierBits | 'regex-priority' | 'path-length' | 'id'
 
-/** Returns what tells two priorities apart: their ids if nothing else does. A `regex_priority` above 1 counts as headers. */
+/** Returns what tells two priorities apart: their ids if nothing else does. */
 export function decisiveCriterion(a: Priority, b: Priority): Criterion {
-  if (a.high !== b.high) {
-    if (a.high === 4 || b.high === 4) return 'four-attributes'
-    return ((a.high ^ b.high) & 2) > 0 ? 'plain-host' : 'regex'
-  }
-  if (a.low === b.low) return 'id'
-  const highestBit = 31 - Math.clz32(a.low ^ b.low)
-  if (highestBit >= 29) return 'attributes'
-  if (highestBit >= 20) return 'headers'
-  return highestBit === 19 ? 'regex-priority' : 'path-length'
+  const criteria = Object.keys(tierBits) as (keyof typeof tierBits)[]
+  const ofTier = criteria.find((criterion) => a.tier >> tierBits[criterion] !== b.tier >> tierBits[criterion])
+  if (ofTier) return ofTier
+  if (a.withinTier === b.withinTier) return 'id'
+  const isRegex = ((a.tier >> tierBits.regex) & 1) === 1
+  return isRegex ? 'regex-priority' : 'path-length'
 }

@@ -1,9 +1,10 @@
 // What routes look at in a request.
+import { comparedName } from '../../base/host-name.ts'
 import type { Headers } from '../headers.ts'
 
 export interface RequestAttributes {
   readonly method: string
-  /** Without port; undefined for a request without host (HTTP/1.0). */
+  /** As `comparedName` returns it, without port; undefined for a request without host (HTTP/1.0). */
   readonly hostName: string | undefined
   /** The port in `Host`, else that of the listener. */
   readonly port: number
@@ -14,9 +15,6 @@ export interface RequestAttributes {
   readonly serverName: string | undefined
 }
 
-/** Names in DNS are shorter (RFC 1035, 2.3.4). Each dot of a name costs two look-ups. */
-const hostCharsMax = 255
-
 /**
  * @param host          value of `Host` or `:authority`
  * @param listenerPort  of the listener that took the request
@@ -25,9 +23,9 @@ export function hostAttributes(
   host: string | undefined,
   listenerPort: number,
 ): Pick<RequestAttributes, 'hostName' | 'port'> {
-  if (!host || host.length > hostCharsMax) return { hostName: undefined, port: listenerPort }
+  if (!host) return { hostName: undefined, port: listenerPort }
   const { name, port = listenerPort } = splitHost(host)
-  return { hostName: name, port }
+  return { hostName: comparedName(name), port }
 }
 
 /** @param host  `name`, `name:port` or an IP address in brackets with an optional port */

@@ -5,11 +5,11 @@
 //   header-table.ts  by the value of a header
 //
 // The tables only narrow the choice. The search compares priorities and checks the conditions (route-search.ts).
+import type { Captures } from '../../gateway/path-regex.ts'
 import { type Candidate, candidatesOf } from './candidate.ts'
 import { matchedHost } from './conditions.ts'
 import type { Exactness } from './exactness.ts'
 import { HostTable } from './host-table.ts'
-import type { Captures } from './path-regex.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 import type { Route } from './route.ts'
 import { type IsServed, RouteSearch } from './route-search.ts'
@@ -38,6 +38,7 @@ export class RouteIndex {
   readonly #isServed: IsServed
   readonly #routes: ShardedMap<string, Route>
   readonly #table: HostTable
+  #withServerNames = 0
 
   constructor({ isServed = () => true, limits = tableLimits }: RouteIndexOptions = {}) {
     this.#isServed = isServed
@@ -47,6 +48,11 @@ export class RouteIndex {
 
   get size(): number {
     return this.#routes.size
+  }
+
+  /** Whether any route has `snis`. */
+  get hasServerNames(): boolean {
+    return this.#withServerNames > 0
   }
 
   get(id: string): Route | undefined {
@@ -61,6 +67,7 @@ export class RouteIndex {
   insert(route: Route): void {
     this.remove(route.id)
     this.#routes.set(route.id, route)
+    if (route.snis?.length) this.#withServerNames++
     for (const candidate of candidatesOf(route)) this.#table.insert(candidate)
   }
 
@@ -68,6 +75,7 @@ export class RouteIndex {
     const route = this.#routes.get(id)
     if (!route) return
     this.#routes.delete(id)
+    if (route.snis?.length) this.#withServerNames--
     for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
   }
 

@@ -2,8 +2,10 @@
 // row has changed that it depends on.
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
+import { findPatternFault } from '../../gateway/route-patterns.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { andThen } from '../../plugins/plugin.ts'
+import { RowUnusable } from '../errors.ts'
 import type { Chain, PluginChains } from '../plugin-chains.ts'
 import type { Upstream } from '../upstream.ts'
 import type { Candidate } from './candidate.ts'
@@ -41,7 +43,7 @@ export class RoutePlans {
       cached.revision = revision
       return cached
     }
-    place.plan = this.#makePlan(route, sources)
+    place.plan = this.#makePlan(candidate, sources)
     return place.plan
   }
 
@@ -77,17 +79,29 @@ export class RoutePlans {
     ]
   }
 
-  #makePlan(route: Route | null, sources: Sources): CachedPlan {
+  #makePlan(candidate: Candidate | undefined, sources: Sources): CachedPlan {
+    const route = candidate?.route ?? null
     const [service, certificate, , shared, ofService, ofRoute, ...authorities] = sources
     const upstream = service ? serviceUpstream(service, certificate, authorities) : undefined
     const plugins = [...shared, ...(ofService ?? []), ...(ofRoute ?? [])]
+    const chain = this.#chains.makeChain(selectPlugins(plugins, route, service), this.#tables.vaults)
+    const unusable = candidate && findUnusable(candidate)
     return {
       ...{ maker: this, revision: this.#tables.revision, sources, route, service, upstream, plugins },
-      chain: this.#chains.makeChain(selectPlugins(plugins, route, service), this.#tables.vaults),
+      chain: unusable ? { ...chain, unusable } : chain,
       takesAll: route !== null && (!route.protocols?.length || route.protocols.includes('http')),
       api: route ? apiOf(route, upstream) : {},
     }
   }
+}
+
+/** A candidate with a pattern that can't run takes all requests that the pattern could mean. The other paths of its route serve. */
+function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
+  const fault = findPatternFault({
+    paths: route.paths?.slice(rank, rank + 1) ?? null,
+    headers: route.headers ?? null,
+  })
+  return fault && new RowUnusable('route', route as Row, fault.reason)
 }
 
 function apiOf(route: Route & Row, upstream: Upstream | undefined): Row {

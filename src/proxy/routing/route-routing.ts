@@ -1,6 +1,7 @@
 // Matches requests to routes, by route-index.ts. An API of Kong 0.8 that also matches keeps the request unless the route is
 // more exact, so that a new route can't take requests past the API's plugins.
 import type { Clock } from '../../base/clock.ts'
+import { comparedName } from '../../base/host-name.ts'
 import type { Random } from '../../base/random.ts'
 import { andThen } from '../../plugins/plugin.ts'
 import type { PeerTrust } from '../client-address.ts'
@@ -20,7 +21,7 @@ import type { RouteMatch } from './route-index.ts'
 import type { RoutePlan } from './route-plan.ts'
 import { RoutePlans } from './route-plans.ts'
 import type { RouteTables } from './route-tables.ts'
-import { badRequest, noRouteMatched, routeWording } from './route-wording.ts'
+import { badRequest, misdirected, noRouteMatched, routeWording } from './route-wording.ts'
 import { upstreamPath } from './upstream-request.ts'
 
 export interface RouteRoutingOptions {
@@ -64,6 +65,8 @@ export class RouteRouting implements Routing {
     const rival = older.isEmpty ? null : older.match(request)
     const path = normalizePath(request.target.path)
     const found = path === undefined ? null : this.#find(request, path, rival)
+    if (path !== undefined && this.#isMisdirected(request, path, found, rival))
+      return this.#misdirected(request, path)
     const subject = found?.route ?? rival?.subject
     if (subject && !isPlainPath(request.target.path)) {
       this.#requireClear(request, subject)
@@ -100,6 +103,31 @@ export class RouteRouting implements Routing {
 
   #find(request: RoutedRequest, path: string, rival: RivalMatch | null): RouteMatch | null {
     return this.#options.tables.routes.match(attributesOf(request, path), rival?.exactness)
+  }
+
+  /**
+   * True if a route with `snis` would take the request on a connection that was opened for its host. Browsers send it on an open
+   * connection for another name of the same certificate, where it would reach a route without that route's plugins.
+   */
+  #isMisdirected(
+    request: RoutedRequest,
+    path: string,
+    found: RouteMatch | null,
+    rival: RivalMatch | null,
+  ): boolean {
+    const { routes } = this.#options.tables
+    if (!routes.hasServerNames || !request.incoming.encrypted) return false
+    const attributes = attributesOf(request, path)
+    const { hostName, serverName } = attributes
+    if (hostName === undefined || hostName === serverName) return false
+    const meant = routes.match({ ...attributes, serverName: hostName }, rival?.exactness)?.route
+    return meant !== found?.route && Boolean(meant?.snis?.length)
+  }
+
+  #misdirected({ incoming }: RoutedRequest, path: string): MatchedRoute {
+    const id = this.#ids.next()
+    const plan = this.#plans.planOf(undefined)
+    return new MatchedRoute(plan, null, path, id, misdirected(incoming, id), this.#plans, this.#wording)
   }
 
   /** @throws {PathAmbiguous} if another route or API takes the request once its path is decoded */
@@ -155,5 +183,5 @@ function attributesOf({ incoming, headers }: RoutedRequest, path: string): Reque
 function serverNameOf({ encrypted, connection }: IncomingRequest): string | undefined {
   if (!encrypted) return undefined
   const { servername } = connection as { readonly servername?: string | false }
-  return servername || ''
+  return comparedName(servername || '')
 }

@@ -125,6 +125,12 @@ export function noRouteMatched(incoming: IncomingRequest, id: string): GatewayRe
   return errorMessage({ status: 404, message: 'no Route matched with those values' }, incoming, id)
 }
 
+/** Tells the client to send the request again on a connection of its own (RFC 9110, 15.5.20). */
+export function misdirected(incoming: IncomingRequest, id: string): GatewayResponse {
+  const message = 'The host differs from the server name of the TLS connection'
+  return errorMessage({ status: 421, message }, incoming, id)
+}
+
 /** An object is sent as compact JSON, without a newline. */
 function contentOf(
   { status, body, headers = {} }: GatewayResponse,

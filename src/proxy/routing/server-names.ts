@@ -1,4 +1,5 @@
 // The names that certificates are for (Kong's SNIs).
+import { comparedName } from '../../base/host-name.ts'
 import type { Row } from '../../base/json.ts'
 import { GroupedRows } from './grouped-rows.ts'
 import { tableLimits } from './table-limits.ts'
@@ -6,12 +7,12 @@ import { tableLimits } from './table-limits.ts'
 /** Lists by the name in lower case: stored names can differ by case alone. */
 export class ServerNames extends GroupedRows {
   constructor() {
-    super(({ name }) => String(name).toLowerCase(), tableLimits.mapMax)
+    super(({ name }) => comparedName(String(name)), tableLimits.mapMax)
   }
 
   /** Returns the most exact row for a name. A star stands for one label. */
   find(serverName: string): { readonly row: Row; readonly exactness: number } | undefined {
-    const name = serverName.toLowerCase()
+    const name = comparedName(serverName)
     const wildcards = [name.replace(/^[^.]*/, '*'), name.replace(/[^.]*$/, '*')]
     for (const [i, candidate] of [name, ...wildcards, '*'].entries()) {
       // The same on all nodes, whichever came first.

@@ -61,7 +61,7 @@ const cases: Readonly<Record<string, Case>> = {
       '/%C3%A9': "non-normalized path, consider use '/é' instead",
       '/a/./b/../c': "non-normalized path, consider use '/a/c' instead",
       '/a/..': "non-normalized path, consider use '/' instead",
-      '~/(': "invalid regex: '/(' (PCRE returned: Unterminated group)",
+      '~/(': "invalid regex: '/(' (PCRE returned: missing closing ))",
     },
   ],
   'IP range': [

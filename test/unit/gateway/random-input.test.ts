@@ -45,8 +45,8 @@ describe('random input', () => {
           const { row } = first
           // As clients do that read, change and write.
           const again = await model.prepare(entity, { input: model.show(entity, row) })
-          expect(again).to.deep.equal({ kind: 'valid', row })
-          expect(await model.prepare(entity, { input: {}, old: row })).to.deep.equal({ kind: 'valid', row })
+          expect(again).to.deep.include({ kind: 'valid', row })
+          expect(await model.prepare(entity, { input: {}, old: row })).to.deep.include({ kind: 'valid', row })
         }),
         { numRuns: 500 },
       )

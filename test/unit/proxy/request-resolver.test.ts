@@ -259,9 +259,9 @@ describe('RequestResolver', () => {
   it('refuses requests that need a missing plugin, and logs that once', async () => {
     const resolver = resolverOf()
     catalog.put('plugins', configured('not-here'))
-    for (let i = 0; i < 3; i++) expect((await resolver.resolve(incoming())).response?.status).equal(500)
+    for (let i = 0; i < 3; i++) expect((await resolver.resolve(incoming())).response?.status).equal(503)
     expect(lines.map(({ sentence }) => sentence)).deep.equal([
-      'requests refused: a configured plugin is not installed',
+      'requests answered 503: this node cannot run a row that concerns them',
     ])
   })
 
@@ -276,7 +276,7 @@ describe('RequestResolver', () => {
     const resolver = resolverOf()
     putKeyAuth()
     catalog.put('plugins', configured('not-here', {}, { consumer_id: 'bob' }))
-    expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(500)
+    expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(503)
   })
 
   it('responds with 500 if a plugin throws or rejects, and logs its name', async () => {

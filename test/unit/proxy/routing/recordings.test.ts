@@ -69,6 +69,13 @@ const routes: readonly (readonly [service: string, fields: Omit<Route, 'id'>])[]
 /** Cases about other things: upstream entities, and routes that are asked without TLS. */
 const others = /^host: host_header/
 
+/** Kong finds no route for these, so a route without `hosts` would get them past the plugins of the one for the host. */
+const otherSpellings = [
+  'match: host in upper case',
+  'match: host with a dot at the end',
+  'host: preserve_host, upper case',
+]
+
 describe('the match, and what is forwarded', () => {
   it('are those of the recordings of Kong 3.9.3', function () {
     const recorded = requireSample<Exchange>(this, 'contract/v3/recordings/proxy.jsonl').filter(
@@ -88,7 +95,8 @@ describe('the match, and what is forwarded', () => {
         ? []
         : [{ name: exchange.name, expected, found }]
     })
-    expect(differing).to.deep.equal([])
+    expect(differing.filter(({ name }) => !otherSpellings.includes(name))).to.deep.equal([])
+    expect(differing.map(({ name }) => name)).to.deep.equal(otherSpellings)
     expect(recorded).to.have.length.above(100)
   })
 })

@@ -32,12 +32,7 @@ describe('RouteIndex', () => {
         { hosts: ['s.test'] },
         'B',
       ],
-      [
-        'takes an empty list of hosts for plain hosts',
-        { hosts: [], paths: ['/'] },
-        { hosts: ['s.*'], paths: ['/shop'] },
-        'A',
-      ],
+      ['takes an empty list of hosts for no hosts', { hosts: [], paths: ['/'] }, { paths: ['/shop'] }, 'B'],
       ['prefers a regular expression to a longer prefix', { paths: ['~/s'] }, { paths: ['/shop/7'] }, 'A'],
       [
         'prefers more attributes to a longer prefix',
@@ -46,16 +41,35 @@ describe('RouteIndex', () => {
         'B',
       ],
       [
-        'ignores plain hosts and regular expressions from four attributes on',
+        'prefers plain hosts and regular expressions among routes with four attributes, too',
         { hosts: ['s.test'], paths: ['~/shop'], methods: ['GET'], headers: v1 },
         { hosts: ['s.*'], paths: ['/shop'], methods: ['GET'], headers: v1 },
-        'B',
+        'A',
       ],
       [
-        'lets regex_priority 2 share its bit with the first header',
+        'lets a negative regex_priority lose',
+        { paths: ['~/shop/\\d+'], hosts: ['s.test'], regex_priority: 10 },
+        { paths: ['~/.*'], regex_priority: -1 },
+        'A',
+      ],
+      [
+        'prefers more headers to any regex_priority',
+        { paths: ['~/shop'], headers: { v: ['1'], w: ['1'] } },
+        { paths: ['~/shop'], headers: v1, regex_priority: 4 },
+        'A',
+        { headers: { v: '1', w: '1' } },
+      ],
+      [
+        'compares large values of regex_priority as numbers',
+        { paths: ['~/shop'], regex_priority: 1024 },
+        { paths: ['~/shop'], regex_priority: 100 },
+        'A',
+      ],
+      [
+        'lets regex_priority 2 count beside a header',
         { paths: ['~/shop'], headers: v1, regex_priority: 2 },
         { paths: ['~/shop'], headers: v1, regex_priority: 0 },
-        'B',
+        'A',
       ],
       [
         'lets regex_priority 1 count',
@@ -95,7 +109,24 @@ describe('RouteIndex', () => {
     expect(hostOf('s.test:81')).equal('s.test:81')
     expect(hostOf('s.test:82')).equal(undefined)
     expect(hostOf('t.test:82')).equal('t.test')
-    expect(hostOf('T.test')).equal(undefined)
+  })
+
+  it('finds a host however the client spells it', () => {
+    const routes = [makeRoute('1', { hosts: ['t.test', 'U.test', '*.w.test'] })]
+    const spellings = [
+      'T.Test',
+      't.test.',
+      't.test.:80',
+      'u.test',
+      `t.test:${'0'.repeat(300)}80`,
+      `${'a.'.repeat(300)}w.test`,
+    ]
+    expect(spellings.filter((host) => match(routes, { host }) === null)).deep.equal([])
+  })
+
+  it('matches a regular expression with a header in UTF-8', () => {
+    const routes = [makeRoute('1', { headers: { city: ['~*^köln$'] } })]
+    expect(match(routes, { headers: { city: Buffer.from('KÖLN').toString('latin1') } })).not.equal(null)
   })
 
   it('compares a port in hosts with that of the listener when the request names none', () => {
@@ -157,9 +188,22 @@ describe('RouteIndex', () => {
     expect(compiled.length).within(1, 5)
   })
 
-  it('skips a route whose regular expression has an error', () => {
-    const routes = [makeRoute('1', { paths: ['~/shop(?=/)'] }), makeRoute('2', { paths: ['/shop'] })]
-    expect(match(routes)?.route).equal(routes[1])
+  it('gives a route whose regular expression cannot run all requests that it could mean', () => {
+    const open = makeRoute('2', { paths: ['/'] })
+    for (const path of [
+      '~/shop(?=/)',
+      '~/shop/[^/]{1,2048}$',
+      '~/shop(?x) / 7',
+      '~/shop/[[0-4]567]',
+      '~/shop/\\N{7}',
+    ]) {
+      const dead = makeRoute('1', { paths: [path] })
+      expect(match([dead, open])?.route, path).equal(dead)
+      expect(match([dead, open], { uri: '/cart' })?.route, path).equal(open)
+    }
+    const dead = makeRoute('1', { paths: ['/'], headers: { v: ['~*^.{1,2048}$'] } })
+    expect(match([dead, open])?.route).equal(dead)
+    expect(match([dead, open], { headers: {} })?.route).equal(open)
   })
 
   it('replaces a route with the same id', () => {

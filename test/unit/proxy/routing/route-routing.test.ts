@@ -66,6 +66,33 @@ describe('RouteRouting', () => {
     )
   })
 
+  it('answers 421 if a route with snis would take the request on a connection for its host', () => {
+    const { tables, routing } = routingOfBoth()
+    for (const [i, name] of ['c.test', 'd.test'].entries())
+      tables.projections.gateway_routes?.patch(null, { id: routeId(`${i + 1}`), hosts: [name], snis: [name] })
+    tables.projections.gateway_routes?.patch(null, { id: routeId('3'), paths: ['/'] })
+    const outcome = (host: string, servername: string | false) => {
+      const request = requestOf(host, '/')
+      const match = routing.match({
+        ...request,
+        incoming: { ...request.incoming, encrypted: true, connection: { servername } },
+      })
+      return match?.answer?.status ?? match?.subject.id
+    }
+    expect([outcome('d.test', 'c.test'), outcome('d.test', false)]).deep.equal([421, 421])
+    expect([outcome('d.test', 'd.test'), outcome('D.test.:443', 'D.TEST.')]).deep.equal([
+      routeId('2'),
+      routeId('2'),
+    ])
+    expect(outcome('other.test', 'c.test')).equal(routeId('3'))
+  })
+
+  it('finds the API of a host with a final dot', () => {
+    const { router, routing } = routingOfBoth()
+    router.patch(null, { id: 'api', created_at: 1, upstream_url: 'http://up', request_host: 'a.test' })
+    expect(routing.match(requestOf('a.test.:8000', '/'))?.subject.id).equal('api')
+  })
+
   it('matches each reading of a path once', () => {
     const { router, tables, routing } = routingOfBoth()
     router.patch(null, { id: 'api', created_at: 1, upstream_url: 'http://up/base', request_path: '/' })

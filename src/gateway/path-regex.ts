@@ -1,5 +1,7 @@
 // A regular expression for the beginning of a path.
-import { hasTexts, literalsOf, regexProgram } from './regex.ts'
+import { withRe2Spelling } from './regex-dialect.ts'
+import { hasTexts, literalsOf } from './regex-literals.ts'
+import { faultOfProgram, regexProgram } from './regex-programs.ts'
 
 /** By number from 0, which is the whole match, and by name. Groups that took no part are absent. */
 export type Captures = Readonly<Record<string, string>>
@@ -13,7 +15,13 @@ export interface RegexMatch {
 /** Assertions about the text before them, which the program does not get. */
 const looksBehind = /\\[bBA]|(?<!\[)\^/
 
+/** Opens a group, which keeps `|` from ending the anchor: Kong's `~/a|/b` matches /b anywhere. */
+const anchor = '^(?:'
+
 export class PathRegex {
+  /** Marks the values of `paths` that are regular expressions. */
+  static readonly mark = '~'
+
   /** All matches begin with this text. */
   readonly beginning: string
   /** Length of what the program does not get: it is in all matches. */
@@ -23,22 +31,34 @@ export class PathRegex {
   /** What else is in all matches. */
   readonly #texts: readonly string[]
 
-  constructor(regex: string) {
+  /** @param value  begins with the mark */
+  constructor(value: string) {
+    const regex = withRe2Spelling(value.slice(PathRegex.mark.length))
     const { beginning, length, others } = literalsOf(regex)
     const rest = regex.slice(length)
     const isWhole = looksBehind.test(rest)
     this.beginning = beginning
     this.#skipped = isWhole ? 0 : beginning.length
     this.#texts = others
-    // The group keeps `|` from ending the anchor: Kong's `~/a|/b` matches /b anywhere.
-    this.#regex = rest === '' ? undefined : `^(?:${isWhole ? regex : rest})`
+    this.#regex = rest === '' ? undefined : `${anchor}${isWhole ? regex : rest})`
   }
 
-  /** @param path  starts with `beginning` */
+  /** Why the expression can't run. */
+  get fault(): string | undefined {
+    if (this.#regex === undefined) return undefined
+    // The group of the anchor would pair up the parentheses of `a)(b`.
+    const unanchored = this.#regex.slice(anchor.length, -1)
+    return (unanchored.includes(')') ? faultOfProgram(unanchored) : undefined) ?? faultOfProgram(this.#regex)
+  }
+
+  /**
+   * True also if the expression can't run and the path could be meant: its route then refuses the request.
+   * @param path  starts with `beginning`
+   */
   matches(path: string): boolean {
     if (this.#regex === undefined) return true
     const text = path.slice(this.#skipped)
-    return hasTexts(text, this.#texts) && (regexProgram(this.#regex, text)?.test(text) ?? false)
+    return hasTexts(text, this.#texts) && (regexProgram(this.#regex, text)?.test(text) ?? true)
   }
 
   /** Takes several times as long as `matches`. @param path  one that matches */

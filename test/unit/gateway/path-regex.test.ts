@@ -1,11 +1,11 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { RE2JS } from 're2js'
-import { PathRegex } from '../../../../src/proxy/routing/path-regex.ts'
+import { PathRegex } from '../../../src/gateway/path-regex.ts'
 
 /** Returns what matches at the start of `path`. */
 function matched(regex: string, path: string): string | undefined {
-  const compiled = new PathRegex(regex)
+  const compiled = new PathRegex(`~${regex}`)
   const isMatch = path.startsWith(compiled.beginning) && compiled.matches(path)
   return isMatch ? compiled.match(path).text : undefined
 }
@@ -26,7 +26,7 @@ describe('PathRegex', () => {
       '/a[]|]': '/a',
       '/a\\|b': '/a|b',
     }
-    const found = Object.keys(beginnings).map((regex) => new PathRegex(regex).beginning)
+    const found = Object.keys(beginnings).map((regex) => new PathRegex(`~${regex}`).beginning)
     expect(found).deep.equal(Object.values(beginnings))
   })
 
@@ -35,6 +35,16 @@ describe('PathRegex', () => {
     expect(matched('/shops?/\\d', '/a/shop/77')).equal(undefined)
     expect(matched('/end$', '/end')).equal('/end')
     expect(matched('/end$', '/end/')).equal(undefined)
+  })
+
+  it('lets . match a line end, so that an encoded one does not lead past the route', () => {
+    expect(matched('/admin/.+$', '/admin/a\nb')).equal('/admin/a\nb')
+  })
+
+  it("reads Rust's spellings of characters, scripts and repetitions", () => {
+    expect(matched('/\\u0061\\u{62}', '/ab')).equal('/ab')
+    expect(matched('/\\p{Script=Latin}++', '/äb7')).equal('/äb')
+    expect(matched('/a\\++[*+]+', '/a++*')).equal('/a++*')
   })
 
   it('anchors both sides of a top-level |', () => {
@@ -49,11 +59,11 @@ describe('PathRegex', () => {
   })
 
   it('captures groups by number and name, without those that took no part', () => {
-    const { captures } = new PathRegex('/(?<kind>user|shop)/(?:(\\d+)|(?P<name>[a-z]*))').match(
+    const { captures } = new PathRegex('~/(?<kind>user|shop)/(?:(\\d+)|(?P<name>[a-z]*))').match(
       '/user/john/x',
     )
     expect({ ...captures }).deep.equal({ 0: '/user/john', 1: 'user', 3: 'john', kind: 'user', name: 'john' })
-    expect(new PathRegex('/\\d').match('/7').captures).equal(undefined)
+    expect(new PathRegex('~/\\d').match('/7').captures).equal(undefined)
   })
 
   it('takes letters and digits of all scripts for \\w and \\d', () => {

@@ -1,0 +1,72 @@
+// Files of Kong have regular expressions for the Rust crate `regex`, and Troop runs them with RE2. The two are nearly the same;
+// this file has the differences.
+import { type Token, tokensOf } from './regex-tokens.ts'
+
+/** Rewrites what RE2 spells in another way: `\u0061`, `\p{Script=Latin}`, `a++`. */
+export function withRe2Spelling(regex: string): string {
+  if (!/\\[upPU]|[*+]\+/.test(regex)) return regex
+  const tokens = tokensOf(regex)
+  return tokens
+    .map((token, i) => (isRepeatedRepetition(token, tokens[i - 1]) ? '' : respell(token.text)))
+    .join('')
+}
+
+/** Rust reads `a++` as `(a+)+`, which matches what `a+` does. */
+function isRepeatedRepetition({ text, inClass }: Token, before: Token | undefined): boolean {
+  return !inClass && text === '+' && (before?.text === '+' || before?.text === '*')
+}
+
+function respell(token: string): string {
+  return token
+    .replace(/^\\[uU]\{?([\da-fA-F]+)\}?$/, '\\x{$1}')
+    .replace(/^(\\[pP]\{)(?:Script|sc|General_Category|gc)[=:]/, '$1')
+}
+
+/** Names a construct that RE2 would compile with another meaning than it has in Kong. */
+export function findOtherMeaning(regex: string): string | undefined {
+  const tokens = tokensOf(regex)
+  const boundary = tokens.find(({ text, inClass }) => !inClass && (text === '\\<' || text === '\\>'))
+  if (boundary) return `${boundary.text} is not supported: write \\b for the edge of a word`
+  if (tokens.some((_, i) => isClassOperator(tokens, i)))
+    return 'the operators &&, -- and ~~ between brackets are not supported: list the characters'
+  if (/\\b\{[a-z]/.test(regex)) return '\\b{…} is not supported: write \\b'
+  return hasNestedClass(tokens)
+    ? 'brackets within brackets are not supported: join them, or write \\['
+    : undefined
+}
+
+function isClassOperator(tokens: readonly Token[], i: number): boolean {
+  const [first, second, after] = [tokens[i], tokens[i + 1], tokens[i + 2]]
+  if (!first?.inClass || !'&-~'.includes(first.text)) return false
+  return second?.text === first.text && after?.text !== ']'
+}
+
+/** RE2 takes the inner `[` of `[[a-c][x-z]]` for a character, and so leaves the last `]` over. */
+function hasNestedClass(tokens: readonly Token[]): boolean {
+  const opened = tokens.findIndex(({ text, inClass }) => inClass && text === '[')
+  return opened >= 0 && tokens.some(({ text, inClass }, i) => i > opened && !inClass && text === ']')
+}
+
+const wordChars = '\\p{L}\\p{M}\\p{Nd}\\p{Pc}'
+const unicodeClasses: Readonly<Record<string, string>> = {
+  '\\d': '\\p{Nd}',
+  '\\D': '\\P{Nd}',
+  '\\w': `[${wordChars}]`,
+  '\\W': `[^${wordChars}]`,
+  '\\s': '[\\s\\v\\x{85}\\p{Z}]',
+  '\\S': '[^\\s\\v\\x{85}\\p{Z}]',
+}
+
+/**
+ * Widens `\d`, `\w` and `\s` from ASCII to Unicode, as in Kong. `\b`, and `\W` and `\S` between brackets, remain those of
+ * ASCII.
+ */
+export function withUnicodeClasses(regex: string): string {
+  return tokensOf(regex)
+    .map(({ text, inClass }) => {
+      const wide = unicodeClasses[text] ?? text
+      if (!inClass || wide === text || !wide.startsWith('[')) return wide
+      return wide.startsWith('[^') ? text : wide.slice(1, -1)
+    })
+    .join('')
+}

@@ -1,0 +1,42 @@
+// Checks the patterns of a route with the code that runs them. A pattern that never matched would leave its requests to other
+// routes, which may lack the plugins of this one.
+import type { Row } from '../base/json.ts'
+import { HeaderRegex } from './header-regex.ts'
+import { PathRegex } from './path-regex.ts'
+
+export interface PatternFault {
+  readonly field: 'paths' | 'headers'
+  readonly pattern: string
+  /** Names the pattern. */
+  readonly reason: string
+}
+
+/** Returns the first regular expression of the route that the router can't run. */
+export function findPatternFault({ paths, headers }: Row): PatternFault | undefined {
+  for (const path of (paths ?? []) as readonly string[]) {
+    const reason = path.startsWith(PathRegex.mark) && new PathRegex(path).fault
+    if (reason) return patternFault('paths', path, reason)
+  }
+  for (const value of Object.values((headers ?? {}) as Record<string, readonly string[]>).flat()) {
+    const reason = value.startsWith(HeaderRegex.mark) && new HeaderRegex(value).fault
+    if (reason) return patternFault('headers', value, reason)
+  }
+  return undefined
+}
+
+function patternFault(field: PatternFault['field'], pattern: string, reason: string): PatternFault {
+  return { field, pattern, reason: `the regular expression ${pattern} cannot run: ${reason}` }
+}
+
+/** Says why no request has a path like this one. */
+export function warnOfPath(path: string): string | undefined {
+  if (!path.startsWith(PathRegex.mark))
+    return /[?#]/.test(path) ? `${path} never matches: a path ends before ? and #` : undefined
+  const dead = path.match(/%[\da-f]{2}/gi)?.find((one) => !keptEscapes.test(one))
+  if (dead === undefined) return undefined
+  const remedy = keptEscapes.test(dead.toUpperCase()) ? dead.toUpperCase() : 'the character itself'
+  return `${dead} never matches, as paths are compared in decoded form: write ${remedy}`
+}
+
+/** Reserved characters stay escaped in the paths of requests, in upper case (RFC 3986, 2.2). */
+const keptEscapes = /^%(?:2[13-9A-CF]|3[ABDF]|40|5[BD])$/
