@@ -1,10 +1,8 @@
 import { systemClock } from '../src/base/clock.ts'
 import { describeError, TroopError } from '../src/base/errors.ts'
-import { silentLogger } from '../src/base/logger.ts'
-import { systemRandom } from '../src/base/random.ts'
 import { type Config, type LoadedConfig, loadConfig, maskConfiguration } from '../src/config/config.ts'
 import { type ConfigIssue, ConfigurationInvalid } from '../src/config/errors.ts'
-import { certificateFaults } from '../src/node/certificates.ts'
+import { certificateFaults, certificateWarnings } from '../src/node/certificates.ts'
 import { configFlag, jsonFlag, TroopCommand } from './troop-command.ts'
 
 export class Check extends TroopCommand {
@@ -15,18 +13,14 @@ export class Check extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(Check)
     if (flags.json) return this.#printReport(flags.config)
-    const loaded = await this.loadConfiguration(flags.config)
-    await requireFiles(loaded)
-    this.printNotices(loaded)
+    this.printNotices(await checkFiles(await this.loadConfiguration(flags.config)))
     this.printer.line('ok', 'The configuration is valid')
   }
 
   async #printReport(path: string | undefined): Promise<void> {
     this.printToStderr()
     try {
-      const loaded = await loadConfig({ path })
-      await requireFiles(loaded)
-      const { config, path: read, notices, warnings } = loaded
+      const { config, path: read, notices, warnings } = await checkFiles(await loadConfig({ path }))
       const configuration = maskConfiguration(config)
       this.printJson({ valid: true, path: read ?? null, notices, warnings, configuration })
     } catch (error) {
@@ -37,11 +31,15 @@ export class Check extends TroopCommand {
   }
 }
 
-/** A node does not start with certificates that don't match, or with a plugin that fails to load. */
-async function requireFiles({ config, path }: LoadedConfig): Promise<void> {
-  const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
-  const faults = [...(await certificateFaults(config, services)), ...(await pluginFaults(config, path))]
+/**
+ * Adds the warnings about the files that the settings name.
+ * @throws {ConfigurationInvalid} for certificates that don't match, and for a plugin that fails to load
+ */
+async function checkFiles(loaded: LoadedConfig): Promise<LoadedConfig> {
+  const { config, path, warnings } = loaded
+  const faults = [...(await certificateFaults(config)), ...(await pluginFaults(config, path))]
   if (faults.length > 0) throw new ConfigurationInvalid(faults)
+  return { ...loaded, warnings: [...warnings, ...(await certificateWarnings(config, systemClock.now()))] }
 }
 
 async function pluginFaults(config: Config, path: string | undefined): Promise<ConfigIssue[]> {

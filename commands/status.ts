@@ -1,4 +1,5 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
+import { describeProblem } from '../src/base/row-problem.ts'
 import type { NodeStatus } from '../src/control/control.ts'
 import { NodeClient } from '../src/node/node-client.ts'
 import { workingDirAt } from '../src/node/working-dir.ts'
@@ -35,6 +36,12 @@ export class Status extends TroopCommand {
       const { logFile } = workingDirAt(config.working_dir)
       this.printLines(statusReport(await viewNode(node as NodeClient), path, logFile))
     }
+    if (!flags.json && found.state === 'running') this.#printProblems(found.status)
+  }
+
+  #printProblems({ problems = [] }: NodeStatus): void {
+    for (const problem of problems)
+      this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
   }
 
   #print(found: State): void {

@@ -1,6 +1,7 @@
 // Responses of the Admin API about the running cluster, as the page reads them. Members are only ever added. Times are
 // milliseconds since 1970.
 import type { Row } from './json.ts'
+import type { RowProblem } from './row-problem.ts'
 import type { Position } from './stamp.ts'
 
 export type MemberState = {
@@ -187,6 +188,11 @@ export type TargetState = {
   readonly last_failure?: AddressFailure & { readonly node: string }
   /** Each attempt counts, and one without a response is an error. Probes and nodes of 0.2.0 are left out. */
   readonly recent: RecentTraffic
+}
+
+export type ProblemList = Unanswered & {
+  /** Those that close come first. */
+  readonly data: readonly (RowProblem & { readonly nodes: readonly string[] })[]
 }
 
 export type TargetList = Unanswered & {

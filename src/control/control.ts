@@ -18,6 +18,7 @@ import {
   type RequestQuestion,
   requestExplanation,
 } from '../base/request-explanation.ts'
+import { rowProblem } from '../base/row-problem.ts'
 import { RpcConnection } from '../rpc/rpc.ts'
 import { ControlAway } from './errors.ts'
 import { readControlAccess } from './token.ts'
@@ -39,6 +40,8 @@ const nodeStatus = z.object({
   /** Description without secrets. */
   datastore: z.string(),
   datastoreAnswers: z.boolean(),
+  /** Stored rows that the node can't run, and certificates that end. */
+  problems: z.array(rowProblem).readonly().exactOptional(),
   /** Environment variables that a restart keeps. */
   variables: z.record(z.string(), z.string()).exactOptional(),
 })

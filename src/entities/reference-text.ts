@@ -2,10 +2,12 @@
 // is never a secret itself.
 import type { Json } from '../base/json.ts'
 
+export const referenceStart = '{vault://'
+
 /** Also true for a reference that no vault will replace, as it has other text around it, and for a list that has one. */
 export function isMeantAsReference(value: Json | undefined): boolean {
   if (Array.isArray(value)) return value.some(isMeantAsReference)
-  return typeof value === 'string' && value.includes('{vault://')
+  return typeof value === 'string' && value.includes(referenceStart)
 }
 
 /** Follows the name of a field that holds a secret. */

@@ -3,6 +3,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { access, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { createSecureContext } from 'node:tls'
+import { describeEnd, validityOf } from '../base/certificate-validity.ts'
 import type { Config } from '../config/config.ts'
 import type { ConfigIssue } from '../config/errors.ts'
 import type { KeyPair } from '../plugins/plugin.ts'
@@ -32,17 +33,13 @@ export async function loadPair(
   dir: WorkingDir,
   services: SystemServices,
 ): Promise<KeyPair> {
-  return (await loadNamedPair(owner, config, services)) ?? loadOwnPair(dir, services)
+  return (await loadNamedPair(owner, config)) ?? loadOwnPair(dir, services)
 }
 
-async function loadNamedPair(
-  owner: CertificateOwner,
-  config: Config,
-  services: SystemServices,
-): Promise<KeyPair | undefined> {
+async function loadNamedPair(owner: CertificateOwner, config: Config): Promise<KeyPair | undefined> {
   const [certPath, keyPath] = [config[`${owner}_cert_path`], config[`${owner}_key_path`]]
   if (certPath === undefined || keyPath === undefined) return undefined
-  return loadConfiguredPair(owner, certPath, keyPath, services)
+  return loadConfiguredPair(owner, certPath, keyPath)
 }
 
 /** Additional authorities for upstreams; undefined if none are configured. @throws {CertificateUnusable} */
@@ -57,16 +54,11 @@ export async function loadConfiguredPair(
   owner: CertificateOwner,
   certPath: string,
   keyPath: string,
-  { clock, logger }: SystemServices,
 ): Promise<KeyPair> {
-  const { pair, expiresAt } = await readPair({
+  const { pair } = await readPair({
     certificate: { setting: `${owner}_cert_path`, path: certPath },
     key: { setting: `${owner}_key_path`, path: keyPath },
   })
-  // Only a warning: clients that verify certificates report it themselves.
-  if (expiresAt <= clock.now()) {
-    logger.scope('node').warn('the certificate has expired', { path: certPath, expiresAt: iso(expiresAt) })
-  }
   return pair
 }
 
@@ -95,13 +87,26 @@ export async function readAuthorities(file: NamedFile): Promise<string> {
 }
 
 /** Faults of the certificate files that `config` names. */
-export async function certificateFaults(config: Config, services: SystemServices): Promise<ConfigIssue[]> {
+export async function certificateFaults(config: Config): Promise<ConfigIssue[]> {
   const results = await Promise.allSettled([
-    loadNamedPair('ssl', config, services),
-    loadNamedPair('admin_api_ssl', config, services),
+    loadNamedPair('ssl', config),
+    loadNamedPair('admin_api_ssl', config),
     loadUpstreamAuthorities(config),
   ])
   return results.flatMap((result) => (result.status === 'rejected' ? [faultOf(result.reason)] : []))
+}
+
+/** Warns of the certificates that `config` names and that have ended, or end soon. They are served all the same. */
+export async function certificateWarnings(config: Config, nowMs: number): Promise<ConfigIssue[]> {
+  const warnings: ConfigIssue[] = []
+  for (const owner of ['ssl', 'admin_api_ssl'] as const) {
+    const pair = await loadNamedPair(owner, config)
+    const validity = pair && validityOf(pair.certificate)
+    const reason = validity && describeEnd(validity, nowMs)
+    if (reason)
+      warnings.push({ property: `${owner}_cert_path`, reason, remedy: 'renew it, then run troop reload' })
+  }
+  return warnings
 }
 
 function faultOf(error: unknown): ConfigIssue {
@@ -180,8 +185,4 @@ function exists(path: string): Promise<boolean> {
     () => true,
     () => false,
   )
-}
-
-function iso(ms: number): string {
-  return new Date(ms).toISOString()
 }

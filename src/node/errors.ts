@@ -83,7 +83,7 @@ export class CertificateUnusable extends TroopError {
   }
 }
 
-/** The datastore has configurations of a plugin that is not loaded, so requests to its APIs would fail. */
+/** A reload would take away a plugin that the datastore has configurations of, so their requests would be refused. */
 export class PluginMissing extends TroopError {
   constructor(name: string) {
     super(

@@ -205,6 +205,26 @@ export const familyGroups: readonly FamilyGroup[] = [
     ],
   },
   {
+    title: 'Configuration',
+    families: [
+      gauge(
+        'closed_rows',
+        'Stored rows that this node cannot run. The requests that they concern are refused.',
+        ({ closedRows }) => closedRows,
+      ),
+      gauges(
+        ['entity', 'id', 'field'],
+        'certificate_expiry_timestamp_seconds',
+        'When a certificate ends, for the 100 that end first. For the file of a listener, `id` is its setting.',
+        ({ certificates }) =>
+          certificates.map(({ entity, id, field, endsAtMs }) => ({
+            labels: { entity, id, field: field ?? '' },
+            value: endsAtMs / 1000,
+          })),
+      ),
+    ],
+  },
+  {
     title: 'Cluster',
     families: [
       gauges(['status'], 'cluster_members', 'Members by state, this node included.', ({ members }) =>

@@ -13,6 +13,7 @@ import type { FollowerStats } from '../event-log/follower.ts'
 import type { SeriesTable } from '../plugins/prometheus/series-table.ts'
 import type { ProxyCounters } from '../proxy/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../proxy/subject-counters.ts'
+import type { CertificateEnd } from './problems/findings.ts'
 
 /** State of a node. Histograms are in ms. */
 export interface MetricsSnapshot {
@@ -24,6 +25,9 @@ export interface MetricsSnapshot {
   readonly subjects: Readonly<Record<SubjectKind, ReadonlyMap<string, SubjectCounts>>>
   /** Of all targets of upstreams. */
   readonly targets: readonly TargetState[]
+  /** Stored rows that this node can't run. */
+  readonly closedRows: number
+  readonly certificates: readonly CertificateEnd[]
   /** Counted by plugins. */
   readonly series: Pick<SeriesTable, 'read' | 'summed'>
   readonly workers: {

@@ -14,6 +14,7 @@ import { SeriesTable } from '../plugins/prometheus/series-table.ts'
 import type { Agent } from './agent.ts'
 import { familyGroups } from './metric-families.ts'
 import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
+import type { ProblemMonitor } from './problems/problem-monitor.ts'
 import type { WorkerPool } from './worker-pool.ts'
 
 export interface MetricsDeps {
@@ -21,6 +22,7 @@ export interface MetricsDeps {
   readonly database: Database
   readonly workers: WorkerPool
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
+  readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
   readonly version: string
   /** Limit of the caches of the node and its workers. */
   readonly cacheBytesMax: number
@@ -28,6 +30,9 @@ export interface MetricsDeps {
   readonly startedAtMs: number
   readonly clock: Clock
 }
+
+/** Each is a series, and a gateway can have thousands. Alerts need those that end first. */
+const certificatesMax = 100
 
 export class Metrics {
   readonly #deps: MetricsDeps
@@ -59,7 +64,8 @@ export class Metrics {
   }
 
   #read(): Omit<MetricsSnapshot, 'heaps'> {
-    const { agent, database, workers, upstreams, version, cacheBytesMax, startedAtMs, clock } = this.#deps
+    const { agent, database, workers, upstreams, problems, version, cacheBytesMax, startedAtMs, clock } =
+      this.#deps
     const { cluster, catalog } = agent
     return {
       version,
@@ -68,6 +74,8 @@ export class Metrics {
       proxy: workers.counters(),
       subjects: workers.subjectCounts(),
       targets: [...upstreams.upstreams].flatMap(statesOf),
+      closedRows: problems.problems.filter(({ closes }) => closes).length,
+      certificates: problems.certificates.slice(0, certificatesMax),
       series: this.#series,
       cacheBytesMax,
       workers: { ...workers.state, deaths: workers.deaths, hangs: workers.hangs },

@@ -15,10 +15,11 @@ import { type Address, formatAddress } from '../base/address.ts'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock, withTimeout } from '../base/clock.ts'
 import { Deadline, deadlineBuffer } from '../base/deadline.ts'
-import { TroopError } from '../base/errors.ts'
+import { describeError, TroopError } from '../base/errors.ts'
 import type { JsonObject } from '../base/json.ts'
 import { type LogFile, openLog } from '../base/logger.ts'
 import { systemRandom } from '../base/random.ts'
+import { problemsMax } from '../base/row-problem.ts'
 import { packageVersion } from '../base/version.ts'
 import type { ClusterOptions } from '../cluster/cluster.ts'
 import { advertisedAddress } from '../cluster/membership/advertised.ts'
@@ -43,6 +44,7 @@ import { readTransactions } from '../event-log/transactions.ts'
 import type { KeyPair, Plugin } from '../plugins/plugin.ts'
 import { HostResolver } from '../proxy/outbound/host-resolver.ts'
 import { PostgresRowSearch } from '../store/row-search.ts'
+import { readSuspects } from '../store/suspect-rows.ts'
 import { ClusterActivity } from './activity/cluster-activity.ts'
 import { activityAnswers, NodeActivity } from './activity/node-activity.ts'
 import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin-apis.ts'
@@ -53,21 +55,24 @@ import { loadPair, loadUpstreamAuthorities } from './certificates.ts'
 import { ConfigurationProcesses } from './configuration-processes.ts'
 import { PostgresCounters } from './counters/postgres-counters.ts'
 import { type Datastore, migrateDatastore, openDatastore, type SystemServices } from './datastore.ts'
-import { LookupsChanged, StartInterrupted } from './errors.ts'
+import { LookupsChanged, PluginMissing, StartInterrupted } from './errors.ts'
 import { explain } from './explain.ts'
 import { FileApplier } from './file-applier.ts'
 import { Metrics } from './metrics.ts'
 import { nodeIdOf } from './node-id.ts'
 import {
   entitiesOf,
-  loadPlugins,
+  findMissingPlugins,
+  type LoadedPlugins,
+  loadUsablePlugins,
   pluginDirOf,
   pluginTypes,
   pluginVersions,
-  requirePlugins,
 } from './plugins.ts'
 import { listenersOnOnePort, requireFreePorts } from './ports.ts'
 import { probeTls } from './probe-tls.ts'
+import { ProblemMonitor, type ProblemSources } from './problems/problem-monitor.ts'
+import { problemSources, readinessDetails } from './problems/problem-sources.ts'
 import { rowWriter } from './row-writer.ts'
 import { handleSignals } from './signals.ts'
 import { StoredResponses } from './stored-responses.ts'
@@ -123,6 +128,9 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
 /** Time for running queries at a stop. Their callers have stopped already. */
 const databaseStopMs = 2000
 
+/** The start waits this long for the check of stored rows, so that `troop status` has its result. A large one goes on. */
+const firstScanMs = 500
+
 /** EX_SOFTWARE in sysexits.h: internal error. */
 const failedCode = 70
 /** Time to leave the cluster after an internal error. */
@@ -143,6 +151,8 @@ class Node implements RunningNode {
   readonly #staleness: ClusterOptions['staleness']
   #config: Config
   #plugins: readonly Plugin[] = []
+  /** The errors of custom plugins that this node runs without. */
+  #pluginFailures: LoadedPlugins['failures'] = new Map()
   /** Last setup sent to the workers. */
   #proxySetup!: ProxySetup
   /** Undefined without an HTTPS listener. */
@@ -164,7 +174,7 @@ class Node implements RunningNode {
   readonly #nodeId = new SharedArrayBuffer(36)
   readonly #configurationProcesses = new ConfigurationProcesses(() => ({
     database: this.#datastore.options,
-    customPlugins: this.#config.custom_plugins,
+    customPlugins: this.#proxySetup.config.custom_plugins,
     pluginDir: this.#proxySetup.pluginDir,
     pluginVersions: this.#proxySetup.pluginVersions,
     apiTimeouts: {
@@ -181,6 +191,7 @@ class Node implements RunningNode {
   #agent!: Agent
   #upstreams!: HealthMonitor
   #counters!: PostgresCounters
+  #problems!: ProblemMonitor
   /** Undefined without files to apply. */
   #files: FileApplier | undefined
   #workers!: WorkerPool
@@ -223,6 +234,7 @@ class Node implements RunningNode {
         () => this.#launchWorkers(),
         () => this.#startAgent(),
         () => this.#applyFiles(),
+        () => this.#watchProblems(),
         () => this.#openWorkers(),
         () => this.#openAdmin(),
         () => this.#openControl(),
@@ -307,7 +319,10 @@ class Node implements RunningNode {
   async #openDatastore(): Promise<void> {
     const { signal } = this.#interrupt
     const { config, configPath, report } = this.#options
-    this.#plugins = await loadPlugins(config.custom_plugins, configPath, this.#proxySetup.pluginVersions)
+    const loaded = await loadUsablePlugins(config.custom_plugins, configPath, this.#proxySetup.pluginVersions)
+    this.#plugins = loaded.plugins
+    this.#pluginFailures = loaded.failures
+    this.#proxySetup = withCustomPlugins(this.#proxySetup, loaded)
     this.#datastore = await openDatastore(config, this.#services, this.#resources, signal)
     report(`database...........${this.#datastore.description}`)
     await migrateDatastore(this.#datastore, this.#plugins, this.#services, report, signal)
@@ -364,7 +379,7 @@ class Node implements RunningNode {
       settle: () => this.#upstreams.settle(),
       services: this.#services,
     })
-    await requirePlugins(this.#plugins, this.#agent.store)
+    await this.#reportMissingPlugins()
     this.#upstreams = new HealthMonitor({
       resolver: new HostResolver({ clock }),
       tlsFor: probeTls(() => this.#proxySetup.upstreamTls),
@@ -375,6 +390,22 @@ class Node implements RunningNode {
       new UpstreamFeed(this.#agent.catalog, this.#upstreams, logger.scope('balancing')),
     )
     this.#counters = new PostgresCounters({ database, isAway: () => this.#agent.isAway(), clock })
+  }
+
+  /**
+   * A node starts without a plugin that is in use: it serves all other requests, and its Admin API can delete the
+   * configurations.
+   * @throws the error of a custom plugin that failed to load, if no configuration lacks its plugin
+   */
+  async #reportMissingPlugins(): Promise<void> {
+    const { report } = this.#options
+    const missing = await findMissingPlugins(this.#plugins, this.#agent.store)
+    for (const error of this.#pluginFailures.values()) {
+      if (missing.length === 0) throw error
+      report(describeError(error))
+    }
+    for (const name of missing)
+      report(`the plugin ${name} is configured but not loaded: its requests get 503`)
   }
 
   async #startAgent(): Promise<void> {
@@ -404,6 +435,28 @@ class Node implements RunningNode {
     })
     const omitted = await this.#resources.use('files', this.#files).start()
     for (const line of omitted) this.#options.report(line)
+  }
+
+  async #watchProblems(): Promise<void> {
+    const { clock, logger } = this.#services
+    this.#problems = new ProblemMonitor({
+      catalog: this.#agent.catalog,
+      log: this.#agent.events,
+      readSuspects: (tables) => readSuspects(this.#database, tables),
+      clock,
+      logger: logger.scope('node'),
+    })
+    const scanned = this.#resources.use('problems', this.#problems).start(this.#problemSources())
+    await withTimeout(clock, firstScanMs, scanned, () => new Error()).catch(() => undefined)
+  }
+
+  #problemSources(): ProblemSources {
+    return problemSources({
+      config: this.#config,
+      plugins: this.#plugins,
+      pluginFailures: this.#pluginFailures,
+      pairs: { ssl: this.#proxySetup.pair, admin_api_ssl: this.#adminPair },
+    })
   }
 
   async #launchWorkers(): Promise<void> {
@@ -455,6 +508,7 @@ class Node implements RunningNode {
     this.#activity = new NodeActivity({
       ...{ workers: this.#workers, upstreams: this.#upstreams, clock: systemClock },
       arrivals: () => cluster.arrivals.all,
+      problems: () => this.#problems.problems.slice(0, problemsMax),
       addresses: () => ({
         adminUrl: pageUrl(this.#listeners, cluster.address),
         proxyPort: this.#workers.addresses.plain.port,
@@ -468,6 +522,7 @@ class Node implements RunningNode {
     this.#metrics = new Metrics({
       ...{ agent: this.#agent, database: this.#database, workers: this.#workers, version: this.#version },
       upstreams: this.#upstreams,
+      problems: this.#problems,
       cacheBytesMax: cacheBytesOf(this.#config),
       ...{ startedAtMs: this.#startedAtMs, clock: systemClock },
     })
@@ -556,8 +611,11 @@ class Node implements RunningNode {
     const { configPath, env = process.env } = this.#options
     const loaded = await loadConfig({ path: configPath, env })
     const config = reloadedConfig(this.#config, loaded.config)
-    const proxySetup = await this.#readProxySetup(config)
-    const plugins = await loadPlugins(config.custom_plugins, configPath, proxySetup.pluginVersions)
+    const wanted = await this.#readProxySetup(config)
+    const usable = await loadUsablePlugins(config.custom_plugins, configPath, wanted.pluginVersions)
+    const { plugins, failures } = usable
+    for (const [name, error] of failures) if (!this.#pluginFailures.has(name)) throw error
+    const proxySetup = withCustomPlugins(wanted, usable)
     if (!isDeepStrictEqual(plugins, this.#plugins)) await this.#applyPlugins(plugins)
     const adminPair = await this.#readAdminPair(config)
     await this.#workers.reload(proxySetup)
@@ -571,6 +629,8 @@ class Node implements RunningNode {
     this.#proxySetup = proxySetup
     this.#adminPair = adminPair
     this.#plugins = plugins
+    this.#pluginFailures = failures
+    void this.#problems.reload(this.#problemSources())
     this.#agent.keep(retentionOf(config))
     this.#workers.setStallLimit(config.worker_timeout)
     this.#admins.reload(this.#adminOptions())
@@ -579,12 +639,14 @@ class Node implements RunningNode {
     return changed
   }
 
-  /** Migrates tables of new plugins, and checks that no plugin in use is missing. */
+  /** Migrates tables of new plugins, and checks that no plugin in use goes. */
   async #applyPlugins(plugins: readonly Plugin[]): Promise<void> {
     const differing = this.#agent.catalog.findChangedLookups(entitiesOf(plugins))
     if (differing !== undefined) throw new LookupsChanged(differing)
     await migrateDatastore(this.#datastore, plugins, this.#services, () => undefined)
-    await requirePlugins(plugins, this.#agent.store)
+    const missing = await findMissingPlugins(plugins, this.#agent.store)
+    const dropped = this.#plugins.find(({ name }) => missing.includes(name))
+    if (dropped) throw new PluginMissing(dropped.name)
     this.#agent.catalog.addEntities(entitiesOf(plugins))
   }
 
@@ -600,6 +662,7 @@ class Node implements RunningNode {
       listeners: this.#listeners,
       datastore: this.#datastore.description,
       datastoreAnswers: this.#agent.reachability.reachable,
+      problems: this.#problems.problems.slice(0, problemsMax),
       ...flagVariables(this.#options.env ?? process.env),
     }
   }
@@ -644,6 +707,7 @@ class Node implements RunningNode {
       }),
       health: () => ({
         ...this.#readiness(),
+        ...readinessDetails(this.#problems.problems),
         workers: this.#workers.state,
         datastore: { reachable: this.#agent.reachability.reachable },
         position: this.#agent.position,
@@ -702,6 +766,11 @@ function stalenessOf(config: Config): ClusterOptions['staleness'] {
   const maxMs = config['cluster.max_staleness']
   if (maxMs === undefined) return undefined
   return { maxMs, deadline: config['cluster.on_stale'] === 'refuse' ? deadlineBuffer() : undefined }
+}
+
+/** Workers and child processes load the custom plugins that this thread could load. */
+function withCustomPlugins(setup: ProxySetup, { custom }: LoadedPlugins): ProxySetup {
+  return { ...setup, config: { ...setup.config, custom_plugins: custom } }
 }
 
 /** What `troop start` was told by flags, see commands/start.ts. */

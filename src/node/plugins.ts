@@ -16,7 +16,6 @@ import {
   versionsOf,
 } from '../plugins/plugins.ts'
 import type { Store } from '../store/store.ts'
-import { PluginMissing } from './errors.ts'
 
 /** Relative paths in `custom_plugins` start at the configuration file. */
 export function pluginDirOf(configPath: string | undefined): string {
@@ -33,6 +32,35 @@ export function loadPlugins(
   versions?: PluginVersions,
 ): Promise<readonly Plugin[]> {
   return load(shippedPlugins, custom, pluginDirOf(configPath), versions)
+}
+
+export interface LoadedPlugins {
+  /** For APIs: shipped and custom ones. */
+  readonly plugins: readonly Plugin[]
+  /** The entries of `custom_plugins` that have loaded. */
+  readonly custom: readonly string[]
+  /** The errors of the other entries. */
+  readonly failures: ReadonlyMap<string, unknown>
+}
+
+/** Like `loadPlugins`, but goes on after a plugin that is missing or broken. */
+export async function loadUsablePlugins(
+  wanted: readonly string[],
+  configPath: string | undefined,
+  versions: PluginVersions,
+): Promise<LoadedPlugins> {
+  let plugins = shippedPlugins
+  const custom: string[] = []
+  const failures = new Map<string, unknown>()
+  for (const name of wanted) {
+    try {
+      plugins = await loadPlugins([...custom, name], configPath, versions)
+      custom.push(name)
+    } catch (error) {
+      failures.set(name, error)
+    }
+  }
+  return { plugins, custom, failures }
 }
 
 /** Identifies the code of custom plugins, so that all threads load the same. */
@@ -75,14 +103,13 @@ export function entitiesOf(plugins: readonly Plugin[]): readonly Entity[] {
   return [...coreEntities, ...storedEntities, ...plugins.flatMap(({ entities }) => entities)]
 }
 
-/** @throws {PluginMissing} if a plugin that is not loaded is configured */
-export async function requirePlugins(plugins: readonly Plugin[], store: Store): Promise<void> {
-  for (const [entity, loaded] of [
-    [plugin, plugins],
-    [gatewayTables.plugins, routePlugins(plugins)],
-  ] as const) {
-    const installed = new Set(loaded.map(({ name }) => name))
-    const missing = (await store.distinct(entity, 'name')).find((name) => !installed.has(name))
-    if (missing !== undefined) throw new PluginMissing(missing)
+/** Returns the names of plugins that the datastore has configurations of, and that are not among `plugins`. */
+export async function findMissingPlugins(plugins: readonly Plugin[], store: Store): Promise<string[]> {
+  const missingIn = async (entity: Entity, loaded: readonly Plugin[]) => {
+    const configured = await store.distinct(entity, 'name')
+    return configured.filter((name) => !loaded.some((plugin) => plugin.name === name))
   }
+  const ofApis = await missingIn(plugin, plugins)
+  const ofRoutes = await missingIn(gatewayTables.plugins, routePlugins(plugins))
+  return [...new Set([...ofApis, ...ofRoutes])]
 }

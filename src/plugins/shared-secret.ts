@@ -13,6 +13,7 @@ const fields = { secret: sharedSecret }
 export function withSharedSecret(credential: Row, vaults: AccessTools['vaults']): Row {
   if (!isMeantAsReference(credential.secret)) return credential
   const filled = vaults?.fill(credential, fields, { name: 'credential', id: credential.id ?? null })
-  if (!filled?.secret || isMeantAsReference(filled.secret)) throw new Refusal(503, 'A secret that this request needs is not available')
+  if (!filled?.secret || isMeantAsReference(filled.secret))
+    throw new Refusal(503, 'A secret that this request needs is not available')
   return filled
 }

@@ -115,7 +115,9 @@ export class PluginChains {
     const complete = cachedConfig(installed, row.config as JsonObject)
     const config = fillConfig(plugin, complete, row, vaults)
     const fault = findConfigFault(plugin, complete, config, phases.access !== undefined)
-    return fault?.closes ? new RowUnusable('plugin', row, fault.reason) : { ...installed, row, config, vaults }
+    return fault?.closes
+      ? new RowUnusable('plugin', row, fault.reason)
+      : { ...installed, row, config, vaults }
   }
 }
 

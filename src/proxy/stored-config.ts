@@ -26,7 +26,12 @@ export function completeConfig(plugin: Plugin, stored: JsonObject): JsonObject {
 }
 
 /** @param vaults  undefined for APIs, which have none */
-export function fillConfig(plugin: Plugin, complete: JsonObject, row: Row, vaults: Vaults | undefined): JsonObject {
+export function fillConfig(
+  plugin: Plugin,
+  complete: JsonObject,
+  row: Row,
+  vaults: Vaults | undefined,
+): JsonObject {
   const fields = plugin.schema?.fields.config?.fields
   return fields && vaults ? vaults.fill(complete, fields, row) : complete
 }

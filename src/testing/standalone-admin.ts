@@ -30,7 +30,7 @@ const noActivity: AdminOptions['activity'] = {
     ...{ minutes: [], gateway_p99_ms: null, unanswered: [] },
     recent: { ...figuresOf([], []), requests_per_s: 0 },
   }),
-  ...{ routeTraffic: noRows, refusals: noRows, upstreams: noRows },
+  ...{ routeTraffic: noRows, refusals: noRows, problems: noRows, upstreams: noRows },
   targets: async () => ({ ...(await noRows()), nodes: 1 }),
 }
 

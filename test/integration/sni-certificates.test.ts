@@ -10,6 +10,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import { loadConfig } from '../../src/config/config.ts'
 import {
   certificateFaults,
+  certificateWarnings,
   loadConfiguredPair,
   loadOwnPair,
   readAuthorities,
@@ -48,7 +49,6 @@ describe('certificates of the TLS listener', () => {
         'ssl',
         await file('c.pem', certificate),
         await file('k.pem', certificateKey),
-        surroundings(),
       )
       expect(pair).to.deep.equal({ certificate, key: certificateKey })
       expect(lines).to.deep.equal([])
@@ -87,12 +87,7 @@ describe('certificates of the TLS listener', () => {
     }
     for (const [what, [certificate, key, message]] of Object.entries(faults)) {
       it(`refuses ${what} with setting, file and reason`, async () => {
-        const refused = loadConfiguredPair(
-          'ssl',
-          await file('c.pem', certificate),
-          await file('k.pem', key),
-          surroundings(),
-        )
+        const refused = loadConfiguredPair('ssl', await file('c.pem', certificate), await file('k.pem', key))
         const error = await refused.catch((thrown) => thrown)
         expect(error).to.include({ code: 'certificate-unusable' })
         expect(error.message).to.match(message)
@@ -100,7 +95,7 @@ describe('certificates of the TLS listener', () => {
     }
 
     it("refuses a certificate file that it can't read", async () => {
-      const refused = loadConfiguredPair('ssl', join(dir, 'c.pem'), join(dir, 'k.pem'), surroundings())
+      const refused = loadConfiguredPair('ssl', join(dir, 'c.pem'), join(dir, 'k.pem'))
       const error = await refused.catch((thrown) => thrown)
       expect(error.message).to.equal(`ssl_cert_path: ${dir}/c.pem cannot be read`)
     })
@@ -108,9 +103,17 @@ describe('certificates of the TLS listener', () => {
     it('presents an expired certificate, with a warning', async () => {
       const { certificate, key } = makeSelfSigned({ validFrom: 0, validTo: clock.now() - 1000, serial: '00' })
       const path = await file('c.pem', certificate)
-      await loadConfiguredPair('ssl', path, await file('k.pem', key), surroundings())
-      const fields = { path, expiresAt: '2026-12-31T23:59:59.000Z' }
-      expect(lines).to.deep.equal([{ sentence: 'the certificate has expired', fields }])
+      const env = { TROOP_SSL_CERT_PATH: path, TROOP_SSL_KEY_PATH: await file('k.pem', key) }
+      expect(await loadConfiguredPair('ssl', path, env.TROOP_SSL_KEY_PATH)).to.deep.equal({
+        certificate,
+        key,
+      })
+      const { config } = await loadConfig({ path: await file('troop.yml', ''), env })
+      const [warning] = await certificateWarnings(config, clock.now())
+      expect(warning).to.include({
+        property: 'ssl_cert_path',
+        reason: 'the certificate has expired at 2026-12-31T23:59:59Z',
+      })
     })
   })
 
@@ -165,7 +168,7 @@ describe('certificates of the TLS listener', () => {
       TROOP_PROXY_UPSTREAM_CERTIFICATE_AUTHORITY: caPath,
     })
     const faults = async (env: Record<string, string>) =>
-      certificateFaults((await loadConfig({ path: await file('troop.yml', ''), env })).config, surroundings())
+      certificateFaults((await loadConfig({ path: await file('troop.yml', ''), env })).config)
     expect(await faults(settings(key, cert))).to.deep.equal([])
     expect(await faults(settings(other, key))).to.deep.equal([
       { property: 'admin_api_ssl_key_path', reason: `${other} is not the key of the certificate in ${cert}` },

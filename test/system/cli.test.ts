@@ -202,8 +202,8 @@ describe('command line', () => {
         await database.query(insert)
         try {
           const { code, stdout } = await line.troop('start')
-          expect(code).to.equal(1)
-          expect(stdout).to.match(/\[ERR\] .*plugin that has not been enabled in the configuration: gone\n/)
+          expect(code).to.equal(0)
+          expect(stdout).to.include('the plugin gone is configured but not loaded: its requests get 503')
         } finally {
           await database.query(`delete from ${table}`)
         }

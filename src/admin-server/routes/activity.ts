@@ -4,6 +4,7 @@ import type {
   Change,
   MemberList,
   MemberState,
+  ProblemList,
   RefusalList,
   RouteTrafficList,
   TargetList,
@@ -46,6 +47,7 @@ export interface ActivityView {
   traffic(route: string | undefined): Promise<Traffic>
   routeTraffic(): Promise<RouteTrafficList>
   refusals(withServiceErrors: boolean): Promise<RefusalList>
+  problems(): Promise<ProblemList>
   upstreams(): Promise<UpstreamList>
   /** @param upstream  its id */
   targets(upstream: string): Promise<TargetList>
@@ -137,6 +139,22 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
         ),
       },
       read: ({ service_errors }) => activity.refusals(parseFlag('service_errors', service_errors)),
+    }),
+    report('/cluster/problems', 'Stored rows that nodes cannot run, and certificates that end', {
+      members: {
+        data: listOf(
+          objectOf({
+            entity: text,
+            id: text,
+            name: nullable('string'),
+            field: nullable('string'),
+            closes: { type: 'boolean', description: 'the requests that it concerns are refused' },
+            reason: text,
+            nodes: listOf(text),
+          }),
+        ),
+      },
+      read: () => activity.problems(),
     }),
     report('/cluster/upstreams', 'All upstreams, with the targets that a node finds unhealthy', {
       members: {

@@ -31,6 +31,9 @@ export interface Health {
   readonly ready: boolean
   /** Reason if not ready. */
   readonly reason?: string
+  /** Stored rows that the node can't run; absent if there are none. The node stays ready, or one row would take all nodes out. */
+  readonly closed_rows?: number
+  readonly missing_plugins?: readonly string[]
   /** `hanging` counts threads that could not be terminated; they keep their connections. */
   readonly workers: { readonly running: number; readonly wanted: number; readonly hanging: number }
   readonly datastore: { readonly reachable: boolean }
@@ -40,7 +43,11 @@ export interface Health {
 
 /** /health: the process responds. /ready: load balancers may send traffic. */
 export function probeRoutes({ health }: Pick<Information, 'health'>): readonly Route[] {
-  const why = { reason: { ...text, description: 'why it is not ready' } }
+  const why = {
+    reason: { ...text, description: 'why it is not ready' },
+    closed_rows: { ...count, description: 'stored rows that it cannot run; `/cluster/problems` names them' },
+    missing_plugins: { type: 'array', items: text, description: 'configured plugins that it does not have' },
+  }
   const state = {
     ready: booleanSchema,
     workers: objectOf({ running: count, wanted: count }),
@@ -64,8 +71,8 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly R
       isOpen: true,
       responses: { 200: jsonResponse('It may', ready), 503: jsonResponse('It may not', ready) },
       handle(ctx) {
-        const { ready, reason } = health()
-        send(ctx, ready ? 200 : 503, { ready, ...(reason !== undefined && { reason }) })
+        const { workers: _, datastore: __, position: ___, ...readiness } = health()
+        send(ctx, readiness.ready ? 200 : 503, readiness)
       },
     },
   ]

@@ -5,6 +5,7 @@ import {
   errorShareMax,
   type MemberList,
   type MemberState,
+  type ProblemList,
   type RecentTraffic,
   type RefusalList,
   type RouteTraffic,
@@ -15,6 +16,7 @@ import {
   type Unanswered,
   type UpstreamList,
 } from '../../base/cluster-activity.ts'
+import { describeProblem } from '../../base/row-problem.ts'
 import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../base/traffic-counts.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
@@ -120,6 +122,18 @@ export class ClusterActivity implements ActivityView {
     const { replies, unanswered } = await this.#ask('refusals', { withServiceErrors })
     const data = replies.flatMap(([node, refusals]) => refusals.map((refusal) => ({ ...refusal, node })))
     return { data: data.reverse().sort((one, other) => other.at - one.at), unanswered }
+  }
+
+  async problems(): Promise<ProblemList> {
+    const { replies, unanswered } = await this.#ask('problems')
+    const merged = new Map<string, ProblemList['data'][number]>()
+    for (const [node, problems] of replies) {
+      for (const problem of problems) {
+        const key = describeProblem(problem)
+        merged.set(key, { ...problem, nodes: [...(merged.get(key)?.nodes ?? []), node] })
+      }
+    }
+    return { data: [...merged.values()].sort((a, b) => Number(b.closes) - Number(a.closes)), unanswered }
   }
 
   async upstreams(): Promise<UpstreamList> {

@@ -5,6 +5,7 @@ import type { AddressReport } from '../../balancing/monitored-upstream.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { hasManyErrors, type RefusedRequest, serviceError } from '../../base/cluster-activity.ts'
 import type { NodeLoad } from '../../base/node-reports.ts'
+import { type RowProblem, rowProblem } from '../../base/row-problem.ts'
 import { countsOf, figuresOf } from '../../base/traffic-counts.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { type Arrival, arrival } from '../../cluster/delivery/recent-arrivals.ts'
@@ -26,6 +27,7 @@ const reference = z.object({ id: z.string(), name }).nullable()
 /** The replies by method. Wire format: fields may only be added, with a default for the replies of older nodes. */
 export const activityReplies = {
   arrivals: z.array(arrival).readonly(),
+  problems: z.array(rowProblem).readonly(),
   traffic: nodeTraffic,
   'route-traffic': routeTraffic,
   refusals: z.array(
@@ -80,6 +82,7 @@ export interface NodeActivityDeps {
   readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collectActivity'>
   readonly upstreams: Pick<HealthMonitor, 'upstreams' | 'find'>
   readonly arrivals: () => readonly Arrival[]
+  readonly problems: () => readonly RowProblem[]
   readonly addresses: () => Pick<NodeLoad, 'adminUrl' | 'proxyPort'>
   readonly clock: Clock
 }
@@ -127,6 +130,7 @@ export class NodeActivity {
   async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
     const { id, withServiceErrors } = question.parse(params)
     if (method === 'arrivals') return this.#deps.arrivals()
+    if (method === 'problems') return this.#deps.problems()
     await this.#collect()
     switch (method) {
       case 'upstreams':

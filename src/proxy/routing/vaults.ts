@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.ts'
 import { checkConstraints } from '../../gateway/constraints.ts'
 import { certificates } from '../../gateway/entities/certificates.ts'
 import type { Field, Fields } from '../../gateway/schema.ts'
-import { readReference, withVaultValues } from '../../gateway/vault-values.ts'
+import { readReference, type VaultValue, withVaultValues } from '../../gateway/vault-values.ts'
 import { GroupedRows } from './grouped-rows.ts'
 import { tableLimits } from './table-limits.ts'
 
@@ -45,14 +45,19 @@ export class Vaults extends GroupedRows {
   fill(record: JsonObject, fields: Fields, owner: Row): JsonObject {
     let filled = this.#filled.get(record)
     if (!filled) {
-      filled = withVaultValues(record, fields, (reference, field) => this.#read(reference, field, owner))
+      filled = withVaultValues(record, fields, (reference, field) => this.#readValid(reference, field, owner))
       this.#filled.set(record, filled)
     }
     return filled
   }
 
-  #read(reference: string, field: Field, { name = 'certificate', id }: Row): string | null {
-    const { variable, value } = readReference(reference, (prefix) => this.list(prefix)[0], process.env)
+  /** Returns what a reference stands for on this node. */
+  read(reference: string): VaultValue {
+    return readReference(reference, (prefix) => this.list(prefix)[0], process.env)
+  }
+
+  #readValid(reference: string, field: Field, { name = 'certificate', id }: Row): string | null {
+    const { variable, value } = this.read(reference)
     if (value !== undefined && !checkConstraints(field, value)) return value
     this.#logger()?.warn('a vault reference has no valid value', { reference, variable, of: name, id })
     return null

@@ -31,6 +31,8 @@ const snapshot: MetricsSnapshot = {
   version: '1.2.3',
   name: 'node-1',
   uptimeMs: 1500,
+  closedRows: 0,
+  certificates: [{ entity: 'certificates', id: 'c', name: null, field: 'cert', endsAtMs: 1000 }],
   proxy: new ProxyCounters(),
   subjects: { api: new Map([['a', apiCounts(200)]]), route: new Map(), service: new Map() },
   targets: [{ upstream: 'u', target: 'a.test:80', address: '10.0.0.1:80', health: 'UNHEALTHY' }],

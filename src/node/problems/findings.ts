@@ -1,0 +1,49 @@
+// The findings about all rows, as problems at a given time.
+import { describeEnd } from '../../base/certificate-validity.ts'
+import type { RowProblem } from '../../base/row-problem.ts'
+import type { Finding } from './row-checks.ts'
+
+export type Subject = Pick<RowProblem, 'entity' | 'id' | 'name'>
+
+export interface CertificateEnd extends Subject {
+  readonly field: string | null
+  readonly endsAtMs: number
+}
+
+export class Findings {
+  /** By entity and id. Rows without findings are absent. */
+  readonly #rows = new Map<string, { readonly subject: Subject; readonly findings: readonly Finding[] }>()
+
+  /** Replaces the findings about one row. */
+  set(subject: Subject, findings: readonly Finding[]): void {
+    const key = `${subject.entity} ${subject.id}`
+    if (findings.length > 0) this.#rows.set(key, { subject, findings })
+    else if (this.#rows.size > 0) this.#rows.delete(key)
+  }
+
+  /** Those that close come first. */
+  problems(nowMs: number): RowProblem[] {
+    const all = [...this.#rows.values()].flatMap(({ subject, findings }) =>
+      problemsOf(subject, findings, nowMs),
+    )
+    return all.sort((a, b) => Number(b.closes) - Number(a.closes))
+  }
+
+  /** The next to end comes first. */
+  certificates(): CertificateEnd[] {
+    const all = [...this.#rows.values()].flatMap(({ subject, findings }) =>
+      findings.flatMap((one) =>
+        'validity' in one ? [{ ...subject, field: one.field, endsAtMs: one.validity.toMs }] : [],
+      ),
+    )
+    return all.sort((a, b) => a.endsAtMs - b.endsAtMs)
+  }
+}
+
+export function problemsOf(subject: Subject, findings: readonly Finding[], nowMs: number): RowProblem[] {
+  return findings.flatMap((finding) => {
+    if (!('validity' in finding)) return { ...subject, ...finding }
+    const reason = describeEnd(finding.validity, nowMs)
+    return reason === undefined ? [] : { ...subject, field: finding.field, closes: false, reason }
+  })
+}

@@ -1,0 +1,48 @@
+// What a node with given settings and plugins checks, and what load balancers hear of the result.
+import type { Health } from '../../admin-server/routes/information.ts'
+import { describeError } from '../../base/errors.ts'
+import type { RowProblem } from '../../base/row-problem.ts'
+import type { Config } from '../../config/config.ts'
+import type { KeyPair, Plugin } from '../../plugins/plugin.ts'
+import type { CertificateOwner } from '../certificates.ts'
+import type { ProblemSources } from './problem-monitor.ts'
+import { endOf, type Finding, rowChecks } from './row-checks.ts'
+
+export interface NodeSetup {
+  readonly config: Config
+  readonly plugins: readonly Plugin[]
+  /** By entry of `custom_plugins`. */
+  readonly pluginFailures: ReadonlyMap<string, unknown>
+  readonly pairs: Readonly<Record<CertificateOwner, KeyPair | undefined>>
+}
+
+export function problemSources({ config, plugins, pluginFailures, pairs }: NodeSetup): ProblemSources {
+  // The node renews the certificate that it has made itself.
+  const ofPair = (owner: CertificateOwner): Finding[] =>
+    config[`${owner}_cert_path`] === undefined ? [] : endOf(null, pairs[owner]?.certificate)
+  const ofFailure = (error: unknown): Finding => ({
+    field: null,
+    closes: false,
+    reason: describeError(error),
+  })
+  return {
+    checks: rowChecks(plugins),
+    settings: {
+      ssl_cert_path: ofPair('ssl'),
+      admin_api_ssl_cert_path: ofPair('admin_api_ssl'),
+      custom_plugins: [...pluginFailures.values()].map(ofFailure),
+    },
+  }
+}
+
+/** `/ready` needs no token, so it has neither names of routes nor their patterns. */
+export function readinessDetails(
+  problems: readonly RowProblem[],
+): Pick<Health, 'closed_rows' | 'missing_plugins'> {
+  const closed = problems.filter(({ closes }) => closes)
+  const missing = closed.filter(({ entity, field }) => entity.endsWith('plugins') && field === null)
+  return {
+    ...(closed.length > 0 && { closed_rows: closed.length }),
+    ...(missing.length > 0 && { missing_plugins: [...new Set(missing.map(({ name }) => String(name)))] }),
+  }
+}

@@ -1,0 +1,115 @@
+// What can be wrong with stored rows, table by table. Each check asks the code that runs the row in a worker.
+import { type Validity, validityOf } from '../../base/certificate-validity.ts'
+import type { Json, Row } from '../../base/json.ts'
+import type { Entity } from '../../entities/define.ts'
+import { referenceStart } from '../../entities/reference-text.ts'
+import { findPatternFault } from '../../gateway/route-patterns.ts'
+import { gatewayTables } from '../../gateway/stored.ts'
+import { findUnusableCredential, secretColumns } from '../../gateway/unusable-secrets.ts'
+import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
+import type { Plugin } from '../../plugins/plugin.ts'
+import type { Vaults } from '../../proxy/routing/vaults.ts'
+import { completeConfig, fillConfig, findConfigFault, notInstalled } from '../../proxy/stored-config.ts'
+import type { Suspects } from '../../store/suspect-rows.ts'
+import { entitiesOf, routePlugins } from '../plugins.ts'
+
+/** A fault of one field, or a certificate, which will have one when it ends. */
+export type Finding = { readonly field: string | null } & (
+  | { readonly closes: boolean; readonly reason: string }
+  | { readonly validity: Validity }
+)
+
+export interface RowCheck {
+  readonly table: Entity
+  /** As reports call the table. */
+  readonly entity: string
+  /** The rows to read from Postgres, besides those that the node has in memory. */
+  readonly suspects?: Suspects
+  find(row: Row, vaults: Vaults): readonly Finding[]
+}
+
+/** @param plugins  those for APIs, custom ones included */
+export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
+  return [
+    { table: gatewayTables.routes, entity: 'routes', find: checkRoute },
+    pluginCheck(gatewayTables.plugins, 'plugins', routePlugins(plugins)),
+    pluginCheck(apiPlugin, 'api_plugins', plugins, ['ssl']),
+    ...entitiesOf(plugins).flatMap(credentialChecks),
+    { table: gatewayTables.certificates, entity: 'certificates', find: checkCertificate },
+    {
+      table: gatewayTables.ca_certificates,
+      entity: 'ca_certificates',
+      find: ({ cert }) => endOf('cert', cert),
+    },
+  ]
+}
+
+function checkRoute(route: Row): Finding[] {
+  const fault = findPatternFault(route)
+  return fault ? [{ field: fault.field, closes: true, reason: fault.reason }] : []
+}
+
+/** @param withCertificates  names of plugins whose field `cert` has one */
+function pluginCheck(
+  table: Entity,
+  entity: string,
+  plugins: readonly Plugin[],
+  withCertificates: readonly string[] = [],
+): RowCheck {
+  const byName = new Map(plugins.map((plugin) => [plugin.name, plugin]))
+  const unchecked = plugins.filter(
+    ({ name, checkStored }) => !checkStored && !withCertificates.includes(name),
+  )
+  return {
+    table,
+    entity,
+    suspects: { columns: ['config'], text: referenceStart, otherNameThan: unchecked.map(({ name }) => name) },
+    find(row, vaults) {
+      if (row.enabled === false) return []
+      const plugin = byName.get(row.name as string)
+      if (!plugin) return [{ field: null, closes: true, reason: notInstalled }]
+      if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)
+      return checkConfig(plugin, row, table === apiPlugin ? undefined : vaults)
+    },
+  }
+}
+
+function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Finding[] {
+  const complete = completeConfig(plugin, row.config as Row)
+  // This thread opens no plugin, so it does not know their phases. Guards declare one of these for `troop explain`.
+  const canRefuse = plugin.foresees === true || plugin.authenticates !== undefined
+  const fault = findConfigFault(plugin, complete, fillConfig(plugin, complete, row, vaults), canRefuse)
+  return fault ? [{ field: 'config', ...fault }] : []
+}
+
+/** Returns none for a table without secrets. */
+function credentialChecks(table: Entity): RowCheck[] {
+  const name = table.name.replace(/^gateway_/, '')
+  const columns = secretColumns[name]
+  if (!columns) return []
+  const find = (row: Row, vaults: Vaults): Finding[] => {
+    const secret = findUnusableCredential(table.name, row, (reference) => vaults.read(reference))
+    return secret ? [{ field: secret.field, closes: true, reason: `it ${secret.reason}` }] : []
+  }
+  const entity = name === table.name ? `api_${name}` : name
+  return [{ table, entity, suspects: { columns, text: referenceStart }, find }]
+}
+
+function checkCertificate(row: Row, vaults: Vaults): Finding[] {
+  const filled = vaults.fillCertificate(row)
+  const missing = Object.keys(row).filter((field) => row[field] !== null && filled[field] === null)
+  return [
+    ...missing.map((field) => ({
+      field,
+      closes: false,
+      reason: `${row[field]} has no valid value on this node`,
+    })),
+    ...endOf('cert', filled.cert),
+    ...endOf('cert_alt', filled.cert_alt),
+  ]
+}
+
+export function endOf(field: string | null, pem: Json | undefined): Finding[] {
+  const validity = typeof pem === 'string' ? validityOf(pem) : undefined
+  return validity ? [{ field, validity }] : []
+}

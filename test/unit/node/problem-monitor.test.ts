@@ -1,0 +1,105 @@
+import { expect } from 'chai'
+import type { LogWatcher } from '../../../src/admin-server/log-view.ts'
+import { nextTurn } from '../../../src/base/event-loop.ts'
+import type { Row } from '../../../src/base/json.ts'
+import type { LogFields } from '../../../src/base/logger.ts'
+import { ProblemMonitor } from '../../../src/node/problems/problem-monitor.ts'
+import { rowChecks } from '../../../src/node/problems/row-checks.ts'
+import { makeSelfSigned } from '../../../src/node/self-signed.ts'
+import { collect } from '../../support/gateway.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
+
+const hourMs = 60 * 60 * 1000
+const dayMs = 24 * hourMs
+const deadRoute = { id: 'r', name: 'admin', paths: ['~/a{2000}'] }
+
+describe('ProblemMonitor', () => {
+  let clock: ManualClock
+  let tables: Record<string, Row[]>
+  let suspects: () => Promise<Map<string, Row[]>>
+  let watcher: LogWatcher
+  let lines: { sentence: string; fields: LogFields }[]
+  let monitor: ProblemMonitor
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    tables = {}
+    suspects = async () => new Map()
+    lines = []
+    monitor = new ProblemMonitor({
+      catalog: { rows: ({ name }) => tables[name] ?? [] },
+      log: {
+        watch(given) {
+          watcher = given
+          return { end() {} }
+        },
+      },
+      readSuspects: () => suspects(),
+      clock,
+      logger: collect(lines),
+    })
+  })
+  afterEach(() => monitor.stop())
+
+  const start = () => monitor.start({ checks: rowChecks([]), settings: {} })
+  const change = (entity: string, old: Row | null, row: Row | null) =>
+    watcher.apply([{ entity, old, new: row } as never])
+  const ids = () => monitor.problems.map(({ id }) => id)
+  const certificate = (id: string, lifeMs: number, leftMs: number) => {
+    const validTo = clock.now() + leftMs
+    return { id, cert: makeSelfSigned({ validFrom: validTo - lifeMs, validTo, serial: '01' }).certificate }
+  }
+
+  it('follows a row from its write to its correction, and logs it once', async () => {
+    await start()
+    change('gateway_routes', null, deadRoute)
+    change('gateway_routes', deadRoute, { ...deadRoute, tags: ['x'] })
+    expect(monitor.problems[0]).to.include({ entity: 'routes', name: 'admin', field: 'paths', closes: true })
+    expect(lines).to.have.length(1)
+    change('gateway_routes', deadRoute, { ...deadRoute, paths: ['~/a+'] })
+    expect(ids()).to.deep.equal([])
+  })
+
+  it('lets changes during a scan count more than the rows that it has read', async () => {
+    const read = Promise.withResolvers<Map<string, Row[]>>()
+    suspects = () => read.promise
+    const scanned = start()
+    const gone = { id: 'deleted', name: 'gone', enabled: true }
+    change('plugins', gone, null)
+    change('plugins', null, { ...gone, id: 'added' })
+    read.resolve(
+      new Map([['plugins', [gone, { ...gone, id: 'kept' }, { ...gone, id: 'off', enabled: false }]]]),
+    )
+    await scanned
+    expect(ids()).to.have.members(['added', 'kept'])
+  })
+
+  it('checks the rows in memory while Postgres is away, and the others once it is back', async () => {
+    tables.gateway_routes = [deadRoute]
+    suspects = () => Promise.reject(new Error('away'))
+    await start()
+    expect(ids()).to.deep.equal(['r'])
+    suspects = async () => new Map([['gateway_plugins', [{ id: 'p', name: 'gone', consumer: 'c' }]]])
+    clock.advance(10_000)
+    await nextTurn()
+    expect(ids()).to.deep.equal(['r', 'p'])
+  })
+
+  it('warns 14 days before a certificate ends, and of a short-lived one in the last sixth of its life', async () => {
+    tables.gateway_certificates = [certificate('long', 365 * dayMs, 14 * dayMs + 2 * hourMs)]
+    tables.gateway_ca_certificates = [certificate('short', 6 * dayMs, dayMs + 4 * hourMs)]
+    await start()
+    expect(monitor.certificates.map(({ id }) => id)).to.deep.equal(['short', 'long'])
+    expect(ids()).to.deep.equal([])
+    clock.advance(3 * hourMs)
+    expect(ids()).to.deep.equal(['long'])
+    clock.advance(2 * hourMs)
+    expect(lines.map(({ fields }) => fields.id)).to.deep.equal(['long', 'short'])
+  })
+
+  it('reports a row whose form makes its check fail', async () => {
+    tables.gateway_routes = [{ id: 'odd', paths: 7 }, deadRoute]
+    await start()
+    expect(ids()).to.deep.equal(['r', 'odd'])
+  })
+})
