@@ -93,6 +93,7 @@ const sideDoors: readonly string[] = [
   'src/balancing/balancer.ts',
   'src/balancing/hash-value.ts',
   'src/balancing/health.ts',
+  'src/balancing/srv-hosts.ts',
   'src/balancing/target-address.ts',
   'src/balancing/upstream-state.ts',
   'src/catalog/keys.ts',

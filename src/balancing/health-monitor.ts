@@ -4,7 +4,8 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import type { BalancingEnd } from './balancing.ts'
 import type { MonitoredAddress } from './monitored-address.ts'
 import { MonitoredUpstream, type MonitoredUpstreamDeps, type UpstreamRows } from './monitored-upstream.ts'
-import { type NameResolver, TargetResolver } from './target-resolver.ts'
+import type { NameResolver } from './srv-records.ts'
+import { TargetResolver } from './target-resolver.ts'
 import type { FromWorker, ToWorker } from './upstream-state.ts'
 
 export interface HealthMonitorOptions

@@ -9,7 +9,8 @@ import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Outcome } from './health.ts'
 import { MonitoredAddress, type ProbeContext } from './monitored-address.ts'
-import type { ResolvedAddress, TargetResolver } from './target-resolver.ts'
+import { preferPort, type ResolvedAddress } from './srv-records.ts'
+import type { TargetResolver } from './target-resolver.ts'
 import { type UpstreamSettings, upstreamSettings } from './upstream-settings.ts'
 import { type BalancerSettings, isEnough, type UpstreamState } from './upstream-state.ts'
 
@@ -286,7 +287,7 @@ export class MonitoredUpstream {
   #updateAddresses(target: MonitoredTarget): void {
     const { host, addresses, row } = target
     const before = new Map(addresses)
-    for (const { address, service } of target.resolved ?? []) {
+    for (const { address, service } of preferPort(target.resolved ?? [], target.port)) {
       const port = service?.port || target.port
       const rowWeight = Number(row.weight ?? 100)
       const weight = rowWeight > 0 && service ? service.weight : rowWeight

@@ -1,22 +1,8 @@
 // Follows the names of targets in DNS: SRV records first, then addresses. Answers of before stay while name servers fail.
-import type { LookupAddress, SrvRecord } from 'node:dns'
 import { isIP } from 'node:net'
 import type { Clock, Timer } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-
-/** Caches as long as records live. */
-export interface NameResolver {
-  /** @throws {Error} `ENOTFOUND` if there is no address */
-  resolve(host: string): Promise<readonly LookupAddress[]>
-  /** Returns the SRV records with the lowest priority, or none. */
-  resolveServices(host: string): Promise<readonly SrvRecord[]>
-}
-
-export interface ResolvedAddress {
-  readonly address: string
-  /** Port, weight and name of an SRV record; undefined without one. */
-  readonly service: { readonly port: number; readonly weight: number; readonly name: string } | undefined
-}
+import { type NameResolver, preferred, type ResolvedAddress, resolveRecords } from './srv-records.ts'
 
 interface FollowedName {
   addresses: readonly ResolvedAddress[] | undefined
@@ -105,25 +91,13 @@ export class TargetResolver {
       this.#resolver.resolveServices(host),
       this.#resolver.resolve(host),
     ])
-    if (services.status === 'fulfilled' && services.value.length > 0) {
-      const found = services.value.map(async ({ name, port, weight }) => {
-        const service = { name, port, weight: Math.max(1, weight) }
-        const addresses = await this.#resolver.resolve(name).catch(() => [])
-        return preferred(addresses).map(({ address }) => ({ address, service }))
-      })
-      return (await Promise.all(found)).flat()
-    }
+    if (services.status === 'fulfilled' && services.value.length > 0)
+      return resolveRecords(this.#resolver, services.value)
     // The name may have plain addresses, too, where nothing listens on the target's own port.
     if (services.status === 'rejected' && before?.[0]?.service) throw services.reason
     if (addresses.status === 'rejected') throw addresses.reason
     return preferred(addresses.value).map(({ address }) => ({ address, service: undefined }))
   }
-}
-
-/** Both families usually lead to the same servers, and IPv6 often nowhere. */
-function preferred(addresses: readonly LookupAddress[]): readonly LookupAddress[] {
-  const ipv4 = addresses.filter(({ family }) => family === 4)
-  return ipv4.length > 0 ? ipv4 : addresses
 }
 
 function keyOf({ address, service }: ResolvedAddress): string {

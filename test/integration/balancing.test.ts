@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { constants, createServer as createHttp2Server, type ServerHttp2Session } from 'node:http2'
 import https from 'node:https'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, LookupFunction } from 'node:net'
 import { expect } from 'chai'
 import type { Balancer } from '../../src/balancing/balancer.ts'
 import { Balancing } from '../../src/balancing/balancing.ts'
@@ -66,6 +66,7 @@ describe('balancing', () => {
   let gateway: TestGateway
   let monitor: HealthMonitor
   let balancing: Balancing
+  let resolver: HostResolver
   let dns: DnsServer
   let targets: Target[]
   let freshness: Deadline
@@ -74,7 +75,7 @@ describe('balancing', () => {
   beforeEach(async () => {
     lines.length = 0
     dns = await new DnsServer().start()
-    const resolver = new HostResolver({ clock: fairClock, servers: [dns.address] })
+    resolver = new HostResolver({ clock: fairClock, servers: [dns.address] })
     monitor = new HealthMonitor({
       resolver,
       ...{ workers: 1, clock: fairClock, logger: collect(lines), tlsFor: () => ({}) },
@@ -350,6 +351,53 @@ describe('balancing', () => {
     const addressesOfFirst = () => [...monitor.upstreams][0]?.targets[0]?.addresses.length
     dns.names.set('a.test', { addresses: ['127.0.0.1', '127.0.0.9'], ttlSeconds: 0 })
     await until(() => addressesOfFirst() === 2)
+  })
+
+  /** Gives `web.test` a record for each target, and no address unless one is given. */
+  function addRecords(addresses: readonly string[] = []): void {
+    const services = targets.map(({ port }) => ({ name: 'node.test', priority: 1, weight: 1, port }))
+    dns.names.set('node.test', { addresses: ['127.0.0.1'], ttlSeconds: 60 })
+    dns.names.set('web.test', { addresses, ttlSeconds: 60, services })
+  }
+
+  function addWebService(fields: Row = {}) {
+    const service = gateway.add('services', { host: 'web.test', retries: 0, ...fields })
+    gateway.add('routes', { hosts: ['web'], service: service.id as string })
+    return (request: RawRequest = {}) => send({ ...request, headers: ['Host', 'web'] })
+  }
+
+  it('uses only the SRV records with the port of a target, if there are any', async () => {
+    addRecords()
+    update(targetRows({ [`web.test:${targets[1]?.port}`]: 1 }))
+    for (let i = 0; i < 3; i++) await send()
+    expect(counts()).to.deep.equal([0, 3, 0])
+  })
+
+  it('finds the host of a service by SRV records if it has no address', async () => {
+    addRecords()
+    const sendToWeb = addWebService()
+    for (let i = 0; i < 3; i++) expect((await sendToWeb(post)).status).to.equal(200)
+    const request = targets.flatMap(({ requests }) => requests)[0]
+    expect(request?.body).to.equal('order')
+    expect(targets.map(({ port }) => `web.test:${port}`)).to.include(request?.host)
+  })
+
+  it('finds a service without a port by SRV records once its address refuses', async () => {
+    addRecords(['127.0.0.1'])
+    // A test has no port 80 of its own, so the refusal comes before any connection.
+    const refusal = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' })
+    const lookup: LookupFunction = (_host, _options, done) => void setImmediate(done, refusal, '')
+    Object.assign(resolver, { lookup })
+    expect((await addWebService({ retries: 2 })(post)).status).to.equal(200)
+  })
+
+  it('asks for no SRV record of a service with a port and an address, even if it fails', async () => {
+    addRecords(['127.0.0.1'])
+    const sendToWeb = addWebService({ port: targets[0]?.port as number })
+    expect((await sendToWeb()).body).to.equal(`${targets[0]?.port}`)
+    await targets[0]?.stop()
+    expect((await sendToWeb()).status).to.equal(502)
+    expect(dns.asked.filter((question) => question.startsWith('SRV'))).to.deep.equal([])
   })
 
   it('fails no request while a server moves to another address', async () => {

@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { resolveRecords } from '../../src/balancing/srv-records.ts'
 import type { Clock } from '../../src/base/clock.ts'
 import { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
 import { DnsServer } from '../support/dns-server.ts'
@@ -40,6 +41,31 @@ describe('host resolver', () => {
   const questions = () => dns.asked.filter((question) => question.startsWith('A '))
   const addresses = async (name: string) => (await names.resolve(name)).map(({ address }) => address)
   const codeFor = (name: string) => names.resolve(name).catch((error: NodeJS.ErrnoException) => error.code)
+
+  const record = { name: 'node.test', priority: 1, weight: 1, port: 8001 }
+
+  it('adds no search domain to the name in an SRV record', async () => {
+    await writeFile(join(dir, 'resolv.conf'), 'search corp.test\noptions ndots:5\n')
+    dns.names.set('node.test', { addresses: ['10.0.0.1'], ttlSeconds: 60 })
+    dns.names.set('node.test.corp.test', { addresses: ['10.0.0.2'], ttlSeconds: 60 })
+    const [found] = await resolveRecords(names, [record])
+    expect([found?.address, questions()]).to.deep.equal(['10.0.0.1', ['A node.test']])
+  })
+
+  it('finds the SRV records of a new name as soon as its address', async () => {
+    dns.names.set('plain.test', { addresses: ['10.0.0.1'], ttlSeconds: 60 })
+    for (const name of ['web.test', 'plain.test']) expect(await names.resolveServices(name)).to.deep.equal([])
+    dns.names.set('web.test', { addresses: ['10.0.0.1'], ttlSeconds: 60, services: [record] })
+    clock.advance(5000)
+    expect(await names.resolveServices('web.test')).to.have.length(1)
+    await names.resolveServices('plain.test')
+    expect(dns.asked).to.deep.equal(['SRV web.test', 'SRV plain.test', 'SRV web.test'])
+  })
+
+  it('ignores an SRV record that says that there is no service', async () => {
+    dns.names.set('web.test', { addresses: [], ttlSeconds: 60, services: [{ ...record, name: '' }] })
+    expect(await names.resolveServices('web.test')).to.deep.equal([])
+  })
 
   it('resolves localhost to this machine without DNS, IPv4 first', async () => {
     for (const name of ['localhost', 'LocalHost', 'a.localhost', 'localhost.']) {

@@ -68,6 +68,7 @@ export class SimulatedOutbound implements Outbound {
       http2: { open: new Set() },
       balancing: {
         find: ({ host }) => balancing.find(host),
+        lookUpRecords: () => undefined,
         ...{ upstreams: new TargetUpstreams(), clock, random },
       },
       choosePool: (request) => this.#poolFor(request),

@@ -96,7 +96,8 @@ function recordsOf({ addresses, ttlSeconds, services = [] }: DnsAnswer, type: nu
 /** RFC 2782. */
 function bytesOfService({ priority, weight, port, name }: SrvRecord): Buffer {
   const numbers = [priority, weight, port].flatMap((number) => [number >> 8, number & 0xff])
-  const labels = name.split('.').flatMap((label) => [label.length, ...Buffer.from(label)])
+  const parts = name === '' ? [] : name.split('.')
+  const labels = parts.flatMap((label) => [label.length, ...Buffer.from(label)])
   return Buffer.from([...numbers, ...labels, 0])
 }
 

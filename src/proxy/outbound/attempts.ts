@@ -1,4 +1,5 @@
 // Sends one request: chooses a target, sends, and after a failure decides whether to try again (Kong 3's `retries`).
+import { isIP } from 'node:net'
 import type { Deadline } from '../../base/deadline.ts'
 import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../errors.ts'
@@ -18,8 +19,7 @@ export interface AttemptsContext {
   readonly timeouts: Timeouts
   readonly http: ExchangeContext
   readonly http2: Http2ExchangeContext
-  /** Undefined: no upstream has several targets. */
-  readonly balancing: BalancingContext | undefined
+  readonly balancing: BalancingContext
   /** See `HttpOutboundOptions`. */
   readonly freshness?: Deadline | undefined
   /** Returns the connections to the upstream. */
@@ -41,6 +41,9 @@ const leavesMax = 10
 /** Reasons on this side of the connection. */
 const own: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'exhausted'])
 
+/** After these, a service may be found by SRV records. */
+const unreached: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'refused', 'connect-timeout'])
+
 export class Attempts implements Exchange, AttemptOwner {
   readonly request: OutboundRequest
   readonly receiver: ResponseReceiver
@@ -53,17 +56,13 @@ export class Attempts implements Exchange, AttemptOwner {
   #retries = 0
   #leaves = 0
   /** Undefined if the upstream's host is a plain one. */
-  readonly #balanced: BalancedRequest | undefined
+  #balanced: BalancedRequest | undefined
 
   constructor(context: AttemptsContext, request: OutboundRequest, receiver: ResponseReceiver) {
     this.#context = context
     this.request = request
     this.receiver = receiver
     this.body = request.body ? new RequestBody(request.body) : undefined
-    const { balancing } = context
-    // APIs never have several targets.
-    const balancer = request.upstream.service && balancing?.find(request.upstream)
-    this.#balanced = balancer && new BalancedRequest(balancing as BalancingContext, balancer, request)
   }
 
   /** @throws {TypeError} for the first attempt, as `Outbound.send` */
@@ -74,8 +73,17 @@ export class Attempts implements Exchange, AttemptOwner {
 
   /** Returns false if the request has no place to go, and expects none. */
   #findTarget(staysIfPossible: boolean): boolean {
+    this.#balanced ??= this.#balance()
     const balanced = this.#balanced
     return !balanced || balanced.chooseTarget(staysIfPossible) || balanced.expectsTargets
+  }
+
+  #balance(): BalancedRequest | undefined {
+    const { balancing } = this.#context
+    const { upstream } = this.request
+    // APIs never have several targets.
+    const balancer = upstream.service && balancing.find(upstream)
+    return balancer && new BalancedRequest(balancing, balancer, this.request)
   }
 
   #send(): void {
@@ -130,15 +138,36 @@ export class Attempts implements Exchange, AttemptOwner {
     if (!isHarmless) this.#balanced?.onFailure(error)
     this.failed ??= []
     this.failed.push({ ...this.#current, failure: { error, at: this.#context.http.clock.monotonic() } })
+    // Retries do not wait for the records, and use them once they are there.
+    const records = this.#lookUpRecords(failure)
     if (this.#mayRepeat(failure) && this.#findTarget(isHarmless)) {
       this.body?.pause()
       if (!isHarmless) this.receiver.onRetry(error, upstream)
       this.#send()
+    } else if (records) {
+      this.#sendLater(
+        records.then(() => this.#beginWithRecords()),
+        error,
+      )
     } else {
       this.#hasFailed = true
       this.body?.discard()
       this.receiver.onFailure(error)
     }
+  }
+
+  /** Returns undefined unless the host of a service could not be reached, and SRV records would count. */
+  #lookUpRecords({ error: { reason }, repeatable }: AttemptFailure): Promise<void> | undefined {
+    const { upstream } = this.request
+    if (this.#balanced || !upstream.service || isIP(upstream.host) !== 0) return undefined
+    if (repeatable !== 'all' || !unreached.has(reason) || this.body?.canBeSent === false) return undefined
+    return this.#context.balancing.lookUpRecords(upstream, reason !== 'unresolved')
+  }
+
+  /** Returns false if the service has no records. Otherwise their servers get all its retries. */
+  #beginWithRecords(): boolean {
+    this.#retries = 0
+    return this.#findTarget(false) && this.#balanced !== undefined
   }
 
   /** True if the target left before it got anything, and another one is chosen or expected. That is no attempt. */

@@ -15,6 +15,8 @@ import type { TargetUpstreams } from './target-upstreams.ts'
 export interface BalancingContext {
   /** Returns undefined for a service whose host is a plain one. */
   readonly find: (service: Upstream) => Balancer | undefined
+  /** See `SrvHosts.lookUp`. */
+  readonly lookUpRecords: (service: Upstream, hasAddress: boolean) => Promise<void> | undefined
   readonly upstreams: TargetUpstreams
   readonly clock: Clock
   readonly random: Random
@@ -86,7 +88,7 @@ export class BalancedRequest {
   chooseTarget(staysIfPossible: boolean): boolean {
     const { upstreams, clock } = this.#context
     const before = this.#target
-    const stays = staysIfPossible && !this.isTargetOut
+    const stays = staysIfPossible && before !== undefined && !this.isTargetOut
     if (before && !stays) this.#tried = [...this.#tried, before]
     const target = stays ? before : this.#chooseOfNewest()
     if (!target) return false

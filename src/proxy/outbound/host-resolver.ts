@@ -27,7 +27,7 @@ const namesMax = 10_000
 const retryMs = 5000
 /** Time that an IPv4 result waits for IPv6 (RFC 8305, 3). */
 const otherFamilyMs = 50
-/** Time for which SRV records are kept, since node:dns does not tell theirs; and that of names without any. */
+/** Time for which SRV records are kept, since node:dns does not tell theirs; and that of names that exist without any. */
 const servicesMs = 5000
 const noServicesMs = 30_000
 /** Interval at which the system's files are read. */
@@ -49,6 +49,12 @@ interface ResolvedHost {
   uses: number
 }
 
+interface ResolvedServices {
+  readonly records: readonly SrvRecord[]
+  /** Expiry, on the monotonic clock. */
+  readonly until: number
+}
+
 interface DnsRecord extends LookupAddress {
   readonly ttl: number
 }
@@ -63,7 +69,7 @@ interface Files {
 export class HostResolver {
   readonly #options: HostResolverOptions
   readonly #cache = new QuickLRU<string, ResolvedHost>({ maxSize: namesMax })
-  readonly #services = new QuickLRU<string, readonly SrvRecord[]>({ maxSize: namesMax })
+  readonly #services = new QuickLRU<string, ResolvedServices>({ maxSize: namesMax })
   /** Lookups in progress, by name; concurrent callers share one. */
   readonly #lookups = new Map<string, Promise<ResolvedHost>>()
   #files: Files | undefined
@@ -113,19 +119,25 @@ export class HostResolver {
     const { hosts, search } = await this.#readFiles()
     if (ownAddresses(name, hosts)) return []
     const cached = this.#services.get(name)
-    if (cached) return cached
-    const records = await this.#lookUpServices(searchCandidates(name, search))
-    this.#services.set(name, records, { maxAge: records.length > 0 ? servicesMs : noServicesMs })
-    return records
+    if (cached && this.#options.clock.monotonic() < cached.until) return cached.records
+    const found = await this.#lookUpServices(searchCandidates(name, search))
+    this.#services.set(name, found)
+    return found.records
   }
 
-  async #lookUpServices(names: readonly string[]): Promise<readonly SrvRecord[]> {
+  /** A name that does not exist is asked again as soon as its address is, since both may appear together. */
+  async #lookUpServices(names: readonly string[]): Promise<ResolvedServices> {
+    const { clock } = this.#options
+    let exists = false
     for (const name of names) {
-      const records = await this.#resolver.resolveSrv(name).catch(noneIfAbsent)
-      const lowest = Math.min(...records.map(({ priority }) => priority))
-      if (records.length > 0) return records.filter(({ priority }) => priority === lowest)
+      const all = await this.#resolver.resolveSrv(name).catch((error) => {
+        exists ||= codeOf(error) === 'ENODATA'
+        return noneIfAbsent(error)
+      })
+      const records = usableServices(all)
+      if (records.length > 0) return { records, until: clock.monotonic() + servicesMs }
     }
-    return []
+    return { records: [], until: clock.monotonic() + (exists ? noServicesMs : retryMs) }
   }
 
   #find(name: string, search: Search): ResolvedHost | Promise<ResolvedHost> {
@@ -235,6 +247,13 @@ function ownAddresses(name: string, hosts: Hosts): readonly LookupAddress[] | un
   const undotted = name.replace(/\.$/, '')
   const isLocal = undotted === 'localhost' || undotted.endsWith('.localhost')
   return isLocal ? loopback : hosts.get(undotted)
+}
+
+/** A record without a name says that there is no service (RFC 2782). */
+function usableServices(records: readonly SrvRecord[]): readonly SrvRecord[] {
+  const named = records.filter(({ name }) => name !== '' && name !== '.')
+  const lowest = Math.min(...named.map(({ priority }) => priority))
+  return named.filter(({ priority }) => priority === lowest)
 }
 
 /** @throws {Error} unless the name has other records only, does not exist, or is invalid */

@@ -1,6 +1,7 @@
 // Sends requests over HTTP/1.1, and over HTTP/2 to gRPC servers, with a pool of connections for each upstream.
 import type { Balancing } from '../../balancing/balancing.ts'
 import { type HashedRequest, hashValue } from '../../balancing/hash-value.ts'
+import { SrvHosts } from '../../balancing/srv-hosts.ts'
 import { formatAddress } from '../../base/address.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Deadline } from '../../base/deadline.ts'
@@ -73,6 +74,7 @@ interface PoolEntry {
 export class HttpOutbound implements Outbound {
   readonly #options: HttpOutboundOptions
   readonly #resolver: HostResolver
+  readonly #srvHosts: SrvHosts
   readonly #tlsContext: UpstreamTlsContext
   readonly #context: AttemptsContext
   /** By all that requests on the same connections must have in common. */
@@ -94,6 +96,7 @@ export class HttpOutbound implements Outbound {
     const timeouts = { ...defaultTimeouts, ...options.timeouts }
     this.#options = options
     this.#resolver = options.resolver ?? new HostResolver({ clock })
+    this.#srvHosts = new SrvHosts({ resolver: this.#resolver, clock, random: systemRandom })
     this.#tlsContext = options.tlsContext ?? new UpstreamTlsContext()
     this.#now = clock.monotonic()
     this.#context = {
@@ -104,8 +107,9 @@ export class HttpOutbound implements Outbound {
         onExhausted: () => this.#closeIdle(),
       },
       http2: { open: new Set() },
-      balancing: options.balancing && {
-        find: ({ host }) => options.balancing?.find(host),
+      balancing: {
+        find: (service) => options.balancing?.find(service.host) ?? this.#srvHosts.find(service),
+        lookUpRecords: (service, hasAddress) => this.#srvHosts.lookUp(service, hasAddress),
         ...{ upstreams: new TargetUpstreams(), clock, random: systemRandom },
       },
       choosePool: (request) => this.#choosePool(request),
@@ -120,12 +124,12 @@ export class HttpOutbound implements Outbound {
 
   forecast(upstream: Upstream, origin: HashedRequest): TargetForecast | undefined {
     const { balancing } = this.#context
-    const balancer = upstream.service && balancing?.find(upstream)
+    const balancer = upstream.service && balancing.find(upstream)
     if (!balancer) return undefined
     const { settings, addresses } = balancer
     const target = balancer.choose([], hashValue(origin, settings))
     return {
-      next: target && balancing?.upstreams.find(target, upstream, settings).upstream,
+      next: target && balancing.upstreams.find(target, upstream, settings).upstream,
       targets: addresses.map(({ address: host, port, memory }) => ({
         address: formatAddress({ host, port }),
         isHealthy: memory.isAvailable,
@@ -136,6 +140,7 @@ export class HttpOutbound implements Outbound {
   stop(): void {
     // Connections in use close when they are released.
     this.#isStopped = true
+    this.#srvHosts.stop()
     this.#closeIdle()
   }
 

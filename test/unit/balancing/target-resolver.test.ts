@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
-import { type ResolvedAddress, TargetResolver } from '../../../src/balancing/target-resolver.ts'
+import type { ResolvedAddress } from '../../../src/balancing/srv-records.ts'
+import { TargetResolver } from '../../../src/balancing/target-resolver.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 
 /** Answers of a name server; a text is the code of an error. */
