@@ -8,9 +8,16 @@ export interface HashedRequest {
   readonly consumer: Row | null
   readonly credential: Row | null
   readonly clientAddress: string
-  readonly incoming: { readonly headers: { all(name: string): string[] }; readonly target: string }
+  readonly incoming: { readonly headers: HashedHeaders; readonly target: string }
+  /** Headers and query for the upstream. They count if the client sent no value, since plugins can add one. */
+  readonly headers: HashedHeaders
+  readonly query: string | undefined
   /** Named groups of the route's regular expression. */
   readonly captures?: Readonly<Record<string, string>> | undefined
+}
+
+interface HashedHeaders {
+  all(name: string): string[]
 }
 
 /** Returns undefined without a value: all such requests share one address. */
@@ -22,7 +29,7 @@ export function hashValue(
 }
 
 function readSource(request: HashedRequest, { kind, name }: HashSource): string | undefined {
-  const { consumer, credential, clientAddress, incoming, captures } = request
+  const { consumer, credential, clientAddress, incoming, headers, query, captures } = request
   switch (kind) {
     case 'none':
       return undefined
@@ -31,13 +38,13 @@ function readSource(request: HashedRequest, { kind, name }: HashSource): string 
     case 'ip':
       return clientAddress
     case 'header':
-      return joined(incoming.headers.all(name), ', ')
+      return headerOf(incoming.headers, name) ?? headerOf(headers, name)
     case 'cookie':
-      return cookieOf(incoming.headers.all('cookie'), name)
+      return cookieOf(incoming.headers.all('cookie'), name) ?? cookieOf(headers.all('cookie'), name)
     case 'path':
       return decoded(incoming.target.split('?', 1)[0] ?? '')
     case 'query_arg':
-      return argumentOf(incoming.target, name)
+      return argumentOf(queryOf(incoming.target), name) ?? argumentOf(query, name)
     case 'uri_capture':
       return captures?.[name]
   }
@@ -51,10 +58,19 @@ function joined(values: readonly string[], separator: string): string | undefine
   return values.length > 0 ? values.join(separator) : undefined
 }
 
-/** As in Kong: several values are sorted, an argument without `=` counts as `true`, and an empty one as absent. */
-function argumentOf(target: string, name: string): string | undefined {
+/** Kong 3.9 finds `X-Session` only under the name `x_session`, so its configurations have such names. */
+function headerOf(headers: HashedHeaders, name: string): string | undefined {
+  return joined(headers.all(name), ', ') ?? joined(headers.all(name.replaceAll('_', '-')), ', ')
+}
+
+function queryOf(target: string): string | undefined {
   const question = target.indexOf('?')
-  const pairs = question < 0 ? [] : target.slice(question + 1).split('&')
+  return question < 0 ? undefined : target.slice(question + 1)
+}
+
+/** As in Kong: several values are sorted, an argument without `=` counts as `true`, and an empty one as absent. */
+function argumentOf(query: string | undefined, name: string): string | undefined {
+  const pairs = query?.split('&') ?? []
   const values = pairs.flatMap((pair) => {
     const equals = pair.indexOf('=')
     const argument = decoded((equals < 0 ? pair : pair.slice(0, equals)).replaceAll('+', ' '))

@@ -9,6 +9,8 @@ describe('the hashed value of a request', () => {
   const request: HashedRequest = {
     ...{ consumer: null, credential: null, clientAddress: '10.1.1.1' },
     incoming: { headers, target: '/a%2Fb/c?x=2&flag&x=%31&empty=' },
+    headers: Headers.from(['X-Session', 'changed', 'X-Consumer-Username', 'kim']),
+    query: 'x=changed&added=3',
     captures: { 0: '/a', user: 'kim' },
   }
   const hashedBy = (row: Record<string, string>, changes: Partial<HashedRequest> = {}) =>
@@ -17,6 +19,9 @@ describe('the hashed value of a request', () => {
   const cases: readonly (readonly [string, string | undefined, Record<string, string>])[] = [
     ['client address', '10.1.1.1', { hash_on: 'ip' }],
     ['header with a hyphen and several lines', 'a, b', { hash_on: 'header', hash_on_header: 'X-Session' }],
+    ['header whose hyphen is written as `_`', 'a, b', { hash_on: 'header', hash_on_header: 'x_session' }],
+    ['header that a plugin has added', 'kim', { hash_on: 'header', hash_on_header: 'X-Consumer-Username' }],
+    ['argument that a plugin has added', '3', { hash_on: 'query_arg', hash_on_query_arg: 'added' }],
     ['cookie', 'abc', { hash_on: 'cookie', hash_on_cookie: 'sid' }],
     ['decoded path', '/a/b/c', { hash_on: 'path' }],
     ['argument with several values', '1,2', { hash_on: 'query_arg', hash_on_query_arg: 'x' }],
