@@ -83,6 +83,7 @@ export class Balancer {
     this.#ring = undefined
     this.#addresses = state.addresses.map((next) => {
       const address = before.get(next.id) ?? new TargetAddress(next)
+      address.host = next.host
       address.weight = next.weight
       return address
     })

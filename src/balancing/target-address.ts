@@ -5,7 +5,8 @@ import type { AddressState } from './upstream-state.ts'
 
 export class TargetAddress implements RingEntry {
   readonly id: number
-  readonly host: string
+  /** It changes with `use_srv_name`. */
+  host: string
   readonly address: string
   readonly port: number
   /** The same object stays valid when the weight changes, as its connections do. */

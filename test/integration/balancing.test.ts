@@ -373,6 +373,16 @@ describe('balancing', () => {
     expect(counts()).to.deep.equal([0, 3, 0])
   })
 
+  it('names the server of a record in Host as soon as the upstream has `use_srv_name`', async () => {
+    addRecords()
+    const [{ port, requests }] = targets as [Target]
+    for (const use_srv_name of [false, true]) {
+      update(targetRows({ [`web.test:${port}`]: 1 }), { use_srv_name })
+      await send()
+    }
+    expect(requests.map(({ host }) => host)).to.deep.equal([`web.test:${port}`, `node.test:${port}`])
+  })
+
   it('finds the host of a service by SRV records if it has no address', async () => {
     addRecords()
     const sendToWeb = addWebService()
