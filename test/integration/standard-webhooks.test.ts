@@ -67,7 +67,7 @@ describe('standard-webhooks', () => {
     const row = await plugin.configure({ secret_v1: 'whsec_=' })
     expect(await post(sign('', '{"ä":1}'))).equal(400)
     plugin.setup.put('plugins', { ...row, config: { secret_v1: 'whsec_', tolerance_second: 300 } })
-    for (const key of ['', 'whsec_']) expect(await post(sign(key, '{"ä":1}'))).least(500)
+    for (const key of ['', 'whsec_']) expect(await post(sign(key, '{"ä":1}'))).equal(503)
   })
 
   it('checks the body as it was before request-transformer edited it', async () => {

@@ -14,6 +14,8 @@ export const standardWebhooks = definePlugin({
   name: 'standard-webhooks',
   priority: 760,
   foresees: true,
+  checkStored: ({ secret_v1: secret }) =>
+    lacksKey(String(secret)) ? `secret_v1 has no key after ${prefix}` : undefined,
   schema: {
     fields: {
       ...forHttp,
@@ -50,15 +52,18 @@ export const standardWebhooks = definePlugin({
 const refusal = new Refusal(400, 'Bad request')
 
 /** An empty variable in `whsec_$SECRET` leaves the prefix alone, with which anybody could sign. */
+function lacksKey(secret: string): boolean {
+  return secret.trim() === prefix
+}
+
 function checkSecret(secret: string): Fault | undefined {
-  if (secret.trim() === prefix) return new Fault('plugin', `must have a key after ${prefix}`)
+  if (lacksKey(secret)) return new Fault('plugin', `must have a key after ${prefix}`)
   return withoutPartialReference(secret)
 }
 
 /** Kong signs with the text of the secret, the standard with the bytes that it has in base64. */
 const keysOf = memoize(({ secret_v1: secret }: { readonly secret_v1: string | null }) => {
   if (secret === null) throw new Error('no vault has the secret')
-  if (checkSecret(secret)) throw new Error(`the secret has no key after ${prefix}`)
   const keys = [Buffer.from(secret), Buffer.from(base64In(secret), 'base64')]
   return keys.filter(({ length }) => length > 0).map((key) => createSecretKey(key))
 })
