@@ -17,7 +17,8 @@ import type { LogFields, Logger } from '../base/logger.ts'
 import type { BusiestCounts } from '../base/traffic-counts.ts'
 import type { BodyLimit, ResponseObserver } from '../plugins/plugin.ts'
 import { BufferedResponse } from './buffered-response.ts'
-import { BodyRefused, http2Needed, PluginFailed, statusOf, UpstreamFailed } from './errors.ts'
+import { BodyRefused, http2Needed, loopDetected, PluginFailed, statusOf, UpstreamFailed } from './errors.ts'
+import { isLooping } from './forwarding-loop.ts'
 import { passableTrailers, upstreamResponseHeaders } from './header-forwarding.ts'
 import { Headers } from './headers.ts'
 import type { Reply, ReplyObserver } from './inbound/inbound.ts'
@@ -139,6 +140,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     }
     if (upstream.isGrpc && !upstream.service && this.#incoming.httpVersion !== http2Version) {
       this.#respond(http2Needed)
+      return
+    }
+    if (isLooping(this.#incoming)) {
+      this.#log('error', 'requests answered 508: their upstream leads back to the gateway')
+      this.#respond(this.#wording.refusal(loopDetected(), request))
       return
     }
     this.#upstream = upstream

@@ -191,6 +191,10 @@ export function minPositionInvalid(value: string): Refusal {
   return new Refusal(400, `X-Troop-Min-Position: ${expected}, got "${got}"`)
 }
 
+export function loopDetected(): Refusal {
+  return new Refusal(508, 'The request has passed the gateway too often: its upstream leads back to it')
+}
+
 /** The connection closes, since the rest of the body is of no use. */
 export const bodyTooLarge: GatewayResponse = {
   status: 413,
