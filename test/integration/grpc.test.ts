@@ -18,6 +18,7 @@ import { UpstreamTlsContext } from '../../src/proxy/outbound/upstream-tls-contex
 import { type Counter, ProxyCounters } from '../../src/proxy/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate } from '../support/certificate.ts'
+import { freePort } from '../support/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { GrpcClient, GrpcServer, tlsCredentials } from '../support/grpc-server.ts'
 import { askHttp2, connectHttp2 } from '../support/http2-client.ts'
@@ -59,6 +60,14 @@ describe('gRPC through the gateway', () => {
   const count = (counter: Counter) => new ProxyCounters(gateway.counters).get(counter)
 
   describe('gRPC calls', () => {
+    it('ends a call with UNAVAILABLE if the service is down, and with UNIMPLEMENTED without a route', async () => {
+      const service = gateway.add('services', { protocol: 'grpc', host: '127.0.0.1', port: await freePort() })
+      gateway.add('routes', { paths: ['/other'], service: service.id as string })
+      expect((await client.one('one', 'hello')).code).equal(status.UNIMPLEMENTED)
+      gateway.add('routes', { paths: ['/test.Echo'], service: service.id as string })
+      expect((await client.one('one', 'hello')).code).equal(status.UNAVAILABLE)
+    })
+
     it('forwards a unary call, with metadata in both directions', async () => {
       addApi()
       const told = await client.one('one', 'hello', { 'x-answer': 'yes', 'x-asked': 'a' })

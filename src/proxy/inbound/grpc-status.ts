@@ -3,20 +3,27 @@
 import { http } from '../../base/http.ts'
 import { flagsOf, headerFlags } from '../field-names.ts'
 
-/** gRPC statuses by HTTP status, as in Kong and Google's APIs. Others become `UNKNOWN`. */
-const statuses: Readonly<Record<number, number>> = {
+/**
+ * gRPC statuses by HTTP status, as in Google's APIs. 404 and 502 follow
+ * https://github.com/grpc/grpc/blob/master/doc/http-grpc-status-mapping.md, on which retry policies rely.
+ */
+export const grpcCodes: Readonly<Record<number, number>> = {
   400: 3, // INVALID_ARGUMENT
   401: 16, // UNAUTHENTICATED
   403: 7, // PERMISSION_DENIED
-  404: 12, // UNIMPLEMENTED: no API has it
+  404: 12, // UNIMPLEMENTED: NOT_FOUND would say that the service has looked for something
   408: 4, // DEADLINE_EXCEEDED
+  409: 6, // ALREADY_EXISTS
   413: 8, // RESOURCE_EXHAUSTED
   429: 8, // RESOURCE_EXHAUSTED
   431: 8, // RESOURCE_EXHAUSTED
+  499: 1, // CANCELLED
   500: 13, // INTERNAL
+  501: 12, // UNIMPLEMENTED
   502: 14, // UNAVAILABLE
   503: 14, // UNAVAILABLE
   504: 4, // DEADLINE_EXCEEDED
+  508: 13, // INTERNAL
 }
 const unknown = 2
 
@@ -49,7 +56,7 @@ export function trailersOnlyHeaders(
       head.push(name, raw[i + 1] as string)
   }
   const message = messageOf(body) ?? http.STATUS_CODES[status] ?? ''
-  return [...head, 'grpc-status', String(statuses[status] ?? unknown), 'grpc-message', escaped(message)]
+  return [...head, 'grpc-status', String(grpcCodes[status] ?? unknown), 'grpc-message', escaped(message)]
 }
 
 /** The gateway and its plugins send JSON with a message, or text. */

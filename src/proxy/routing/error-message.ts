@@ -1,4 +1,5 @@
 // Error messages in the format that the client accepts (Kong 3's templates).
+import { grpcCodes } from '../inbound/grpc-status.ts'
 import type { GatewayResponse, IncomingRequest } from '../request.ts'
 import { http2Version } from '../request.ts'
 
@@ -92,15 +93,10 @@ export function grpcStatus(status: number, message?: string): Record<string, str
   }
 }
 
-const grpcCodes: Readonly<Record<number, number>> = {
-  ...{ 400: 3, 401: 16, 403: 7, 404: 5, 409: 6, 429: 8, 499: 1, 500: 13, 501: 12, 503: 14, 504: 4 },
-}
-
 const grpcNames: Readonly<Record<number, string>> = {
   1: 'Canceled',
   3: 'InvalidArgument',
   4: 'DeadlineExceeded',
-  5: 'NotFound',
   6: 'AlreadyExists',
   7: 'PermissionDenied',
   8: 'ResourceExhausted',
