@@ -96,6 +96,12 @@ describe('requests through routes and services', () => {
     return ask(gateway.port, target, { headers: ['Host', 'Shop.test:8000', ...headers], ...more })
   }
 
+  it('sends Content-Length: 0 with a POST that has no body', async () => {
+    gateway.add('routes', { paths: ['/r'], service: service.id as string })
+    const text = await exchange(gateway.port, 'POST /r HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')
+    expect(text).include('"content-length":"0"')
+  })
+
   it('forwards path, host and headers as Kong 3 does', async () => {
     gateway.add('routes', { paths: ['/r'], service: service.id as string })
     const response = await get('/r/x%20y?a=1', ['Via', '1.0 old', 'X-Mine', '1'])

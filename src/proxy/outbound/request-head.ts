@@ -64,9 +64,8 @@ export function requestHead(
   else if (upgrade !== null) text += 'Connection: '
   if (upgrade !== null) text += `Upgrade\r\n${makeHeaderField('Upgrade', upgrade).line}`
   else if (body && length === undefined) text += 'Transfer-Encoding: chunked\r\n'
-  // Services get no length that the client has not sent, as behind Kong.
-  else if (!body && length === undefined && !bodiless.has(method) && !upstream?.service)
-    text += 'Content-Length: 0\r\n'
+  // Some servers answer 411 to a POST without a length (RFC 9110, 8.6).
+  else if (!body && length === undefined && !bodiless.has(method)) text += 'Content-Length: 0\r\n'
   return { text: `${text}\r\n`, length: body ? length : undefined, isLogin }
 }
 
