@@ -50,7 +50,7 @@ export class AdminServer {
     this.#server = http.createServer(common)
     this.#clients.watch(this.#server, 'connection', handle)
     if (!pair) return
-    this.#tlsServer = createTlsServer(common, { pair, http2: false })
+    this.#tlsServer = createTlsServer(common, { pair, http2: false }, setup.clock)
     this.#clients.watch(this.#tlsServer, 'secureConnection', handle)
     const logger = setup.logger.scope('tls')
     // Not a warning, since port scans would fill the log.

@@ -309,10 +309,12 @@ export interface PluginAnswer {
 
 /** Certificate and private key, both in PEM. */
 export interface KeyPair {
+  /** Names the pair in the log. Default: the subject of the certificate. */
+  readonly id?: string
   /** The server's certificate, followed by intermediate ones. */
   readonly certificate: string
   readonly key: string
-  /** A certificate with another type of key, for clients that prefer it. */
+  /** A certificate with another type of key, for the clients that can use it. */
   readonly alternative?: KeyPair
 }
 

@@ -34,6 +34,8 @@ export const upstreamFailures = {
   busy: 'unavailable',
   /** This node has no file descriptor or port left. */
   exhausted: 'unavailable',
+  /** The certificate that the gateway has to present to it is missing, or TLS refuses it. */
+  'client-certificate': 'unavailable',
 } as const
 
 export type UpstreamFailureReason = keyof typeof upstreamFailures

@@ -1,10 +1,10 @@
 // Chooses the certificate for a TLS client's server name, as of one position of the log: that of its match, else the
 // listener's own.
-import type { SecureContext } from 'node:tls'
 import QuickLRU from 'quick-lru'
+import { certificateName } from '../base/certificate.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { andThen, type KeyPair } from '../plugins/plugin.ts'
-import { contextOf } from './inbound/tls-server.ts'
+import { contextOf, type ServerContext } from './inbound/tls-server.ts'
 import type { Routing } from './match.ts'
 
 /** Each takes some tens of kB. QuickLRU keeps up to twice as many. */
@@ -18,11 +18,11 @@ export interface SniCertificatesDeps {
   readonly routing: Routing
 }
 
-type Context = SecureContext | undefined
+type Context = ServerContext | undefined
 
 export class SniCertificates {
   readonly #deps: SniCertificatesDeps
-  readonly #contexts = new QuickLRU<KeyPair, SecureContext>({ maxSize: contextsMax })
+  readonly #contexts = new QuickLRU<KeyPair, ServerContext>({ maxSize: contextsMax })
 
   constructor(deps: SniCertificatesDeps) {
     this.#deps = deps
@@ -44,15 +44,19 @@ export class SniCertificates {
     const match = routing.matchServerName(serverName)
     if (!match) return undefined
     return andThen(match.pair(view), (pair) => {
-      if (view.holds() && routing.revision === revision) return pair && this.#contextOf(pair)
+      if (view.holds() && routing.revision === revision) return pair && this.#contextOf(pair, serverName)
       if (attempt < attemptsMax) return this.#attempt(serverName, attempt + 1)
       throw new Error(`the configuration changes faster than a certificate for ${serverName} could be chosen`)
     })
   }
 
-  #contextOf(pair: KeyPair): SecureContext {
-    const context = this.#contexts.get(pair) ?? contextOf(pair)
-    this.#contexts.set(pair, context)
-    return context
+  #contextOf(pair: KeyPair, serverName: string): ServerContext {
+    try {
+      const context = this.#contexts.get(pair) ?? contextOf(pair)
+      this.#contexts.set(pair, context)
+      return context
+    } catch (cause) {
+      throw new Error(`TLS refuses the certificate ${certificateName(pair)} for ${serverName}`, { cause })
+    }
   }
 }

@@ -29,6 +29,8 @@ export interface ServiceConnection {
 
 /** PEM. */
 export interface ClientCertificate {
+  /** The id of its row, for the log. */
+  readonly id?: string
   readonly certificate: string
   readonly key: string
 }

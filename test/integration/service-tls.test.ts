@@ -90,6 +90,7 @@ describe('TLS of services', () => {
     expect(connections).equal(2)
     expect(await ask({ verifiesTls: false, clientCertificate: other })).equal('localhost')
     expect(connections).equal(3)
-    expect(await ask({ verifiesTls: false, clientCertificate: unusable })).equal('nobody')
+    expect(await ask({ verifiesTls: false, clientCertificate: unusable })).match(/^client-certificate: /)
+    expect(connections).equal(3)
   })
 })

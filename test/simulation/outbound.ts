@@ -71,6 +71,7 @@ export class SimulatedOutbound implements Outbound {
         lookUpRecords: () => undefined,
         ...{ upstreams: new TargetUpstreams(), clock, random },
       },
+      tlsFault: () => undefined,
       choosePool: (request) => this.#poolFor(request),
     }
   }

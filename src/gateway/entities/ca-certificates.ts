@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto'
+import { whyTlsRefuses } from '../../base/certificate.ts'
 import { Fault } from '../fault.ts'
 import { identity, required, text } from '../fields.ts'
 import { certificate } from '../formats.ts'
@@ -10,7 +11,7 @@ export const caCertificates: Entity = {
   whole: true,
   fields: {
     ...identity,
-    cert: text({ ...required, format: certificate }),
+    cert: text({ ...required, format: certificate, warn: warnOfRefusal }),
     cert_digest: text({ unique: true }),
   },
   entity_checks: [
@@ -27,6 +28,11 @@ function faultOfAuthority(pem: string, nowMs: number): Fault | undefined {
   const { validToDate, ca } = new X509Certificate(pem)
   if (validToDate.getTime() < nowMs) return new Fault('certificate-expired')
   return ca ? undefined : new Fault('no-authority')
+}
+
+function warnOfRefusal(pem: string): string | undefined {
+  const reason = whyTlsRefuses(pem)
+  return reason && `TLS refuses this authority (${reason}), so no certificate that it has signed is trusted`
 }
 
 /** SHA-256 in hex. */

@@ -1,11 +1,12 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { whyTlsRefuses } from '../../base/certificate.ts'
 import type { Json, Row } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
 import { identity, list, required, sni, text } from '../fields.ts'
 import { certificate, isVaultReference, privateKey } from '../formats.ts'
 import type { Entity, EntityCheck } from '../schema.ts'
 
-const cert = text({ referenceable: true, format: certificate })
+const cert = text({ referenceable: true, format: certificate, warn: warnOfRefusal })
 const key = text({ referenceable: true, encrypted: true, format: privateKey })
 const optional = { required: false } as const
 
@@ -33,6 +34,11 @@ export const certificates: Entity = {
           : undefined,
     },
   ],
+}
+
+function warnOfRefusal(pem: string): string | undefined {
+  const reason = whyTlsRefuses(pem)
+  return reason && `TLS refuses this certificate (${reason}), so every connection that needs it fails`
 }
 
 function findRepeated(names: readonly string[]): Fault | undefined {

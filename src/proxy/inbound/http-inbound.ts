@@ -122,7 +122,7 @@ export class HttpInbound implements Inbound {
       noDelay: true,
       shouldUpgradeCallback: (request: IncomingMessage) => this.#mayUpgrade(request),
     }
-    this.#tlsServer = tls && createTlsServer(serverOptions, { ...tls, http2 })
+    this.#tlsServer = tls && createTlsServer(serverOptions, { ...tls, http2 }, this.#clock)
     this.#server = this.#tlsServer ?? http.createServer(serverOptions)
     // By default, node:http silently drops fields after the 2,000th.
     this.#server.maxHeadersCount = 0

@@ -1,15 +1,23 @@
 // Creates the node:https server of a TLS listener: versions, certificate, handshake timeout and HTTP/2.
-import { constants } from 'node:crypto'
+import { constants, type KeyObject, X509Certificate } from 'node:crypto'
 import https, { type Server } from 'node:https'
-import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
+import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import type { Clock } from '../../base/clock.ts'
 import type { KeyPair } from '../../plugins/plugin.ts'
+import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
+
+/** A key pair in the form that handshakes need. */
+export interface ServerContext {
+  readonly usual: SecureContext
+  readonly alternative?: { readonly context: SecureContext; readonly key: KeyObject }
+}
 
 /**
  * Returns the context for a server name, or undefined for the listener's own certificate. An error ends the handshake.
  */
 export type ContextFor = (
   serverName: string,
-) => SecureContext | undefined | Promise<SecureContext | undefined>
+) => ServerContext | undefined | Promise<ServerContext | undefined>
 
 export interface TlsOptions {
   readonly pair: KeyPair
@@ -17,7 +25,7 @@ export interface TlsOptions {
   readonly contextFor?: ContextFor
   /** 48 random bytes. Threads that share them resume each other's sessions. Default: the thread's own. */
   readonly ticketKeys?: Buffer
-  /** From the accepted connection to the end of its handshake. Default 10,000. */
+  /** For the first bytes of a connection, and again for the rest of its handshake. Default 10,000. */
   readonly handshakeTimeoutMs?: number
   /** Offers HTTP/2 to clients. Default true. */
   readonly http2?: boolean
@@ -27,6 +35,7 @@ export interface TlsOptions {
 export function createTlsServer(
   http: https.ServerOptions,
   { pair, contextFor, ticketKeys, handshakeTimeoutMs = 10_000, http2 = true }: TlsOptions,
+  clock: Clock,
 ): Server {
   const server = https.createServer({
     ...http,
@@ -39,6 +48,7 @@ export function createTlsServer(
   })
   // The default listener answers a failed handshake as a bad request.
   server.removeAllListeners('tlsClientError')
+  if (contextFor) peekAtHellos(server, clock, handshakeTimeoutMs)
   return server
 }
 
@@ -47,9 +57,12 @@ export function setCertificate(server: Server, pair: KeyPair): void {
   server.setSecureContext(contextOptions(pair))
 }
 
-/** @throws {Error} if key and certificate don't match */
-export function contextOf(pair: KeyPair): SecureContext {
-  return createSecureContext(contextOptions(pair))
+/** @throws {Error} if key and certificate don't match, or TLS refuses them */
+export function contextOf({ alternative, ...pair }: KeyPair): ServerContext {
+  const usual = createSecureContext(contextOptions(pair))
+  if (!alternative) return { usual }
+  const context = createSecureContext(contextOptions(alternative))
+  return { usual, alternative: { context, key: new X509Certificate(alternative.certificate).publicKey } }
 }
 
 function contextOptions({ certificate, key, alternative }: KeyPair): SecureContextOptions {
@@ -64,9 +77,16 @@ function contextOptions({ certificate, key, alternative }: KeyPair): SecureConte
 }
 
 function sniCallback(contextFor: ContextFor): https.ServerOptions['SNICallback'] {
-  return (serverName, done) => {
-    const chosen = contextFor(serverName)
-    if (!(chosen instanceof Promise)) done(null, chosen)
-    else chosen.then((context) => done(null, context), done)
+  return function (this: TLSSocket, serverName, done) {
+    const serve = (context: ServerContext | undefined) => done(null, context && chooseFor(this, context))
+    const found = contextFor(serverName)
+    if (found instanceof Promise) found.then(serve, done)
+    else serve(found)
   }
+}
+
+function chooseFor(socket: TLSSocket, { usual, alternative }: ServerContext): SecureContext {
+  // The client can disconnect while the context is looked up.
+  if (!alternative || socket.destroyed) return usual
+  return canUseKey(offerOf(socket), alternative.key) ? alternative.context : usual
 }

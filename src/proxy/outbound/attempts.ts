@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import type { Deadline } from '../../base/deadline.ts'
 import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../errors.ts'
+import type { ServiceConnection } from '../upstream.ts'
 import { type Attempt, type AttemptFailure, type AttemptOwner, isIdempotent } from './attempt.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
 import { type ExchangeContext, HttpExchange } from './exchange.ts'
@@ -24,6 +25,8 @@ export interface AttemptsContext {
   readonly freshness?: Deadline | undefined
   /** Returns the connections to the upstream. */
   choosePool(request: OutboundRequest): Pool | Http2Pool
+  /** Returns why the client certificate of a service cannot be presented. */
+  tlsFault(service: ServiceConnection): UpstreamFailed | undefined
 }
 
 /** An upstream that refuses a request, or closes an idle connection, has rarely accepted more. */
@@ -119,6 +122,12 @@ export class Attempts implements Exchange, AttemptOwner {
   }
 
   #startAttempt(): void {
+    const { encrypted, service } = this.request.upstream
+    const fault = encrypted && service?.clientCertificate && this.#context.tlsFault(service)
+    if (fault) {
+      this.#giveUp(fault)
+      return
+    }
     const { http, http2 } = this.#context
     const pool = this.#context.choosePool(this.request)
     const attempt =

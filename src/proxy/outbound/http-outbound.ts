@@ -113,6 +113,7 @@ export class HttpOutbound implements Outbound {
         ...{ upstreams: new TargetUpstreams(), clock, random: systemRandom },
       },
       choosePool: (request) => this.#choosePool(request),
+      tlsFault: (service) => this.#tlsContext.forService(service).fault,
     }
   }
 

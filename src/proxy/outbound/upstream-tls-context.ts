@@ -8,7 +8,9 @@ import {
 } from 'node:tls'
 import QuickLRU from 'quick-lru'
 import { trustedAuthorities } from '../../base/authorities.ts'
-import type { ServiceConnection } from '../upstream.ts'
+import { certificateName } from '../../base/certificate.ts'
+import { UpstreamFailed } from '../errors.ts'
+import type { ClientCertificate, ServiceConnection } from '../upstream.ts'
 
 export interface UpstreamTlsContextOptions {
   /** Authorities (PEM) in addition to the system's. */
@@ -29,6 +31,8 @@ const servicesMax = 50
 export class UpstreamTlsContext {
   /** Connections with different keys are kept apart. Empty without options of a service. */
   readonly key: string
+  /** Set if the client certificate cannot be presented. No request may be sent then. */
+  readonly fault: UpstreamFailed | undefined
   readonly #authorities: string | undefined
   readonly #verify: boolean
   readonly #service: ServiceTls | undefined
@@ -46,6 +50,7 @@ export class UpstreamTlsContext {
     this.#verify = verify
     this.#service = service
     this.key = key
+    this.fault = service?.clientCertificate && faultOf(service.clientCertificate)
   }
 
   /** Returns this context, unless the service has options of its own. */
@@ -93,17 +98,27 @@ export class UpstreamTlsContext {
 
   #createContext(): SecureContext {
     const trusted = this.#verify ? { ca: this.#trustedAuthorities() } : {}
-    const client = this.#service?.clientCertificate
-    try {
-      if (client) return createSecureContext({ ...trusted, cert: client.certificate, key: client.key })
-    } catch {
-      // OpenSSL may find the key too weak. As in Kong 3, the request goes on without it.
-    }
-    return createSecureContext(trusted)
+    // A probe still tells whether a target is up, if it lacks the certificate.
+    const client = this.fault ? undefined : this.#service?.clientCertificate
+    return createSecureContext({ ...trusted, ...(client && { cert: client.certificate, key: client.key }) })
   }
 
   #trustedAuthorities(): string[] {
     const own = this.#service?.authorities
     return own ? [...own] : trustedAuthorities(this.#authorities)
+  }
+}
+
+function faultOf(client: ClientCertificate): UpstreamFailed | undefined {
+  const { certificate, key } = client
+  const name = `the client certificate ${certificateName(client)}`
+  // node:tls would ignore an empty text.
+  if (certificate === '' || key === '')
+    return new UpstreamFailed('client-certificate', `${name} or its key is missing`)
+  try {
+    createSecureContext({ cert: certificate, key })
+    return undefined
+  } catch (cause) {
+    return new UpstreamFailed('client-certificate', `TLS refuses ${name}`, cause)
   }
 }

@@ -1,5 +1,5 @@
 import type { Row } from '../../base/json.ts'
-import type { Upstream } from '../upstream.ts'
+import type { ClientCertificate, Upstream } from '../upstream.ts'
 
 /**
  * @param certificate  the row that `client_certificate` of the service names
@@ -32,11 +32,18 @@ export function serviceUpstream(
       verifyDepth: (tls_verify_depth as number | null | undefined) ?? null,
       authorities:
         authorities.length > 0 ? authorities.flatMap((row) => (row ? [String(row.cert)] : [])) : undefined,
-      clientCertificate: certificate?.cert
-        ? { certificate: String(certificate.cert), key: String(certificate.key) }
-        : undefined,
+      clientCertificate: clientCertificateOf(service, certificate),
     },
   }
+}
+
+/** A row or a vault's value that is missing stays empty, so that the service is not called without its certificate. */
+function clientCertificateOf(
+  { client_certificate: id }: Row,
+  row: Row | null,
+): ClientCertificate | undefined {
+  if (id == null) return undefined
+  return { id: String(id), certificate: String(row?.cert ?? ''), key: String(row?.key ?? '') }
 }
 
 /** Kong's default. */

@@ -1,0 +1,138 @@
+// Rows of `certificates` in TLS handshakes with clients and services.
+import { once } from 'node:events'
+import https from 'node:https'
+import type { AddressInfo } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
+import { expect } from 'chai'
+import type { Row } from '../../src/base/json.ts'
+import { caCertificates } from '../../src/gateway/entities/ca-certificates.ts'
+import { certificates } from '../../src/gateway/entities/certificates.ts'
+import { findWarnings } from '../../src/gateway/warnings.ts'
+import {
+  certificate,
+  certificateKey,
+  rsaCertificate,
+  rsaCertificateKey,
+  sitesCertificate,
+  sitesCertificateKey,
+  weakCertificate,
+  weakCertificateKey,
+} from '../support/certificate.ts'
+import { TestGateway } from '../support/gateway.ts'
+import { until } from '../support/log.ts'
+import { ask, connectTls } from '../support/raw-http.ts'
+
+const rsa = { cert: rsaCertificate, key: rsaCertificateKey }
+const ecdsa = { cert: sitesCertificate, key: sitesCertificateKey }
+const weak = { cert: weakCertificate, key: weakCertificateKey }
+
+describe('stored certificates', () => {
+  let gateway: TestGateway
+  beforeEach(async () => {
+    gateway = await new TestGateway().start()
+  })
+  afterEach(() => gateway.stop())
+
+  function serve(row: Row): string {
+    const id = gateway.add('certificates', row).id as string
+    gateway.add('snis', { name: 'shop.example', certificate: id })
+    return id
+  }
+
+  async function nameFor(options: ConnectionOptions): Promise<unknown> {
+    const socket = await connectTls(gateway.tlsPort, {
+      servername: 'shop.example',
+      rejectUnauthorized: false,
+      ...options,
+    })
+    const { subject } = socket.getPeerCertificate()
+    socket.destroy()
+    return subject.CN
+  }
+
+  const clients: [options: ConnectionOptions, name: string][] = [
+    [{ maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }, 'rsa'],
+    [{ maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-GCM-SHA256' }, 'shop.example'],
+    [{ maxVersion: 'TLSv1.2', sigalgs: 'rsa_pkcs1_sha256' }, 'rsa'],
+    [{ maxVersion: 'TLSv1.2', sigalgs: 'ecdsa_secp256r1_sha256' }, 'shop.example'],
+    [{ sigalgs: 'rsa_pss_rsae_sha256' }, 'rsa'],
+    [{ sigalgs: 'rsa_pss_rsae_sha256:ecdsa_secp384r1_sha384' }, 'rsa'],
+    [{ sigalgs: 'rsa_pkcs1_sha256:ecdsa_secp256r1_sha256' }, 'shop.example'],
+  ]
+  for (const [usual, other, otherName] of [
+    [rsa, ecdsa, 'shop.example'],
+    [ecdsa, rsa, 'rsa'],
+  ] as const) {
+    it(`gives each client the pair that it can use, if cert_alt is for ${otherName}`, async () => {
+      serve({ ...usual, cert_alt: other.cert, key_alt: other.key })
+      for (const [options, name] of clients)
+        expect(await nameFor(options), JSON.stringify(options)).equal(name)
+      expect(await nameFor({})).equal(otherName)
+    })
+  }
+
+  it('warns of a certificate or an authority that TLS refuses, with the reason', () => {
+    const warnings = findWarnings(
+      certificates.fields,
+      { ...ecdsa, cert_alt: weak.cert, key_alt: weak.key },
+      Date.now(),
+    )
+    expect(warnings.map(({ path }) => path)).deep.equal([['cert_alt']])
+    expect(warnings[0]?.message).include('ee key too small')
+    expect(findWarnings(caCertificates.fields, { cert: weak.cert }, Date.now())[0]?.message).include(
+      'key too small',
+    )
+    expect(findWarnings(caCertificates.fields, { cert: rsa.cert }, Date.now())).deep.equal([])
+  })
+
+  it('logs the server name and the certificate if TLS refuses it', async () => {
+    const id = serve(weak)
+    expect(await nameFor({}).catch(() => 'failed')).equal('failed')
+    const line = () => gateway.lines.find(({ sentence }) => sentence === 'a TLS handshake failed')
+    await until(() => line() !== undefined)
+    expect(line()?.fields.reason).include(`certificate ${id} for shop.example`).include('ee key too small')
+  })
+
+  describe('of a service', () => {
+    let upstream: https.Server
+    beforeEach(async () => {
+      upstream = https.createServer({ cert: certificate, key: certificateKey }, (_, response) =>
+        response.end(),
+      )
+      await once(upstream.listen(0, '127.0.0.1'), 'listening')
+    })
+    afterEach(() => void upstream.close())
+
+    async function statusWith(row: Row): Promise<number> {
+      const service = gateway.add('services', {
+        protocol: 'https',
+        host: 'localhost',
+        port: (upstream.address() as AddressInfo).port,
+        ...row,
+      })
+      const path = `/${service.id}`
+      gateway.add('routes', { paths: [path], service: service.id as string })
+      return (await ask(gateway.port, path)).status
+    }
+
+    it('sends no request without the client certificate, and logs which one it is', async () => {
+      const statusOf = (id: unknown) => statusWith({ tls_verify: false, client_certificate: id as string })
+      expect(await statusOf(gateway.add('certificates', rsa).id)).equal(200)
+      const { id } = gateway.add('certificates', weak)
+      expect(await statusOf(id)).equal(503)
+      const errors = gateway.lines.map(({ fields }) => String(fields.error))
+      expect(errors.join()).include(`TLS refuses the client certificate ${id}`)
+      expect(
+        await statusOf(gateway.add('certificates', { ...rsa, cert: '{vault://env/troop-none}' }).id),
+      ).equal(503)
+      expect(await statusOf('00000000-0000-4000-8000-999999999999')).equal(503)
+    })
+
+    it('trusts no certificate if the authorities are missing or malformed', async () => {
+      const statusOf = (id: unknown) => statusWith({ ca_certificates: [id as string] })
+      expect(await statusOf(gateway.add('ca_certificates', { cert: certificate }).id)).equal(200)
+      expect(await statusOf(gateway.add('ca_certificates', { cert: 'none' }).id)).equal(502)
+      expect(await statusOf('00000000-0000-4000-8000-999999999999')).equal(502)
+    })
+  })
+})
