@@ -151,6 +151,7 @@ const refusals = {
   'unknown-coding': [400, 'The length of the body is missing or ambiguous'],
   host: [400, 'The request needs exactly one Host, a name or an address'],
   target: [400, 'The request target has a fragment, a user, or no valid host'],
+  unencoded: [400, 'Characters beyond ASCII in the URL have to be percent-encoded'],
   method: [405, 'The method is not allowed'],
   /** CONNECT with a host and port. */
   tunnel: [405, 'The method is not allowed'],

@@ -5,6 +5,7 @@ import { http } from '../../base/http.ts'
 import type { RefusalReason } from '../errors.ts'
 import { canBeField } from '../header-field.ts'
 import type { HeadBounds } from './limits.ts'
+import { isUnencodedTarget } from './unencoded-target.ts'
 
 /** Options that make node:http parse strictly. */
 export function strictOptions({ headBytesMax, requestLineBytesMax }: HeadBounds): ServerOptions {
@@ -120,6 +121,7 @@ export function refusalOf(error: Error): RefusalReason | undefined {
   if (code === 'ECONNRESET' || code === 'HPE_CLOSED_CONNECTION') return undefined
   if (code === 'HPE_INVALID_VERSION' && 'reason' in error && error.reason === 'Invalid HTTP version')
     return 'version'
+  if (isUnencodedTarget(error)) return 'unencoded'
   return reasonOfCode[code] ?? 'syntax'
 }
 

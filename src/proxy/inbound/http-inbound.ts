@@ -30,9 +30,11 @@ import { HttpReply, hasBody } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, RequestHandler } from './inbound.ts'
 import { type ClientLimits, defaultLimits } from './limits.ts'
+import { NodeHttpLane } from './node-http-lane.ts'
 import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import type { ReplyContext } from './socket-reply.ts'
 import { createTlsServer, setCertificate, type TlsOptions } from './tls-server.ts'
+import { type ParserError, withEncodedTarget } from './unencoded-target.ts'
 import { UpgradeReply } from './upgrade-reply.ts'
 
 export interface HttpInboundOptions {
@@ -57,13 +59,6 @@ export interface HttpInboundOptions {
   readonly http2?: boolean
   /** Serves plain requests without node:http, at a fraction of the cost. Default true. */
   readonly fastLane?: boolean
-}
-
-/** Members that node:http adds to an error of its parser. */
-interface ParserError extends Error {
-  /** The read that contains the error. */
-  readonly rawPacket: Buffer
-  readonly bytesParsed: number
 }
 
 /** Requests that can wait for the current one on a connection. One read of 64 KiB can contain that many. */
@@ -97,8 +92,7 @@ export class HttpInbound implements Inbound {
   /** Undefined if the fast lane is off. */
   readonly #fastLane: FastLaneDeps | undefined
   readonly #http2Connections: Http2Connections
-  /** Passes a connection to node:http. */
-  readonly #passToNodeHttp: (socket: Socket) => void
+  readonly #nodeHttp: NodeHttpLane
   #isDraining = false
   #sweep: Timer | undefined
 
@@ -130,11 +124,7 @@ export class HttpInbound implements Inbound {
     Object.defineProperty(this.#server, 'maxConnections', {
       get: () => this.#limits.connectionsMax - (this.#counters.get('active') - this.#sockets.size),
     })
-    // The inbound decides which connections node:http gets.
-    const connected = tls ? 'secureConnection' : 'connection'
-    const [listener] = this.#server.listeners(connected)
-    this.#passToNodeHttp = (socket) => listener?.call(this.#server, socket)
-    this.#server.removeListener(connected, listener as () => void)
+    this.#nodeHttp = new NodeHttpLane(this.#server, tls ? 'secureConnection' : 'connection')
     this.#fastLane = options.fastLane === false ? undefined : this.#createFastLane()
     this.#http2Connections = this.#createHttp2Connections()
     if (tls) this.#server.on('connection', (socket: Socket) => this.#onAccept(socket))
@@ -225,7 +215,7 @@ export class HttpInbound implements Inbound {
     })
     if (this.#isDraining) socket.destroy()
     else if (this.#fastLane) new FastLane(this.#fastLane, connection)
-    else this.#passToNodeHttp(socket)
+    else this.#nodeHttp.add(socket)
   }
 
   #createFastLane(): FastLaneDeps {
@@ -242,7 +232,7 @@ export class HttpInbound implements Inbound {
       onFinish: (connection) => this.#onReplyComplete(connection),
       onBodyAborted: (connection) =>
         this.#refuse(connection, 'syntax', new Error('the client closed the connection within a body')),
-      passToNodeHttp: this.#passToNodeHttp,
+      passToNodeHttp: (socket) => this.#nodeHttp.add(socket),
     }
   }
 
@@ -388,7 +378,15 @@ export class HttpInbound implements Inbound {
     const reason = refusalOf(error)
     if (!connection || codeOf(error) === 'ECONNRESET') socket.destroy()
     else if (this.#beginsHttp2(connection, error)) this.#switchToHttp2(socket, error as ParserError)
+    else if (reason === 'unencoded') this.#onUnencodedTarget(connection, error as ParserError)
     else if (reason) this.#refuse(connection, reason, error)
+  }
+
+  /** An open request still needs the old parser, so a request that is sent ahead of its turn is refused. */
+  #onUnencodedTarget(connection: ClientConnection, error: ParserError): void {
+    const encoded = connection.reply || connection.refusal ? undefined : withEncodedTarget(error)
+    if (encoded) this.#nodeHttp.restart(connection.socket, encoded)
+    else this.#refuse(connection, 'unencoded', error)
   }
 
   /** With prior knowledge (RFC 9113, 3.3), a client sends the preface first. node:http's parser stops after it. */

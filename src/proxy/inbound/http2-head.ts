@@ -6,6 +6,7 @@ import { Headers } from '../headers.ts'
 import { http2Version } from '../request.ts'
 import { validateRequestHead } from './head-validation.ts'
 import type { HeadBounds } from './limits.ts'
+import { encodeHighBytes } from './unencoded-target.ts'
 
 export interface Http2Head {
   readonly method: string
@@ -32,7 +33,8 @@ export function readHead(raw: readonly string[], bounds: HeadBounds): Http2Head 
       rawHeaders.push(name, value)
     }
   }
-  const { ':method': method = '', ':path': target = '', ':scheme': scheme, ':authority': authority } = pseudo
+  const { ':method': method = '', ':path': path = '', ':scheme': scheme, ':authority': authority } = pseudo
+  const target = encodeHighBytes(path)
   const own = takeHost(rawHeaders)
   const host = authority ?? own
   // With two different hosts, a plugin and the upstream could see different requests.

@@ -26,6 +26,7 @@ const noTarget = { status: 503, message: 'failure to get a peer from the ring-ba
 /** By the status of Troop's own pages, or the reason. */
 const refusals: Readonly<Record<number | string, readonly [status: number, message?: string]>> = {
   'unknown-coding': [501],
+  unencoded: [400, 'Bad request: characters beyond ASCII in the URL have to be percent-encoded'],
   tunnel: [400, 'Bad request'],
   400: [400, 'Bad request'],
   405: [405, 'Method not allowed'],

@@ -1,0 +1,34 @@
+// Request targets with bytes beyond ASCII, as `curl -G -d q=café` sends them. HTTP forbids them, but nginx and HAProxy let
+// them pass. They are percent-encoded on arrival, so that routes, plugins and the upstream all read the same target.
+import { codeOf } from '../../base/errors.ts'
+
+/** Members that node:http adds to an error of its parser. */
+export interface ParserError extends Error {
+  /** The read that contains the error. */
+  readonly rawPacket: Buffer
+  readonly bytesParsed: number
+}
+
+/** @param text  each byte one character */
+export function encodeHighBytes(text: string): string {
+  return text.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`)
+}
+
+/** True if node:http has stopped at such a byte. Its parser has no mode that accepts them. */
+export function isUnencodedTarget(error: Error): boolean {
+  const { rawPacket, bytesParsed } = error as ParserError
+  return codeOf(error) === 'HPE_INVALID_URL' && (rawPacket[bytesParsed] ?? 0) > 0x7f
+}
+
+/**
+ * Returns the read with its first line encoded. Returns undefined unless the error is in that line, and the line is a
+ * whole request line: node:http does not give back what it has parsed of earlier reads.
+ */
+export function withEncodedTarget({ rawPacket, bytesParsed }: ParserError): Buffer | undefined {
+  const line = rawPacket.toString('latin1', 0, rawPacket.indexOf('\n', bytesParsed) + 1)
+  if (!requestLine.test(line)) return undefined
+  return Buffer.concat([Buffer.from(encodeHighBytes(line)), rawPacket.subarray(line.length)])
+}
+
+/** Some clients send an empty line after a body (RFC 9112, 2.2). */
+const requestLine = /^(?:\r\n)?[A-Z-]+ [!-~\x80-\xff]+ HTTP\/1\.[01]\r\n$/
