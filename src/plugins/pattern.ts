@@ -13,19 +13,23 @@ export type Pattern = (text: string) => boolean
 
 const require = createRequire(import.meta.url)
 
+/** Turns a pattern of another dialect into RE2's. */
+type Translate = (source: string) => string
+
 /** @throws {Error} as `compileProgram` */
-export function compilePattern(source: string): Pattern {
-  const program = compileProgram(source)
+export function compilePattern(source: string, translate?: Translate): Pattern {
+  const program = compileProgram(source, translate)
   return (text) => program.test(text)
 }
 
 /** @throws {Error} for invalid syntax, back-references, look-around and patterns above the limits */
-export function compileProgram(source: string): RE2JS {
+export function compileProgram(source: string, translate?: Translate): RE2JS {
   if (source.length > patternCharsMax) throw new SyntaxError(`longer than ${patternCharsMax} characters`)
+  const text = translate?.(source) ?? source
   // Loaded with the first pattern: it takes 20 ms and 1 MB of each thread.
   const { RE2JS } = require('re2js') as typeof import('re2js')
   // RE2 refuses a backslash before a character outside ASCII; PCRE ignores it.
-  const program = RE2JS.compile(source.replace(/\\(.)/gs, (pair, char) => (char > '\x7f' ? char : pair)))
+  const program = RE2JS.compile(text.replace(/\\(.)/gs, (pair, char) => (char > '\x7f' ? char : pair)))
   if (program.programSize() > programSizeMax) throw new SyntaxError('repeats too much')
   return program
 }

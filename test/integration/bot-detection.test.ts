@@ -63,6 +63,11 @@ describe('bot-detection', () => {
     expect(await statuses(crawler, 'good bot')).deep.equal([403, 200])
   })
 
+  it('runs the patterns that 0.1.0 stored', async () => {
+    configure({ blacklist: ['(a{40}){30}', 'bad\\sbot'] })
+    expect(await statuses(browser, 'bad\xa0bot')).deep.equal([200, 403])
+  })
+
   it('applies a changed list to the next request', async () => {
     configure({ blacklist: ['curl'] })
     expect(await statuses('curl/8')).deep.equal([403])
@@ -85,6 +90,7 @@ describe('bot-detection', () => {
     )
     configure({ blacklist: ['(b'] })
     expect(await statuses(browser)).deep.equal([500])
+    expect((await get()).status).equal(500)
   })
 })
 

@@ -2,8 +2,8 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldVerdict } from '../../entities/define.ts'
 import { checkAgent, isKnownBot } from '../../plugins/bot-detection/agents.ts'
-import { compilePattern } from '../../plugins/pattern.ts'
 import { definePlugin } from '../../plugins/plugin.ts'
+import { compileAgentPattern } from './agent-pattern.ts'
 
 export const botDetection = definePlugin({
   name: 'bot-detection',
@@ -25,6 +25,7 @@ export const botDetection = definePlugin({
   phases: {
     access: checkAgent(
       ({ whitelist, blacklist }: JsonObject) => [whitelist, blacklist] as (readonly string[])[],
+      compileAgentPattern,
       isKnownBot,
     ),
   },
@@ -33,7 +34,7 @@ export const botDetection = definePlugin({
 function checkPatterns(list: Json): FieldVerdict {
   for (const source of list as readonly string[]) {
     try {
-      compilePattern(source)
+      compileAgentPattern(source)
     } catch (error) {
       return { error: `'${source}' is not a valid pattern: ${(error as Error).message}` }
     }

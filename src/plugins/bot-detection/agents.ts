@@ -1,7 +1,7 @@
 // Decides by `User-Agent`, for both models.
 import QuickLRU from 'quick-lru'
 import { memoize } from '../../base/memoize.ts'
-import { compilePattern, type Pattern } from '../pattern.ts'
+import type { Pattern } from '../pattern.ts'
 import { type Phases, Refusal } from '../plugin.ts'
 import { knownBots } from './known-bots.ts'
 
@@ -19,10 +19,13 @@ type Lists = readonly (readonly string[] | null | undefined)[]
  */
 export function checkAgent<Config extends object>(
   listsOf: (config: Config) => Lists,
+  compile: (source: string) => Pattern,
   isBot: (agent: string) => boolean,
 ): NonNullable<Phases<Config>['access']> {
   const mayPass = memoize((config: Config) => {
-    const [allow = [], deny = []] = listsOf(config).map((list) => (list ?? []).map(compilePattern))
+    const [allow = [], deny = []] = listsOf(config).map((list) =>
+      (list ?? []).map((source) => compile(source)),
+    )
     const isIn = (patterns: readonly Pattern[], agent: string) => patterns.some((matches) => matches(agent))
     const verdicts = new QuickLRU<string, boolean>({ maxSize: cachedMax })
     return (agent: string) => {
@@ -32,9 +35,11 @@ export function checkAgent<Config extends object>(
     }
   })
   return ({ headers }, config) => {
+    // This comes first, so that a pattern that cannot run also stops requests without the header.
+    const isWelcome = mayPass(config)
     const [agent, ...others] = headers.all('user-agent')
     if (others.length > 0) throw new Refusal(400, 'Only one User-Agent header allowed')
-    if (agent === undefined || mayPass(config)(agent.trim().slice(0, agentCharsMax))) return undefined
+    if (agent === undefined || isWelcome(agent.trim().slice(0, agentCharsMax))) return undefined
     throw new Refusal(403, 'Forbidden')
   }
 }

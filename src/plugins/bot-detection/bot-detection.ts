@@ -18,7 +18,7 @@ export const botDetection = definePlugin({
     fields: { ...forHttp, ...notForConsumers, config: record({ allow: patterns, deny: patterns }) },
   },
   phases: {
-    access: checkAgent(({ allow, deny }) => [allow, deny], isBot),
+    access: checkAgent(({ allow, deny }) => [allow, deny], compilePattern, isBot),
   },
 })
 

@@ -1,4 +1,5 @@
 // Allows or refuses requests by client address.
+import { isIP } from 'node:net'
 import { AddressList } from '../../base/address-list.ts'
 import type { Json } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
@@ -47,7 +48,9 @@ export function addressRule<Config extends object>(
   return memoize((config) => {
     const { allow, deny } = listsOf(config)
     const [allowed, denied] = [new AddressList(allow ?? []), new AddressList(deny ?? [])]
-    return (address) => !denied.has(address) && (!allow?.length || allowed.has(address))
+    // A connection that its client has reset has no address any more, and could be from a denied one.
+    return (address) =>
+      isIP(address) !== 0 && !denied.has(address) && (!allow?.length || allowed.has(address))
   })
 }
 
