@@ -392,7 +392,7 @@ export const settings = {
     type: 'text',
     defaultText: 'none',
     secret: true,
-    help: 'Its password. Without one, the environment variable `PGPASSWORD` counts.',
+    help: 'Its password. Without one, the environment variable `PGPASSWORD` counts, then `~/.pgpass` or the file in `PGPASSFILE`.',
   },
   'postgres.database': {
     type: 'text',

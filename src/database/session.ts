@@ -1,6 +1,8 @@
 // Connects to Postgres with the configured settings only.
+import { join } from 'node:path'
 import pg from 'pg'
 import { DatastoreError } from './errors.ts'
+import { type Login, readPasswordFile } from './password-file.ts'
 
 export interface SessionConfig extends pg.ClientConfig {
   /** Server settings of the session. */
@@ -11,7 +13,7 @@ type Connected = (error: Error | null, client?: Session) => void
 
 /**
  * Sends the settings as the first statement, since PgBouncer rejects them as startup parameters. Ignores libpq's
- * variables and ~/.pgpass, which pg would use for missing options, except for `PGPASSWORD`.
+ * variables, which pg would use for missing options, except for those of `defaultPassword`.
  */
 export class Session extends pg.Client {
   readonly #settings: string
@@ -56,9 +58,15 @@ export function hideVariables(): Disposable {
   return { [Symbol.dispose]: () => void Object.assign(process.env, Object.fromEntries(variables)) }
 }
 
-/** Called by pg if the server requires a password. Otherwise pg would read ~/.pgpass. */
-export function defaultPassword(): string {
-  const { PGPASSWORD } = process.env
+/**
+ * Called by pg if the server requires a password and the settings have none. Looks where libpq does.
+ * @param login  pg passes it, although its types do not say so
+ */
+export async function defaultPassword(login?: Login): Promise<string> {
+  const { PGPASSWORD, PGPASSFILE, HOME } = process.env
   if (PGPASSWORD) return PGPASSWORD
+  const path = PGPASSFILE || (HOME && join(HOME, '.pgpass'))
+  const password = path && login && (await readPasswordFile(path, login))
+  if (password) return password
   throw new DatastoreError('the datastore asks for a password, and postgres.password is not set')
 }

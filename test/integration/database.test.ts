@@ -1,3 +1,6 @@
+import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect } from 'chai'
 import { sql } from 'kysely'
 import { systemClock } from '../../src/base/clock.ts'
@@ -382,6 +385,31 @@ describe('Postgres database', () => {
       expect(process.env).to.include(variables)
     } finally {
       for (const name of [...Object.keys(variables), 'PGPASSWORD']) delete process.env[name]
+    }
+  })
+
+  it('takes a password that the settings lack from ~/.pgpass, if only its owner has access', async () => {
+    const { host, port, user, password } = test
+    const { HOME } = process.env
+    const home = await mkdtemp(join(tmpdir(), 'troop-home-'))
+    const lines = [
+      '#*:*:*:*:wrong',
+      `${host}:1:*:*:wrong`,
+      `${host}:${port}:*:${user}:${password}`,
+      '*:*:*:*:wrong',
+    ]
+    await writeFile(join(home, '.pgpass'), lines.join('\r\n'), { mode: 0o600 })
+    process.env.HOME = home
+    try {
+      const database = open({ password: undefined })
+      await sql`select 1`.execute(database.primary)
+      await listenOnce(database)
+      await chmod(join(home, '.pgpass'), 0o644)
+      const error = await failure(sql`select 1`.execute(open({ password: undefined }).primary))
+      expect(error.message).to.include('other users have access to the file')
+    } finally {
+      process.env.HOME = HOME
+      await rm(home, { recursive: true })
     }
   })
 
