@@ -45,11 +45,16 @@ export class PidLockFile {
     return undefined
   }
 
+  /** False once the file has been deleted or replaced. */
+  async isInPlace(): Promise<boolean> {
+    const there = await stat(this.#path, { bigint: true }).catch(() => undefined)
+    return there !== undefined && sameFile(there, this.#file)
+  }
+
   /** Keeps a file that another process has put there since. */
   async release(): Promise<void> {
-    const there = await stat(this.#path, { bigint: true }).catch(() => undefined)
     // The file is removed before it is closed, since a closed file counts as unlocked.
-    if (there && sameFile(there, this.#file)) await rm(this.#path, { force: true })
+    if (await this.isInPlace()) await rm(this.#path, { force: true })
     await this.#handle.close()
   }
 }

@@ -37,7 +37,7 @@ import {
 import type { SettingName } from '../config/settings.ts'
 import type { NodeStatus, Reloaded } from '../control/control.ts'
 import { createControlServer } from '../control/server.ts'
-import { makeToken, writeControlAccess } from '../control/token.ts'
+import { makeToken } from '../control/token.ts'
 import { Database } from '../database/database.ts'
 import type { Retention } from '../event-log/log-pruner.ts'
 import { readTransactions } from '../event-log/transactions.ts'
@@ -59,6 +59,7 @@ import { LookupsChanged, PluginMissing, StartInterrupted } from './errors.ts'
 import { explain } from './explain.ts'
 import { FileApplier } from './file-applier.ts'
 import { Metrics } from './metrics.ts'
+import { NodeFiles } from './node-files.ts'
 import { nodeIdOf } from './node-id.ts'
 import {
   entitiesOf,
@@ -82,7 +83,6 @@ import { UpstreamFeed } from './upstream-feed.ts'
 import { WorkerPool } from './worker-pool.ts'
 import type { ProxySetup } from './worker-protocol.ts'
 import {
-  acquirePidFile,
   loadOrCreateName,
   prepareWorkingDir,
   replaceName,
@@ -185,6 +185,7 @@ class Node implements RunningNode {
   }))
   // Set by `start`, in this order.
   #log!: LogFile
+  #nodeFiles!: NodeFiles
   #services!: SystemServices
   #datastore!: Datastore
   #database!: Database
@@ -269,8 +270,8 @@ class Node implements RunningNode {
     if (await prepareWorkingDir(this.#dir.path, systemRandom))
       report(`Creating working directory at ${this.#dir.path}`)
     report(`Setting working directory to ${this.#dir.path}`)
-    const pidFile = await acquirePidFile(this.#dir.pidFile, systemRandom)
-    this.#resources.defer('pid file', () => pidFile.release())
+    this.#nodeFiles = await NodeFiles.acquire(this.#dir, systemRandom)
+    this.#resources.defer('pid file', () => this.#nodeFiles.release())
     // Left by a node that was killed. Commands should not try to reach it.
     await rm(this.#dir.controlFile, { force: true })
     this.#log = openLog(foreground ? 1 : this.#dir.logFile, config.log_level)
@@ -558,8 +559,9 @@ class Node implements RunningNode {
     })
     this.#resources.use('control', server)
     this.#addListener('cluster_listen_rpc', server.address)
-    this.#resources.defer('control file', () => rm(this.#dir.controlFile, { force: true }))
-    await writeControlAccess(this.#dir.controlFile, { address: formatAddress(server.address), token }, random)
+    this.#resources.defer('control file', () => this.#nodeFiles.withdraw())
+    const access = { address: formatAddress(server.address), token }
+    await this.#nodeFiles.publish(access, { clock, logger: logger.scope('node') })
   }
 
   #handleSignals(): void {
