@@ -60,6 +60,12 @@ export interface Field {
    * @param row  the row or table that contains the attribute
    */
   readonly check?: (value: Json, row: Row) => FieldVerdict
+  /**
+   * Says why a valid value will not do what its author means. The Admin API for APIs stores the value, and sends the
+   * text as `X-Troop-Warning`.
+   * @param row  as for `check`
+   */
+  readonly warn?: (value: Json, row: Row) => string | undefined
 }
 
 /** Undefined accepts the value; `value: null` unsets it. */

@@ -7,10 +7,7 @@ import { Fault } from '../gateway/fault.ts'
 import type { Limits } from './plugin.ts'
 
 export const limitFields: Fields = Object.fromEntries(
-  periods.map((period) => [
-    period,
-    { type: 'number', whole: true, help: 'amount allowed in a window of this length' },
-  ]),
+  periods.map((period) => [period, { type: 'number', help: 'amount allowed in a window of this length' }]),
 )
 
 const limit = { type: 'number', gt: 0 } as const
@@ -24,7 +21,7 @@ export const periodFields = {
 /** Reads the limits of a configuration, or of a part of one. */
 export const limitsOf = memoize((config: JsonObject): Limits => {
   const set = periods.filter((period) => typeof config[period] === 'number')
-  // Released versions stored fractions. Rounded up, they allow as many requests.
+  // A fraction is rounded up: a request passes as long as the count is below the limit.
   return Object.fromEntries(set.map((period) => [period, Math.ceil(Number(config[period]))]))
 })
 

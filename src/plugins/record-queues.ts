@@ -9,7 +9,8 @@ import { RecordQueue, type RecordSender } from './record-queue.ts'
 
 export const hostField = {
   type: 'string',
-  check: (value) => checkHost(value, 'port'),
+  check: (value) => ({ value: receiverHost(value) }),
+  warn: (value) => warnOfHost(value, 'port'),
   help: 'name or address of the receiver',
 } as const satisfies Field
 
@@ -57,11 +58,10 @@ export function boundedMs(ms: Json | undefined): number {
   return Math.min(Math.max(Number(ms), 0), 2 ** 31 - 1)
 }
 
-/** @param portField  named in the error */
-export function checkHost(value: Json, portField: string): FieldVerdict {
-  const host = parseHost(String(value))
-  if (host !== undefined) return { value: host }
-  return { error: `expected a name or an address alone, got '${value}'; the port goes into ${portField}` }
+/** @param portField  named in the warning */
+export function warnOfHost(value: Json, portField: string): string | undefined {
+  if (parseHost(String(value)) !== undefined) return undefined
+  return `expected a name or an address alone, got '${value}'; the port goes into ${portField}`
 }
 
 function checkPort(value: Json): FieldVerdict {

@@ -215,31 +215,32 @@ describe('jwt credentials', () => {
       }
     })
 
-    const unreadable = 'rsa_public_key is not a public key in PEM (in a form, + must be sent as %2B)'
+    const unreadable = 'rsa_public_key: this is no public key in PEM (in a form, + must be sent as %2B)'
     const secret = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
     const wrong: [what: string, body: JsonObject, text: string][] = [
-      ['a missing public key', {}, 'rsa_public_key is required for RS256'],
+      ['a missing public key', {}, 'algorithm: RS256 needs rsa_public_key'],
       ['a public key with blanks in place of +', { rsa_public_key: pem.replace('MIIB', 'MI B') }, unreadable],
       ['a public key without line breaks', { rsa_public_key: pem.replaceAll('\n', '\\n') }, unreadable],
       ['a public key without a BEGIN line', { rsa_public_key: pem.replaceAll(/^-.*$/gm, '') }, unreadable],
       [
         'a public key of another type',
         { rsa_public_key: curve },
-        'rsa_public_key must be of type rsa for RS256, got prime256v1',
+        'rsa_public_key: RS256 needs a key of type rsa, got prime256v1',
       ],
-      ['a private key', { rsa_public_key: secret }, 'rsa_public_key must be a public key, got a private key'],
+      ['a private key', { rsa_public_key: secret }, 'rsa_public_key: this is a private key'],
     ]
     for (const [what, body, text] of wrong) {
-      it(`refuses ${what}`, async () => {
+      it(`warns of ${what}`, async () => {
         const made = await admin.json('POST', collection, { algorithm: 'RS256', ...body })
-        expect(told(made)).to.deep.equal([400, { rsa_public_key: text }])
+        expect(made.status).to.equal(201)
+        expect(made.headers.get('x-troop-warning')).to.include(text)
       })
     }
 
-    it('refuses a change to an algorithm that the public key does not fit', async () => {
+    it('warns of a change to an algorithm that the public key does not fit', async () => {
       const { body } = await admin.json('POST', collection, { algorithm: 'RS256', rsa_public_key: pem })
       const changed = await admin.json('PATCH', collection + body.id, { algorithm: 'ES256' })
-      expect(changed.body).to.have.all.keys('rsa_public_key')
+      expect(changed.headers.get('x-troop-warning')).to.include('ES256 needs a key of type prime256v1')
     })
   })
 
@@ -358,26 +359,6 @@ describe('hmac-auth configuration', () => {
       config: { clock_skew: 10 },
     })
     expect(changed.body.config.clock_skew).to.equal(10)
-  })
-})
-
-describe('ldap-auth configuration', () => {
-  const entry = { ldap_host: 'localhost', ldap_port: 389, base_dn: 'dc=example', attribute: 'uid' }
-  beforeEach(async () => {
-    await admin.test.query('delete from apis')
-    await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url: 'http://a.com' })
-  })
-  const post = (config: JsonObject) =>
-    admin.json('POST', '/apis/a/plugins', { name: 'ldap-auth', config: { ...entry, ...config } })
-
-  it('refuses a malformed base_dn, and an attribute with a blank', async () => {
-    expect(told(await post({ base_dn: 'people.ex', attribute: 'user name' }))).to.deep.equal([
-      400,
-      {
-        'config.base_dn': 'base_dn must be a name like ou=people,dc=example,dc=com, got "people.ex"',
-        'config.attribute': 'attribute must be one word like uid, got "user name"',
-      },
-    ])
   })
 })
 

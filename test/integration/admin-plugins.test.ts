@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { cors } from '../../src/kong08/plugins/cors.ts'
+import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
 import { encodings, sendAs, startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import type { TestDatabase } from '../support/postgres.ts'
 
@@ -143,9 +144,6 @@ describe('plugin configurations', () => {
           expect(reply.status).to.equal(400)
           expect(reply.body).to.deep.equal({ config: text })
         }
-        expect((await post({ minute: 5.5 })).body).to.deep.equal({
-          'config.minute': 'minute must be a whole number, got 5.5',
-        })
         const made = await post({ second: 10 })
         expect(made.status).to.equal(201)
         expect(made.body.config).to.deep.equal({ second: 10, async: false, continue_on_error: false })
@@ -454,4 +452,35 @@ describe('/plugins', () => {
       expect(reply.body).to.deep.equal({ message: `No plugin named '${name}'` })
     }
   })
+})
+
+describe('plugin configurations of 0.1.0', () => {
+  let admin: TestAdmin & { readonly test: TestDatabase }
+  before(async () => {
+    admin = await startAdminOnPostgres({ plugins: shippedPlugins })
+  })
+  after(() => admin.stop())
+  beforeEach(() => admin.test.query('delete from plugins'))
+
+  const directory = { ldap_host: 'ldap', ldap_port: 389, base_dn: 'dc=example', attribute: 'uid' }
+  const formerlyValid: [name: string, config: JsonObject, warning?: string][] = [
+    ['rate-limiting', { hour: 1000.5 }],
+    ['response-ratelimiting', { limits: { video: { hour: 0.5 } } }],
+    ['cors', { max_age: 1.5 }],
+    ['oauth2', { token_expiration: 0.5 }],
+    ['cors', { origin: 'https://a, https://b' }, 'config: no browser sends'],
+    ['file-log', { path: 'requests.log' }, 'config.path: expected the absolute path'],
+    ['udp-log', { host: 'udp://logs', port: 514 }, 'config.host: expected a name or an address alone'],
+    ['ldap-auth', { ...directory, ldap_host: 'ldap:389' }, 'config.ldap_host: expected a name'],
+    ['ldap-auth', { ...directory, base_dn: 'people.ex' }, 'config.base_dn: expected a name like'],
+    ['ldap-auth', { ...directory, attribute: 'user name' }, 'config.attribute: expected one word'],
+  ]
+  for (const [name, config, warning] of formerlyValid) {
+    it(`accepts what 0.1.0 accepted, and warns if it is doubtful: ${name} ${JSON.stringify(config)}`, async () => {
+      const { status, body, headers } = await admin.json('POST', '/plugins', { name, config })
+      expect(status).to.equal(201)
+      expect(body.config).to.deep.include(config)
+      expect(headers.get('x-troop-warning')?.slice(0, warning?.length)).to.equal(warning)
+    })
+  }
 })

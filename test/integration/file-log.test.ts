@@ -14,7 +14,7 @@ import { Upstream } from '../../src/testing/upstream.ts'
 import { testCounters } from '../support/counters.ts'
 import { collect, TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
-import { forEachModel, ModelSetup } from '../support/models.ts'
+import { forEachModel, ModelSetup, route } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
 import { runProgram } from '../support/run-program.ts'
 
@@ -56,13 +56,13 @@ describe('file-log', () => {
       expect(records[0]).have.property(model.isApi ? 'api' : 'service')
       expect((await stat(path)).mode & 0o777).equal(0o644 & ~process.umask())
     })
+  })
 
-    it('needs an absolute path, which all nodes use', async () => {
-      const add = async (path: string) => (await model.complete('file-log', { path })).path
-      expect(await add('/dev/stdout')).equal('/dev/stdout')
-      for (const wrong of ['relative.log', '~/x.log', '/var/log/'])
-        expect(await add(wrong).catch(String)).include(`expected the absolute path of a file, got '${wrong}'`)
-    })
+  it('needs an absolute path for a route, which all nodes use', async () => {
+    const add = async (path: string) => (await route.complete('file-log', { path })).path
+    expect(await add('/dev/stdout')).equal('/dev/stdout')
+    for (const wrong of ['relative.log', '~/x.log', '/var/log/'])
+      expect(await add(wrong).catch(String)).include(`expected the absolute path of a file, got '${wrong}'`)
   })
 
   describe('file-log writer', () => {

@@ -19,6 +19,7 @@ import { type Shape, validate, type WriteMode } from '../../entities/validate.ts
 import type { Filter, Store, WriteResult } from '../../store/store.ts'
 import { applySeals, Sealer, type Seals } from './attribute-hashing.ts'
 import { nextUrl, parseListing } from './listing.ts'
+import { findWarnings } from './warnings.ts'
 
 /** The rows in reach of a route. */
 export interface Collection {
@@ -26,12 +27,7 @@ export interface Collection {
   /** Column values set by the path, e.g. `{ api_id }`. They filter the rows and override the body. */
   readonly scope: Filter
   /** Returns the shape to validate a row with these attributes against. Default: the entity's. */
-  readonly shapeOf?: (attributes: JsonObject) => WarningShape
-}
-
-export interface WarningShape extends Shape {
-  /** Says why a valid row will not do what its author means. */
-  readonly warn?: (row: Row) => string | undefined
+  readonly shapeOf?: (attributes: JsonObject) => Shape
 }
 
 export interface CrudOptions extends DeliveryOptions {
@@ -96,16 +92,19 @@ export function createCrud(options: CrudOptions): Crud {
   }
 
   /** @throws 404 if no row was written */
-  const respond = async (ctx: RouterContext, collection: Collection, written: WriteResult): Promise<void> => {
-    const { entity, shapeOf } = collection
+  const respond = async (
+    ctx: RouterContext,
+    { entity, shapeOf }: Collection,
+    written: WriteResult,
+  ): Promise<void> => {
     const [first] = written.rows
     if (!first) throw notFound()
     const { operation, row } = first
     await deliver(ctx, written, options)
     if (operation === 'delete') ctx.status = 204
     else {
-      const warning = shapeOf?.(row).warn?.(row)
-      if (warning !== undefined) sendWarnings(ctx, [warning], options.logger)
+      const { fields } = shapeOf?.(row) ?? entity
+      sendWarnings(ctx, findWarnings(fields, row), options.logger)
       const shown = toReply(entity, row)
       ctx.set('ETag', entityTag(shown))
       send(ctx, operation === 'create' ? 201 : 200, shown)

@@ -4,11 +4,10 @@ import type { Fields } from '../../entities/define.ts'
 import type { Shape } from '../../entities/validate.ts'
 import type { Plugin } from '../../plugins/plugin.ts'
 import { plugin } from '../entities/plugin.ts'
-import type { WarningShape } from './crud.ts'
 
 export class PluginShapes {
   readonly table = plugin.name
-  readonly #shapes: ReadonlyMap<string, WarningShape>
+  readonly #shapes: ReadonlyMap<string, Shape>
 
   constructor(plugins: readonly Plugin[]) {
     this.#shapes = new Map(plugins.map((definition) => [definition.name, shapeOfPlugin(definition)]))
@@ -16,7 +15,7 @@ export class PluginShapes {
   }
 
   /** Returns the shape for the plugin `name`. For a plugin that this node does not have, it refuses every row. */
-  readonly shapeOf = ({ name }: JsonObject): WarningShape => {
+  readonly shapeOf = ({ name }: JsonObject): Shape => {
     const text = typeof name === 'string' ? name.trim() : ''
     return text === '' ? plugin : (this.#shapes.get(text) ?? unknownPlugin(text))
   }
@@ -29,24 +28,23 @@ export class PluginShapes {
 
 const unknownPluginFields: Fields = { ...plugin.fields, config: { ...plugin.fields.config, fields: {} } }
 
-function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example }: Plugin): WarningShape {
+function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example }: Plugin): Shape {
   const fields: Fields = {
     ...plugin.fields,
     config: {
       ...plugin.fields.config,
       fields: config,
       ...(example && { example }),
+      warn: (value) => warnOfConfig?.(value as JsonObject),
       check(value) {
         const error = checkConfig?.(value as JsonObject)
         return error === undefined ? undefined : { error }
       },
     },
   }
-  const warn = (row: Row) => warnOfConfig?.(row.config as JsonObject)
-  if (perConsumer) return { fields, warn }
+  if (perConsumer) return { fields }
   return {
     fields,
-    warn,
     check: (row) =>
       row.consumer_id == null ? undefined : { message: 'No consumer can be configured for that plugin' },
   }

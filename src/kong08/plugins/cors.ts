@@ -1,12 +1,11 @@
 // cors as in Kong 0.8: with one origin, and every OPTIONS request is a preflight.
-import { parseHost } from '../../base/address.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { parseOrigin } from '../../base/url.ts'
 import type { FieldVerdict } from '../../entities/define.ts'
 import { exposeHeaders, preflightHeaders } from '../../plugins/cors/cors.ts'
 import { chooseOrigin, hasWildcard, type OriginChoice, warnOfOrigin } from '../../plugins/cors/origins.ts'
-import { isFieldName } from '../../plugins/header-field.ts'
+import { isFieldName, isFieldValue } from '../../plugins/header-field.ts'
 import { headerValue } from '../../plugins/identity.ts'
 import { definePlugin, type PluginRequest } from '../../plugins/plugin.ts'
 
@@ -39,7 +38,6 @@ export const cors = definePlugin({
     },
     max_age: {
       type: 'number',
-      whole: true,
       help: 'seconds that a browser may cache a preflight response',
     },
     credentials: {
@@ -105,13 +103,14 @@ function warnOfConfig({ origin, credentials }: JsonObject): string | undefined {
     : undefined
 }
 
-/** Kong 0.8 accepts a bare host, which no browser sends. */
+/** Kong 0.8 accepts any value of a header. `warnOfConfig` names those that no browser sends. */
 function checkOrigin(value: Json): FieldVerdict {
   const text = String(value)
   const origin = parseOrigin(text)
   if (origin !== undefined) return { value: origin }
-  if (text === '*' || text === 'null' || parseHost(text) !== undefined) return undefined
-  return { error: `expected one origin such as https://app.example.com, got '${text}'` }
+  return isFieldValue(text)
+    ? undefined
+    : { error: `expected one origin such as https://app.example.com, got '${text}'` }
 }
 
 function checkNames(field: string): (value: Json) => FieldVerdict {

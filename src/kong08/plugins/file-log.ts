@@ -1,6 +1,5 @@
 // file-log for APIs.
 import type { Json } from '../../base/json.ts'
-import type { FieldVerdict } from '../../entities/define.ts'
 import { faultOfPath } from '../../plugins/file-log/file-log.ts'
 import { FileSender } from '../../plugins/file-log/file-sender.ts'
 import { definePlugin } from '../../plugins/plugin.ts'
@@ -13,9 +12,9 @@ export const fileLog = definePlugin({
     path: {
       type: 'string',
       required: true,
-      check: checkPath,
+      warn: warnOfPath,
       example: '/var/log/troop/requests.log',
-      help: 'absolute path of the file',
+      help: 'path of the file; a relative one starts in the directory in which each node was started',
     },
   },
   open: (host) =>
@@ -26,7 +25,6 @@ export const fileLog = definePlugin({
     ),
 })
 
-function checkPath(value: Json): FieldVerdict {
-  const error = faultOfPath(String(value))
-  return error === undefined ? undefined : { error }
+function warnOfPath(path: Json): string | undefined {
+  return faultOfPath(String(path))
 }

@@ -1,4 +1,4 @@
-import type { Row } from '../../base/json.ts'
+import type { Json, Row } from '../../base/json.ts'
 import { commonFields, consumerField, defineEntity } from '../../entities/define.ts'
 import { mask } from '../../entities/masks.ts'
 import { isAlgorithm, oldAlgorithmNames, publicKeyKind } from '../../plugins/jwt/algorithms.ts'
@@ -25,35 +25,39 @@ export const jwtSecret = defineEntity({
       type: 'string',
       default: 'HS256',
       enum: oldAlgorithmNames,
+      warn: warnOfMissingKey,
       help: 'the only algorithm accepted in tokens of this credential',
     },
     rsa_public_key: {
       type: 'string',
-      check: (value) =>
-        isPrivateKey(String(value))
-          ? { error: 'rsa_public_key must be a public key, got a private key' }
-          : undefined,
+      warn: warnOfKey,
       redact: (value) => (isPrivateKey(String(value)) ? mask : value),
       help: 'public key of the RS and ES algorithms, in PEM',
     },
   },
-  check: checkPublicKey,
   lookups: [{ prefix: 'jwtauth_credentials', by: ['key'] }],
   owner: { column: 'consumer_id', path: 'jwt', wrongId: 'message' },
 })
 
-/** With an unsuitable key every token would be refused. */
-function checkPublicKey({
-  algorithm,
-  rsa_public_key: text,
-}: Row): Readonly<Record<string, string>> | undefined {
-  const kind = isAlgorithm(algorithm) ? publicKeyKind(algorithm) : undefined
+function warnOfMissingKey(algorithm: Json, { rsa_public_key }: Row): string | undefined {
+  if (rsa_public_key != null || keyKindOf(algorithm) === undefined) return undefined
+  return `${algorithm} needs rsa_public_key, so every token is refused`
+}
+
+function warnOfKey(value: Json, { algorithm }: Row): string | undefined {
+  const text = String(value)
+  if (isPrivateKey(text))
+    return 'this is a private key, which the gateway does not need: store its public key'
+  const kind = keyKindOf(algorithm)
   if (kind === undefined) return undefined
-  if (typeof text !== 'string') return { rsa_public_key: `rsa_public_key is required for ${algorithm}` }
   const found = readPublicKey(pemOf(text))
-  if (!found) {
-    return { rsa_public_key: 'rsa_public_key is not a public key in PEM (in a form, + must be sent as %2B)' }
-  }
+  if (!found)
+    return 'this is no public key in PEM (in a form, + must be sent as %2B), so every token is refused'
   if (found.kind === kind) return undefined
-  return { rsa_public_key: `rsa_public_key must be of type ${kind} for ${algorithm}, got ${found.kind}` }
+  return `${algorithm} needs a key of type ${kind}, got ${found.kind}, so every token is refused`
+}
+
+/** Returns undefined for an algorithm that uses the secret. */
+function keyKindOf(algorithm: Json | undefined): string | undefined {
+  return isAlgorithm(algorithm) ? publicKeyKind(algorithm) : undefined
 }

@@ -8,7 +8,7 @@ import { identifyByCredential } from '../../plugins/identity.ts'
 import { isAttributeType, isName } from '../../plugins/ldap-auth/distinguished-name.ts'
 import { LdapAuthenticator } from '../../plugins/ldap-auth/ldap-authenticator.ts'
 import { andThen, definePlugin, type PluginHost, Refusal } from '../../plugins/plugin.ts'
-import { checkHost, connectionFields, portField } from '../../plugins/record-queues.ts'
+import { connectionFields, hostField, portField, warnOfHost } from '../../plugins/record-queues.ts'
 
 export const ldapAuth = definePlugin({
   name: 'ldap-auth',
@@ -16,9 +16,9 @@ export const ldapAuth = definePlugin({
   authenticates: 'password',
   config: {
     ldap_host: {
-      type: 'string',
+      ...hostField,
       required: true,
-      check: (value) => checkHost(value, 'ldap_port, which is 636 for ldaps'),
+      warn: (value) => warnOfHost(value, 'ldap_port, which is 636 for ldaps'),
       help: 'name or address of the directory',
     },
     ldap_port: {
@@ -39,13 +39,13 @@ export const ldapAuth = definePlugin({
     base_dn: {
       type: 'string',
       required: true,
-      check: checkBase,
+      warn: warnOfBase,
       help: 'entry that contains the users',
     },
     attribute: {
       type: 'string',
       required: true,
-      check: checkAttribute,
+      warn: warnOfAttribute,
       help: 'attribute that names a user there, e.g. `uid`',
     },
     cache_ttl: {
@@ -81,14 +81,14 @@ export const ldapAuth = definePlugin({
   },
 })
 
-function checkBase(value: Json): FieldVerdict {
+function warnOfBase(value: Json): string | undefined {
   if (isName(String(value))) return undefined
-  return { error: `base_dn must be a name like ou=people,dc=example,dc=com, got "${value}"` }
+  return `expected a name like ou=people,dc=example,dc=com, got "${value}"`
 }
 
-function checkAttribute(value: Json): FieldVerdict {
+function warnOfAttribute(value: Json): string | undefined {
   if (isAttributeType(String(value))) return undefined
-  return { error: `attribute must be one word like uid, got "${value}"` }
+  return `expected one word like uid, got "${value}"`
 }
 
 /** Authentication schemes are tokens (RFC 9110, 11.1). */

@@ -15,7 +15,6 @@ export const oauth2Token = defineEntity({
     token_type: { type: 'string', enum: ['bearer'], default: 'bearer' },
     expires_in: {
       type: 'number',
-      whole: true,
       required: true,
       check: (value) => (Number(value) < 0 ? { error: 'expires_in cannot be negative' } : undefined),
       help: 'lifetime of the access token in seconds from `created_at`; 0: unlimited',

@@ -45,7 +45,6 @@ export const oauth2 = definePlugin({
     },
     token_expiration: {
       type: 'number',
-      whole: true,
       default: 7200,
       check: (value) => (Number(value) < 0 ? { error: 'token_expiration cannot be negative' } : undefined),
       help: 'lifetime of access tokens in seconds; 0: they never expire and have no refresh token',
