@@ -144,7 +144,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     }
     if (isLooping(this.#incoming)) {
       this.#log('error', 'requests answered 508: their upstream leads back to the gateway')
-      this.#respond(this.#wording.refusal(loopDetected(), request))
+      this.#respond(this.#wording.refusal(loopDetected(), request), { reason: 'loop' })
       return
     }
     this.#upstream = upstream
