@@ -154,12 +154,12 @@ On 1 of 1 nodes in 9 ms.
   it('name the variables that the environment lacks, and those that are not filled', async () => {
     const text = second.replace('orders.test', `\${{ env "DECK_HOST" }}`)
     expect((await apply(text)).stderr).to.match(/DECK_HOST/)
-    const key = `${second}consumers:\n- username: ann\n  keyauth_credentials: [{key: $ANN_KEY}]\n`
-    expect(await apply(key, '--dry-run')).to.include({
+    const unfilled = `${second}consumers:\n- username: ann\n  custom_id: $ANN_ID\n`
+    expect(await apply(unfilled, '--dry-run')).to.include({
       code: 0,
-      stderr: 'kong.yml:12: $ANN_KEY stays as it is\n  --env fills it from the environment\n',
+      stderr: 'kong.yml:12: $ANN_ID stays as it is\n  --env fills it from the environment\n',
     })
-    const { warnings } = JSON.parse((await apply(key, '--dry-run', '--json')).stdout)
+    const { warnings } = JSON.parse((await apply(unfilled, '--dry-run', '--json')).stdout)
     expect(warnings).to.have.length(1)
   })
 
