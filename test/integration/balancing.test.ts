@@ -243,10 +243,10 @@ describe('balancing', () => {
   })
 
   it('finds the successors of targets that are all replaced in the middle of a choice', async () => {
-    configure([100])
     const find = balancing.find.bind(balancing)
     // The main thread runs beside the worker, so it can act after any look for the upstream.
     for (const looks of [1, 2]) {
+      configure([100])
       let left = looks
       balancing.find = (host) => {
         const balancer = find(host)
