@@ -89,8 +89,8 @@ describe('bot-detection', () => {
       "'(b' is not a valid pattern: error parsing regexp: missing closing ): `(b`",
     )
     configure({ blacklist: ['(b'] })
-    expect(await statuses(browser)).deep.equal([500])
-    expect((await get()).status).equal(500)
+    expect(await statuses(browser)).deep.equal([503])
+    expect((await get()).status).equal(503)
   })
 })
 
@@ -114,6 +114,12 @@ describe('bot-detection for a route', () => {
   it('lets `allow` decide first', async () => {
     await plugin.configure({ allow: ['good.*bot'], deny: ['evil'] })
     expect([await statusOf('good bot/1 evil'), await statusOf('evil')]).deep.equal([200, 403])
+  })
+
+  it('responds with 503 if SQL has stored a pattern that cannot run', async () => {
+    const row = await plugin.configure({})
+    plugin.setup.put('plugins', { ...row, config: { deny: ['evil', '(a)\\1'] } })
+    expect(await statusOf(browser)).equal(503)
   })
 
   it('refuses patterns that are invalid or could take exponential time', async () => {

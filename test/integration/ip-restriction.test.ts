@@ -78,7 +78,7 @@ describe('ip-restriction', () => {
 
   it('refuses every request if SQL has stored a malformed list', async () => {
     add({ blacklist: ['hello'] })
-    expect(await statuses('5.5.5.5')).deep.equal([500])
+    expect(await statuses('5.5.5.5')).deep.equal([503])
   })
 
   it('prefers the whitelist if SQL has stored both lists', async () => {

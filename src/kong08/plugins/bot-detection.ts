@@ -1,8 +1,9 @@
 // bot-detection as in Kong 0.9: ordinary client libraries may pass.
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldVerdict } from '../../entities/define.ts'
-import { checkAgent, isKnownBot } from '../../plugins/bot-detection/agents.ts'
+import { agentRule, checkAgent, isKnownBot } from '../../plugins/bot-detection/agents.ts'
 import { definePlugin } from '../../plugins/plugin.ts'
+import { faultOfPreparation } from '../../plugins/preparation.ts'
 import { compileAgentPattern } from './agent-pattern.ts'
 
 export const botDetection = definePlugin({
@@ -22,14 +23,17 @@ export const botDetection = definePlugin({
       help: 'patterns of `User-Agent` values that are refused in addition to known bots',
     },
   },
+  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
   phases: {
-    access: checkAgent(
-      ({ whitelist, blacklist }: JsonObject) => [whitelist, blacklist] as (readonly string[])[],
-      compileAgentPattern,
-      isKnownBot,
-    ),
+    access: (request, config) => checkAgent(request, mayPass(config)),
   },
 })
+
+const mayPass = agentRule(
+  ({ whitelist, blacklist }: JsonObject) => [whitelist, blacklist] as (readonly string[])[],
+  compileAgentPattern,
+  isKnownBot,
+)
 
 function checkPatterns(list: Json): FieldVerdict {
   for (const source of list as readonly string[]) {

@@ -5,6 +5,7 @@ import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldVerdict } from '../../entities/define.ts'
 import { addressRule } from '../../plugins/ip-restriction/ip-restriction.ts'
 import { definePlugin, Refusal } from '../../plugins/plugin.ts'
+import { faultOfPreparation } from '../../plugins/preparation.ts'
 
 export const ipRestriction = definePlugin({
   name: 'ip-restriction',
@@ -29,6 +30,7 @@ export const ipRestriction = definePlugin({
     if (white && black) return 'you cannot set both a whitelist and a blacklist'
     return white || black ? undefined : 'you must set at least a whitelist or blacklist'
   },
+  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
   phases: {
     access({ clientAddress }, config) {
       if (!mayPass(config)(clientAddress)) throw new Refusal(403, 'Your IP address is not allowed')

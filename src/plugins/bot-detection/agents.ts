@@ -2,7 +2,7 @@
 import QuickLRU from 'quick-lru'
 import { memoize } from '../../base/memoize.ts'
 import type { Pattern } from '../pattern.ts'
-import { type Phases, Refusal } from '../plugin.ts'
+import { type PluginRequest, Refusal } from '../plugin.ts'
 import { knownBots } from './known-bots.ts'
 
 /** Longer values are cut off before matching. */
@@ -14,15 +14,15 @@ const cachedMax = 1000
 type Lists = readonly (readonly string[] | null | undefined)[]
 
 /**
- * Returns the phase `access`, which throws for an invalid pattern that was written into the table by hand.
+ * Returns what decides whether a `User-Agent` may pass. It throws for a pattern that cannot run.
  * @param listsOf  returns the patterns that always pass, and those that are refused like bots
  */
-export function checkAgent<Config extends object>(
+export function agentRule<Config extends object>(
   listsOf: (config: Config) => Lists,
   compile: (source: string) => Pattern,
   isBot: (agent: string) => boolean,
-): NonNullable<Phases<Config>['access']> {
-  const mayPass = memoize((config: Config) => {
+): (config: Config) => (agent: string) => boolean {
+  return memoize((config: Config) => {
     const [allow = [], deny = []] = listsOf(config).map((list) =>
       (list ?? []).map((source) => compile(source)),
     )
@@ -34,14 +34,14 @@ export function checkAgent<Config extends object>(
       return verdict
     }
   })
-  return ({ headers }, config) => {
-    // This comes first, so that a pattern that cannot run also stops requests without the header.
-    const isWelcome = mayPass(config)
-    const [agent, ...others] = headers.all('user-agent')
-    if (others.length > 0) throw new Refusal(400, 'Only one User-Agent header allowed')
-    if (agent === undefined || isWelcome(agent.trim().slice(0, agentCharsMax))) return undefined
-    throw new Refusal(403, 'Forbidden')
-  }
+}
+
+/** @throws {Refusal} */
+export function checkAgent({ headers }: PluginRequest, mayPass: (agent: string) => boolean): undefined {
+  const [agent, ...others] = headers.all('user-agent')
+  if (others.length > 0) throw new Refusal(400, 'Only one User-Agent header allowed')
+  if (agent === undefined || mayPass(agent.trim().slice(0, agentCharsMax))) return undefined
+  throw new Refusal(403, 'Forbidden')
 }
 
 export function isKnownBot(agent: string): boolean {

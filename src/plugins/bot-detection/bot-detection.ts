@@ -1,11 +1,12 @@
 // Refuses known bots, client libraries and configured clients by their `User-Agent`.
-import { describeError } from '../../base/errors.ts'
+import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../gateway/fault.ts'
 import { list, record, text } from '../../gateway/fields.ts'
 import { compilePattern } from '../pattern.ts'
 import { definePlugin } from '../plugin.ts'
+import { faultOfPreparation } from '../preparation.ts'
 import { forHttp, notForConsumers } from '../schema-fields.ts'
-import { checkAgent, isKnownBot } from './agents.ts'
+import { agentRule, checkAgent, isKnownBot } from './agents.ts'
 import { clientLibraries } from './known-bots.ts'
 
 const patterns = list(text({ is_regex: true, format: linearPattern }), { default: [] })
@@ -17,10 +18,17 @@ export const botDetection = definePlugin({
   schema: {
     fields: { ...forHttp, ...notForConsumers, config: record({ allow: patterns, deny: patterns }) },
   },
+  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
   phases: {
-    access: checkAgent(({ allow, deny }) => [allow, deny], compilePattern, isBot),
+    access: (request, config) => checkAgent(request, mayPass(config)),
   },
 })
+
+const mayPass = agentRule(
+  ({ allow, deny }: JsonObject) => [allow, deny] as (readonly string[])[],
+  compilePattern,
+  isBot,
+)
 
 /** `Examplebot/1.0`. Letter case counts, since Cubot is a telephone. */
 const botWithVersion =
@@ -33,10 +41,6 @@ function isBot(agent: string): boolean {
 }
 
 function linearPattern(source: string): Fault | undefined {
-  try {
-    compilePattern(source)
-    return undefined
-  } catch (error) {
-    return new Fault('plugin', `'${source}' is not supported: ${describeError(error)}`)
-  }
+  const reason = faultOfPreparation(() => compilePattern(source))
+  return reason === undefined ? undefined : new Fault('plugin', `'${source}' is not supported: ${reason}`)
 }

@@ -7,6 +7,7 @@ import { Fault } from '../../gateway/fault.ts'
 import { list, record, text } from '../../gateway/fields.ts'
 import { ipRange } from '../../gateway/formats.ts'
 import { definePlugin, Refusal } from '../plugin.ts'
+import { faultOfPreparation } from '../preparation.ts'
 import { forAllProtocols } from '../schema-fields.ts'
 
 const ranges = list(text({ format: ipRange }))
@@ -27,6 +28,7 @@ export const ipRestriction = definePlugin({
     },
     entity_checks: [{ at_least_one_of: ['config.allow', 'config.deny'] }],
   },
+  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
   phases: {
     access({ clientAddress }, config) {
       if (mayPass(config)(clientAddress)) return undefined
@@ -37,8 +39,8 @@ export const ipRestriction = definePlugin({
 })
 
 interface Lists {
-  readonly allow: readonly string[] | null
-  readonly deny: readonly string[] | null
+  readonly allow?: readonly string[] | null
+  readonly deny?: readonly string[] | null
 }
 
 /** Returns what decides whether an address may pass. @param listsOf  may throw for malformed lists */
