@@ -125,6 +125,12 @@ describe('proxy-cache', () => {
     ['encodings', {}, ['/', ['Accept-Encoding', 'gzip']], ['/']],
     ['accepted types', {}, ['/', ['Accept', 'text/plain']], ['/', ['Accept', 'application/json']]],
     ['cookies', {}, ['/', ['Cookie', 'sid=ann']], ['/', ['Cookie', 'sid=ben']]],
+    [
+      'cookies beside those of analytics',
+      {},
+      ['/', ['Cookie', '_ga=1; _gateway_session=ann']],
+      ['/', ['Cookie', '_ga=1; _gateway_session=ben']],
+    ],
     ['keys that the service checks', {}, ['/', ['X-Api-Key', 'ann']], ['/', ['X-Api-Key', 'ben']]],
     [
       'keys in other parameters than configured',
@@ -201,6 +207,15 @@ describe('proxy-cache', () => {
     await plugin.setup.add('request-transformer', { remove: { headers: ['Cookie'] } })
     const get = (cookie: string) => statusOf('/', ['Cookie', cookie])
     expect([await get('seen=1'), await get('seen=2')]).deep.equal(['Miss', 'Hit'])
+  })
+
+  it('shares responses between the cookies of analytics scripts, unless the service varies by cookies', async () => {
+    await configure()
+    const get = (path: string, n: number) =>
+      statusOf(path, ['Cookie', `_ga=GA1.1.${n}; _ga_X1Y2=GS1.1.${n}; _fbp=fb.1.${n}; _pk_id.1.1fff=${n}`])
+    expect([await get('/', 1), await get('/', 2), await statusOf('/')]).deep.equal(['Miss', 'Hit', 'Hit'])
+    answer({ Vary: 'Cookie' })
+    expect([await get('/own', 1), await get('/own', 2)]).deep.equal(['Miss', 'Miss'])
   })
 
   it('ignores headers that differ in each request or between programs', async () => {

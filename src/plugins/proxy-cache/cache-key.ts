@@ -1,5 +1,6 @@
 // The cache key: requests with the same key get the same stored response. It has the request both as the client sent it
 // and as it goes upstream, because routes and plugins move parts of it to other places, where the service still reads them.
+import { cookiePairs } from '../../base/cookie.ts'
 import { type CacheKey, SharedCache } from '../../base/shared-cache.ts'
 import type { PluginRequest } from '../plugin.ts'
 import { Parameters } from '../query.ts'
@@ -24,8 +25,9 @@ export function cacheKeyOf(
     [plugin, route?.id, service?.id, consumer?.id, credential?.id, callerToken],
     [incoming.method, incoming.encrypted, urlParts(clientUrlOf(request), config)],
     [request.method, urlParts(request, config), body.toString('latin1')],
-    // A route that removes `Cookie` shares responses between browsers.
-    headersWhere(sent, (name) => name !== 'cookie' && namesCaller(name)),
+    // Only cookies that reach the service count, so a route that removes `Cookie` shares responses between browsers.
+    cookiesOf(request),
+    headersWhere(sent, namesCaller),
     headersWhere(request.headers.toObject(), (name) => namesCaller(name) || selecting.test(name)),
     config.vary_headers?.map((name) => headerText(request, name)),
   ]
@@ -62,8 +64,20 @@ function urlParts({ host, path, query }: Url, { ignore_uri_case, vary_query_para
   return [host, ignore_uri_case ? path.toLowerCase() : path, query && (parameters.text ?? '')]
 }
 
+function cookiesOf({ headers }: PluginRequest): string[] {
+  return cookiePairs(headers.all('cookie')).filter((pair) => !ofAnalytics.test(pair))
+}
+
+/**
+ * Scripts of Google, Meta, Microsoft, Hotjar and Matomo keep these cookies for themselves. Each browser has other values,
+ * and some change with each page, so no browser would ever get a stored response.
+ */
+const ofAnalytics =
+  /^(?:_ga|_ga_\w+|_gid|_gat|_g(?:at|ac|cl)_[\w-]+|__utm[a-z]|_fb[pc]|_cl[cs]k|_uet[sv]id|_hj\w+|_pk_[\w.]+)=/
+
+/** Leaves out `Cookie`, which `cookiesOf` reads. */
 function headersWhere(headers: Readonly<Record<string, string>>, isKept: (name: string) => boolean) {
-  const names = Object.keys(headers).filter(isKept)
+  const names = Object.keys(headers).filter((name) => name !== 'cookie' && isKept(name))
   return names.sort().map((name) => [name, headers[name]])
 }
 
