@@ -169,14 +169,14 @@ describe('cors', () => {
       expect(String(exposed).split(',')).include.members(['x-own', 'x-other']).not.include('*')
     })
 
-    it('takes * for the names below a domain, and allows no other', async () => {
+    it('takes * for a domain and the names below it, and allows no other', async () => {
       const origin = 'http://*.example:3000'
       await add(model.isApi ? { origin } : { origins: [origin] })
       opinionated()
       const allowedFor = async (sent: string) => told(await sendFrom(sent))['access-control-allow-origin']
-      for (const sent of ['http://a.example:3000', 'http://a.b.example:3000'])
+      for (const sent of ['http://example:3000', 'http://a.example:3000', 'http://a.b.example:3000'])
         expect(await allowedFor(sent)).equal(sent)
-      for (const host of ['xexample:3000', 'example:3000', 'a.example', 'a.example.test:3000'])
+      for (const host of ['xexample:3000', 'a.example', 'a.example.test:3000'])
         expect(await allowedFor(`http://${host}`), host).equal(undefined)
     })
 

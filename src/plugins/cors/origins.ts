@@ -59,10 +59,13 @@ function patternOf(entry: string): (origin: string) => boolean {
   return entry.includes(':') ? matches : (origin) => matches(origin.replace(/^.*?:\/\/|:\d+$/g, ''))
 }
 
-/** As in the hosts of routes, `*.` stands for one label or more. */
+/**
+ * `*.` stands for any number of labels. That includes none: read as a regular expression, as Kong and 0.2.0 do,
+ * `https://*.example.com` matches `https://example.com`, and pages there rely on it.
+ */
 function regexOfWildcard(entry: string): string {
   return withoutDefaultPort(entry.toLowerCase())
     .replaceAll('.', '\\.')
-    .replace('*\\.', '(?:[\\w-]+\\.)+')
+    .replace('*\\.', '(?:[\\w-]+\\.)*')
     .replace(/:\*$/, '(?::\\d+)?')
 }
