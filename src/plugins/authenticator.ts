@@ -3,11 +3,13 @@
 import type { Clock } from '../base/clock.ts'
 import type { JsonObject, Row } from '../base/json.ts'
 import type { Lookup, View } from '../catalog/catalog.ts'
+import type { Entity } from '../entities/define.ts'
 import { isUuid } from '../entities/uuid.ts'
 import { flag, text } from '../gateway/fields.ts'
 import { gatewayTables } from '../gateway/stored.ts'
 import { FailureLog } from './failure-log.ts'
 import { identifyConsumer, setIdentityHeader } from './identity.ts'
+import { PerRequest } from './per-request.ts'
 import { andThen, type PluginHost, type PluginRequest, Refusal } from './plugin.ts'
 
 export const authenticationFields = {
@@ -42,6 +44,8 @@ export interface AuthenticatorOptions extends Pick<PluginHost, 'clock' | 'logger
   readonly scheme: string
   /** Attribute of credentials that the upstream gets. */
   readonly identifier: string
+  /** Has the credentials, unless a directory has them. It needs a lookup by `id`, by which sessions find theirs. */
+  readonly table?: Entity
 }
 
 const { consumers } = gatewayTables
@@ -51,12 +55,14 @@ export class Authenticator {
   readonly #clock: Clock
   readonly #scheme: string
   readonly #identifier: string
+  readonly #table: Entity | undefined
   readonly #failures: FailureLog
 
-  constructor({ scheme, identifier, ...host }: AuthenticatorOptions) {
+  constructor({ scheme, identifier, table, ...host }: AuthenticatorOptions) {
     this.#clock = host.clock
     this.#scheme = scheme
     this.#identifier = identifier
+    this.#table = table
     this.#failures = new FailureLog(host, 'anonymous consumer not found', (requests) => ({ requests }))
   }
 
@@ -75,9 +81,7 @@ export class Authenticator {
     return andThen(find(), (found) => {
       if (typeof found === 'string' || found instanceof Denial)
         return this.#refuse(request, config, catalog, found)
-      const { expires_at } = found
-      if (expires_at && Number(expires_at) <= this.#clock.now())
-        return this.#refuse(request, config, catalog, unauthorized)
+      if (hasExpired(found, this.#clock.now())) return this.#refuse(request, config, catalog, unauthorized)
       // Users of a directory have no consumer.
       const owner = found.consumer ? catalog.one(consumers, byId, found.consumer as string) : undefined
       return andThen(owner, (consumer) => {
@@ -86,6 +90,7 @@ export class Authenticator {
         request.headers.remove('X-Anonymous-Consumer')
         identifyConsumer(request, consumer ?? null)
         request.credential = found
+        accepted.set(request, { credential: found, table: this.#table })
         setIdentityHeader(request.headers, 'X-Credential-Identifier', found[this.#identifier])
         return undefined
       })
@@ -119,6 +124,18 @@ export class Authenticator {
 }
 
 export const unauthorized = 'Unauthorized'
+
+const accepted = new PerRequest<{ readonly credential: Row; readonly table: Entity | undefined }>()
+
+/** Returns the table that has `request.credential`; undefined if a directory, a session or a custom plugin has set that. */
+export function credentialTableOf(request: PluginRequest): Entity | undefined {
+  const found = accepted.get(request)
+  return found?.credential.id === request.credential?.id ? found?.table : undefined
+}
+
+export function hasExpired({ expires_at }: Row, nowMs: number): boolean {
+  return Boolean(expires_at) && Number(expires_at) <= nowMs
+}
 
 /** @param name  id or username; an id wins */
 function findConsumer(catalog: View, name: string): Row | null | Promise<Row | null> {

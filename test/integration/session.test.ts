@@ -11,6 +11,7 @@ import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { ModelSetup, route } from '../support/models.ts'
 import { ask, type RawResponse } from '../support/raw-http.ts'
+import { signedToken } from '../support/token.ts'
 import { CatalogWriter } from '../support/writer.ts'
 
 const { sessions } = gatewayTables
@@ -233,13 +234,50 @@ describe('session', () => {
     expect(writer.rows(sessions)[0]?.expires).equal(clock.now() / 1000 + 7201)
   })
 
-  it('outlives its credential, but not its consumer', async () => {
+  for (const storage of ['cookie', 'kong'])
+    it(`ends with its credential, and begins again with another one, with storage ${storage}`, async () => {
+      await configure({ storage, remember: true, rolling_timeout: 100 })
+      const consumer = setup.addConsumer('eve')
+      const key = setup.addKey(consumer, 'lost')
+      setup.addKey(consumer, 'spare')
+      const login = await get('/', 'apikey', 'lost')
+      pass(80)
+      const cookie = jar(login, await get('/', 'Cookie', jar(login)))
+      expect((await isIn(cookie)).isIn).equal(true)
+      setup.remove('keyauth_credentials', key)
+      expect((await isIn(cookie)).isIn).equal(false)
+      const next = jar(await get('/', 'Cookie', cookie, 'apikey', 'spare'))
+      expect((await isIn(next)).isIn).equal(true)
+    })
+
+  it('ends when its key expires or moves to another consumer', async () => {
+    await configure()
+    const eve = setup.addConsumer('eve')
+    setup.addCredential('keyauth_credentials', eve, { key: 'short', expires_at: clock.now() + 5000 })
+    const moved = setup.addKey(eve, 'moved')
+    const cookies = [jar(await get('/', 'apikey', 'short')), jar(await get('/', 'apikey', 'moved'))]
+    for (const cookie of cookies) expect((await isIn(cookie)).isIn).equal(true)
+    pass(5)
+    setup.put('keyauth_credentials', { ...moved, consumer: setup.addConsumer('joe').id as string })
+    for (const cookie of cookies) expect((await isIn(cookie)).isIn).equal(false)
+  })
+
+  it('ends with the key that has signed the token of its login', async () => {
+    await configure()
+    await setup.add('jwt', { anonymous: 'anonymous' })
+    const secret = { key: 'k', algorithm: 'HS256', secret: 's'.repeat(32) }
+    const key = setup.addCredential('jwt_secrets', setup.addConsumer('eve'), secret)
+    const cookie = jar(await get('/', 'Authorization', `Bearer ${signedToken({ iss: 'k' }, secret.secret)}`))
+    expect((await isIn(cookie)).isIn).equal(true)
+    setup.remove('jwt_secrets', key)
+    expect((await isIn(cookie)).isIn).equal(false)
+  })
+
+  it('ends with its consumer', async () => {
     await configure()
     const consumer = setup.addConsumer('eve')
-    const key = setup.addKey(consumer, 'eve')
+    setup.addKey(consumer, 'eve')
     const cookie = jar(await get('/', 'apikey', 'eve'))
-    setup.remove('keyauth_credentials', key)
-    expect((await isIn(cookie)).isIn).equal(true)
     setup.remove('consumers', consumer)
     expect((await isIn(cookie)).isIn).equal(false)
   })

@@ -27,10 +27,11 @@ describe('session on three nodes', () => {
   })
   after(() => group?.remove())
 
+  const call = (node: NodeProcess, headers: Record<string, string>, path = '/app', method = 'GET') =>
+    node.call(path, { method, headers: { ...headers, connection: 'close' } })
+
   it('begins and ends for all nodes when a response returns', async () => {
     const nodes = group.nodes as [NodeProcess, NodeProcess, NodeProcess]
-    const call = (node: NodeProcess, headers: Record<string, string>, path = '/app', method = 'GET') =>
-      node.call(path, { method, headers: { ...headers, connection: 'close' } })
     for (let round = 0; round < 3; round++) {
       const login = await call(nodes[round % 3] as NodeProcess, { apikey: 'secret' })
       const cookie = login.headers.get('set-cookie')?.split(';')[0] as string
@@ -41,5 +42,17 @@ describe('session on three nodes', () => {
       expect((await call(last, { cookie }, '/app?session_logout=1', 'POST')).status).equal(200)
       expect(await everywhere()).deep.equal([401, 401, 401, 401, 401, 401])
     }
+  })
+
+  it('ends for all nodes when the deletion of its key returns', async () => {
+    const [one] = group.nodes as [NodeProcess]
+    await one.askGateway('POST', '/consumers/bob/key-auth', { key: 'lost' })
+    const login = await call(one, { apikey: 'lost' })
+    const cookie = login.headers.get('set-cookie')?.split(';')[0] as string
+    const everywhere = () =>
+      Promise.all(group.nodes.map(async (node) => (await call(node, { cookie })).status))
+    expect(await everywhere()).deep.equal([200, 200, 200])
+    await one.askGateway('DELETE', '/consumers/bob/key-auth/lost')
+    expect(await everywhere()).deep.equal([401, 401, 401])
   })
 })

@@ -15,7 +15,7 @@ export const basicauthCredentials: Entity = {
   name: 'basicauth_credentials',
   key: 'username',
   paths: { all: 'basic-auths', owned: 'basic-auth' },
-  lookups: ['username'],
+  lookups: ['username', 'id'],
   hashed: {
     name: 'password',
     isUsed: () => true,

@@ -7,7 +7,7 @@ export const hmacauthCredentials: Entity = {
   key: 'username',
   paths: { all: 'hmac-auths', owned: 'hmac-auth' },
   secrets: ['secret'],
-  lookups: ['username'],
+  lookups: ['username', 'id'],
   fields: {
     ...credential,
     username: text({ ...required, unique: true }),

@@ -17,7 +17,7 @@ export const jwtSecrets: Entity = {
   key: 'key',
   paths: { all: 'jwts', owned: 'jwt' },
   secrets: ['secret'],
-  lookups: ['key'],
+  lookups: ['key', 'id'],
   fields: {
     ...credential,
     key: text({ auto: true, required: false, unique: true }),

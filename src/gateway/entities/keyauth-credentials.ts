@@ -9,6 +9,6 @@ export const keyauthCredentials: Entity = {
   paths: { all: 'key-auths', owned: 'key-auth' },
   expires: true,
   secrets: ['key'],
-  lookups: ['key'],
+  lookups: ['key', 'id'],
   fields: { ...credential, key: text({ auto: true, required: false, unique: true, format: literalSecret }) },
 }

@@ -21,7 +21,12 @@ export const basicAuth = definePlugin({
     },
   },
   open(host) {
-    const authenticator = new Authenticator({ ...host, scheme: 'Basic', identifier: 'username' })
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'Basic',
+      identifier: 'username',
+      table: gatewayTables.basicauth_credentials,
+    })
     const logins = { entity: gatewayTables.basicauth_credentials, owner: 'consumer' }
     const passwords = new PasswordVerifier(host, {
       ...logins,

@@ -29,7 +29,12 @@ export const hmacAuth = definePlugin({
     },
   },
   open(host) {
-    const authenticator = new Authenticator({ ...host, scheme: 'hmac', identifier: 'username' })
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'hmac',
+      identifier: 'username',
+      table: gatewayTables.hmacauth_credentials,
+    })
     const signatures = new SignatureVerifier(host.clock, gatewayTables.hmacauth_credentials, true)
     return {
       access(request, config, tools) {

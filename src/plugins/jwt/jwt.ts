@@ -43,7 +43,12 @@ export const jwt = definePlugin({
     ],
   },
   open(host) {
-    const authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'key' })
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'Bearer',
+      identifier: 'key',
+      table: credentials,
+    })
     const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
 
     const findCredential = (

@@ -30,7 +30,7 @@ export const keyAuth = definePlugin({
     },
   },
   open(host) {
-    const authenticator = new Authenticator({ ...host, scheme: 'Key', identifier: 'id' })
+    const authenticator = new Authenticator({ ...host, scheme: 'Key', identifier: 'id', table: credentials })
     return {
       access(request, config, { catalog }) {
         if (!config.run_on_preflight && request.incoming.method === 'OPTIONS') return undefined

@@ -69,7 +69,12 @@ export const oauth2 = definePlugin({
   },
   open(host) {
     const server = new EndpointServer(host, model)
-    const authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'client_id' })
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'Bearer',
+      identifier: 'client_id',
+      table: clients,
+    })
     return {
       access(request, config, { catalog }) {
         const endpoint = endpointOf(request)

@@ -3,6 +3,7 @@
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
+import { hasExpired } from '../authenticator.ts'
 import { FailureLog } from '../failure-log.ts'
 import { andThen, type PluginHost } from '../plugin.ts'
 import type { Caller, Ticket } from './ticket.ts'
@@ -61,10 +62,9 @@ export class SessionRows {
   }
 
   #find({ id }: Ticket, catalog: View): Session | undefined | Promise<Session | undefined> {
-    return andThen(catalog.one(sessions, bySessionId, id), (row) => {
-      const isOver = row?.expires_at && Number(row.expires_at) <= this.#host.clock.now()
-      return row && !isOver ? sessionOf(row) : undefined
-    })
+    return andThen(catalog.one(sessions, bySessionId, id), (row) =>
+      row && !hasExpired(row, this.#host.clock.now()) ? sessionOf(row) : undefined,
+    )
   }
 
   #waitFor(ticket: Ticket, catalog: View): undefined | Promise<Session | undefined> {

@@ -2,8 +2,7 @@
 // otherwise.
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { identifyConsumer, setIdentityHeader } from '../identity.ts'
 import { PerRequest } from '../per-request.ts'
 import type {
@@ -15,15 +14,13 @@ import type {
   PluginResponse,
 } from '../plugin.ts'
 import { andThen } from '../plugin.ts'
+import { callerOf, consumerOf, isSameCaller } from './caller.ts'
 import { isLogout } from './logout.ts'
 import { dueTickets, type Held, lastEndOf, renewed, replacementOf, type Shown } from './renewal.ts'
 import { endsOf, SessionCookie } from './session-cookie.ts'
 import type { SessionAttribute, SessionConfig } from './session-fields.ts'
 import { type Session, SessionRows } from './session-rows.ts'
 import type { Caller, Ticket } from './ticket.ts'
-
-const { consumers } = gatewayTables
-const byId = consumers.lookups[0] as Lookup
 
 export class Sessions {
   readonly #host: PluginHost
@@ -53,7 +50,7 @@ export class Sessions {
       if (!held) return undefined
       return andThen(isLogout(request, config), (isLogout) => {
         if (isLogout) return explain ? ended : this.#end(request, config, shown)
-        return andThen(catalog.one(consumers, byId, held.session.caller.consumer), (consumer) => {
+        return andThen(consumerOf(held.session.caller, catalog, this.#host.clock.now()), (consumer) => {
           if (consumer) this.#identify(request, config, consumer, held)
           return undefined
         })
@@ -68,19 +65,14 @@ export class Sessions {
       for (const cookie of cookiesOf(config)) cookie.clear(headers)
       return
     }
-    const { consumer, credential, authenticatedGroups } = request
-    if (!consumer || !credential) return
-    const caller = {
-      consumer: String(consumer.id),
-      credential: String(credential.id ?? consumer.id),
-      groups: authenticatedGroups,
-    }
+    const caller = callerOf(request)
+    if (!caller) return
     const now = this.#now()
     const isSame = held && isSameCaller(held.session.caller, caller)
     const issued = isSame ? this.#continue(held, config, now) : this.#begin(caller, config, now)
     for (const { cookie, ticket } of issued) cookie.set(headers, ticket, now, this.#host.random)
     const { ticket } = issued.find(({ cookie }) => !cookie.isPersistent) ?? (held as Held).first
-    setSessionHeaders(headers, config.response_headers, config, consumer, ticket, now)
+    setSessionHeaders(headers, config.response_headers, config, request.consumer as Row, ticket, now)
   }
 
   /** Returns the session of the first ticket that counts. */
@@ -156,10 +148,6 @@ const ended: PluginAnswer = { status: 200 }
 /** Returns the session of a ticket that needs no row. */
 function sessionIn({ caller }: Ticket): Session | undefined {
   return caller ? { caller, replaced: {}, endsAt: Infinity } : undefined
-}
-
-function isSameCaller(one: Caller, other: Caller): boolean {
-  return one.consumer === other.consumer && one.credential === other.credential
 }
 
 const cookiesOf = memoize((config: SessionConfig): readonly SessionCookie[] => {

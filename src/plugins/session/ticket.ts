@@ -20,6 +20,8 @@ export interface Ticket {
 export interface Caller {
   readonly consumer: string
   readonly credential: string
+  /** Name of the table that has the credential. Custom plugins and nodes of 0.2.0 name none. */
+  readonly table?: string | undefined
   readonly groups: readonly string[] | null
 }
 

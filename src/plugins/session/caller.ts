@@ -1,0 +1,43 @@
+// Records who has logged in, and checks in later requests that they still could.
+import type { Row } from '../../base/json.ts'
+import type { Lookup, View } from '../../catalog/catalog.ts'
+import { gatewayTables, storedEntities } from '../../gateway/stored.ts'
+import { credentialTableOf, hasExpired } from '../authenticator.ts'
+import { andThen, type PluginRequest } from '../plugin.ts'
+import type { Caller } from './ticket.ts'
+
+const { consumers } = gatewayTables
+const consumerById = consumers.lookups[0] as Lookup
+
+/** Returns undefined for a request that has not authenticated as a consumer. */
+export function callerOf(request: PluginRequest): Caller | undefined {
+  const { consumer, credential, authenticatedGroups } = request
+  if (!consumer || !credential) return undefined
+  return {
+    consumer: String(consumer.id),
+    credential: String(credential.id ?? consumer.id),
+    table: credentialTableOf(request)?.name,
+    groups: authenticatedGroups,
+  }
+}
+
+export function isSameCaller(one: Caller, other: Caller): boolean {
+  return one.consumer === other.consumer && one.credential === other.credential
+}
+
+/** Returns null if the consumer is gone, or no longer has the credential with which it logged in. */
+export function consumerOf(caller: Caller, catalog: View, nowMs: number): Row | null | Promise<Row | null> {
+  return andThen(hasCredential(caller, catalog, nowMs), (has) =>
+    has ? catalog.one(consumers, consumerById, caller.consumer) : null,
+  )
+}
+
+function hasCredential(caller: Caller, catalog: View, nowMs: number): boolean | Promise<boolean> {
+  const table = storedEntities.find(({ name }) => name === caller.table)
+  if (!table) return true
+  const byId = table.lookups.find(({ by }) => by[0] === 'id') as Lookup
+  return andThen(
+    catalog.one(table, byId, caller.credential),
+    (credential) => credential?.consumer === caller.consumer && !hasExpired(credential, nowMs),
+  )
+}
