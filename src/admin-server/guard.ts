@@ -46,7 +46,8 @@ export function createGuard(options: GuardOptions): Middleware {
     const host = ctx.get('Host')
     const key = findToken(presentedToken(ctx), knownTokens)
     if (!key && !isAllowedHost(host, hosts, ctx.req.socket.localAddress)) {
-      throw forbidden(`Host ${host} is not this Admin API; admin_api_origins lists other names of it`)
+      const remedy = `add ${ctx.protocol}://${host} to admin_api_origins, or send a valid token`
+      throw forbidden(`Host ${host} is not this Admin API; ${remedy}`)
     }
     ctx.state.scheme = schemeOf(host, options.origins) ?? ctx.protocol
     const origin = ctx.get('Origin')
@@ -59,6 +60,8 @@ export function createGuard(options: GuardOptions): Middleware {
         refusedOrigins.log(origin)
         throw forbidden(`Origin ${origin} is not in admin_api_origins`)
       }
+      // Kong Manager sends all requests with credentials, and so does a page behind a proxy with a login.
+      ctx.set('Access-Control-Allow-Credentials', 'true')
       ctx.set('Access-Control-Expose-Headers', replyHeaders)
     }
     if (ctx.method === 'OPTIONS') {

@@ -354,7 +354,7 @@ export const settings = {
     type: 'boolean',
     default: false,
     reload: true,
-    help: 'Lets other machines reach the Admin APIs without a token. Anyone who reaches them controls the gateway.',
+    help: 'Lets other machines reach the Admin APIs without a token. Anyone who reaches them controls the gateway. A client that calls by another name than that of the machine, such as `kong:8001`, also needs `http://kong:8001` in `admin_api_origins`; one with a token does not.',
   },
   admin_api_origins: {
     type: 'list',

@@ -1,6 +1,7 @@
 // What the Admin API asks of the node that runs it: its state, its cache, its datastore and who may come in.
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
+import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
 import type { Json, Row } from '../../src/base/json.ts'
 import { silentLogger } from '../../src/base/logger.ts'
@@ -409,6 +410,7 @@ describe('Admin API', () => {
           const response = await ask({ origin }, method)
           expect(response.statusCode, origin).to.equal(403)
           expect(response.headers['access-control-allow-origin'], 'the reason can be read').to.equal(origin)
+          expect(response.headers).to.not.have.property('access-control-allow-credentials')
         }
       }
     })
@@ -426,6 +428,25 @@ describe('Admin API', () => {
           expect(response.headers.vary).to.equal('Origin')
         }
       }
+    })
+
+    it('lets pages of configured origins send credentials, as Kong Manager does', async () => {
+      const origin = 'http://localhost:8080'
+      await start({ origins: [origin] })
+      for (const method of ['GET', 'OPTIONS']) {
+        const { headers } = await ask({ origin }, method)
+        expect(headers['access-control-allow-credentials'], method).to.equal('true')
+      }
+    })
+
+    it('refuses a Host with the origin that admits it', async () => {
+      await start({ insecure: true })
+      const sent = request(`${admin.origin}/apis`, { headers: { host: 'kong:8001' }, agent: false }).end()
+      const [response] = (await once(sent, 'response')) as [IncomingMessage]
+      expect(await json(response)).to.deep.equal({
+        message:
+          'Host kong:8001 is not this Admin API; add http://kong:8001 to admin_api_origins, or send a valid token',
+      })
     })
 
     it('responds to /health and /ready without a token', async () => {
