@@ -1,6 +1,6 @@
 // Maps errors to HTTP responses of the Admin API, those of other folders by their code (docs/errors.md). An error that
 // is not listed is a 500 without details.
-import { codeOf, TroopError } from '../base/errors.ts'
+import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import type { JsonObject } from '../base/json.ts'
 import type { ValidationIssues } from '../entities/errors.ts'
 
@@ -34,7 +34,9 @@ export const bodyTooLarge = (bytesMax: number) =>
 const contentTypes = 'use application/json, application/x-www-form-urlencoded or multipart/form-data'
 export const noContentType = () => new AdminError(415, `Content-Type is missing: ${contentTypes}`)
 export const unknownContentType = (type: string) =>
-  new AdminError(415, `Content-Type ${type.slice(0, 80)} is not supported: ${contentTypes}`)
+  type === ''
+    ? noContentType()
+    : new AdminError(415, `Content-Type ${type.slice(0, 80)} is not supported: ${contentTypes}`)
 export const tooManyStreams = (open: number) =>
   new AdminError(503, `Too many event streams: ${open} are open`, { 'Retry-After': '5' })
 
@@ -76,6 +78,7 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     if (sqlState === readOnly) {
       return later(`The datastore is read-only: its server is not the primary, or not any more${effect}`)
     }
+    if (sqlState === untranslatable) return untranslatableText(cause)
     if (sqlState === diskFull) return later(`The datastore has no room left on its disk${effect}`)
     const busy = sqlState === undefined || busyStates.has(sqlState)
     return busy ? later(`The datastore is too busy${effect}`) : undefined
@@ -109,6 +112,15 @@ const readOnly = '25006'
 
 /** Postgres' disk_full: reads still work, writes are rolled back. */
 const diskFull = '53100'
+
+/** Postgres' untranslatable_character: the database has another encoding than UTF8. */
+const untranslatable = '22P05'
+
+/** The message of Postgres names the character and the encoding. */
+function untranslatableText(cause: unknown): ErrorResponse {
+  const message = `The encoding of the database lacks a character of the request: ${describeError(cause)}`
+  return { status: 400, body: { message } }
+}
 
 /** lock_not_available, query_canceled (by a time limit), deadlock_detected, out_of_memory. */
 const busyStates = new Set(['55P03', '57014', '40P01', '53200'])

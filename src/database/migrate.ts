@@ -82,6 +82,12 @@ export async function requirePostgres15(db: AnyDatabase): Promise<void> {
   if (Number(found.number) < 150_000) throw new PostgresTooOld(found.version)
 }
 
+/** Returns the encoding of the database if it lacks characters. `SQL_ASCII` stores all bytes as they come. */
+export async function findNarrowEncoding(db: AnyDatabase): Promise<string | undefined> {
+  const { encoding } = await one<{ encoding: string }>(db, sql`select getdatabaseencoding() as encoding`)
+  return ['UTF8', 'SQL_ASCII'].includes(encoding) ? undefined : encoding
+}
+
 /**
  * Executes pending migrations in the given order, each module in one transaction, and stops after a failure. Each
  * transaction ends with a `reset` event, so that running nodes perform a full reload.

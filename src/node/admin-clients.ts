@@ -135,10 +135,7 @@ export class AdminClients {
       response.once('close', () => socket.destroySoon())
       return
     }
-    const status = statuses[code ?? ''] ?? '400 Bad Request'
-    if (socket.writable && !response?.headersSent) {
-      socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`)
-    }
+    if (socket.writable && !response?.headersSent) socket.write(refusalFor(code))
     socket.destroy()
   }
 
@@ -166,4 +163,12 @@ export class AdminClients {
     )
     socket.destroy()
   }
+}
+
+/** Returns the response to a request that node:http cannot read. curl sends `-G -d username=café` as it is typed. */
+function refusalFor(code = ''): string {
+  const head = `HTTP/1.1 ${statuses[code] ?? '400 Bad Request'}\r\nConnection: close\r\n`
+  if (code !== 'HPE_INVALID_URL') return `${head}\r\n`
+  const body = '{"message":"The URL is not valid: characters outside ASCII have to be percent-encoded"}\n'
+  return `${head}Content-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`
 }

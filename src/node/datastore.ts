@@ -9,6 +9,7 @@ import type { Config } from '../config/config.ts'
 import { Database, type DatabaseOptions } from '../database/database.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../database/embedded.ts'
 import {
+  findNarrowEncoding,
   type MigrationModule,
   type MigrationReport,
   migrateUp,
@@ -86,6 +87,8 @@ export async function migrateDatastore(
   const database = new Database({ ...options, poolSize: 2, queryTimeoutMs: migrationStatementMs }, { logger })
   try {
     await requirePostgres15(database.primary)
+    const encoding = await findNarrowEncoding(database.primary)
+    if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
     const progress: MigrationReport = {
       migrating: (module) => report(`Migrating ${module} (postgres)`),
       migrated: (module, migration) => report(`${module} migrated up to: ${migration}`),

@@ -156,6 +156,17 @@ describe('Admin API with slow clients', () => {
     expect(garbage.received).to.match(/^HTTP\/1\.1 400 /)
   })
 
+  it('says that a URL with other characters than ASCII has to be percent-encoded', async () => {
+    await start({})
+    for (const target of ['/consumers?username=café', '/consumers/café']) {
+      const raw = await client(`GET ${target} HTTP/1.1\r\n${head()}\r\n`)
+      await until(() => raw.received !== '')
+      expect(raw.received).to.match(/^HTTP\/1\.1 400 /)
+      await until(() => raw.closed)
+      expect(JSON.parse(raw.received.split('\r\n\r\n')[1] ?? '').message).to.include('percent-encoded')
+    }
+  })
+
   it('refuses a new connection when every other one has an open request', async () => {
     await start({ connectionsMax: 1 })
     const busy = await client(post(15))

@@ -289,6 +289,12 @@ describe("Kong 3's Admin API", () => {
       expect(body.message).to.equal('The body is JSON: send it with "Content-Type: application/json"')
     })
 
+    it('are refused without a type, with the header that is missing', async () => {
+      const response = await fetch(`${admin.origin}/services`, { method: 'POST', body: Buffer.from('a=b') })
+      expect(response.status).to.equal(415)
+      expect(await response.text()).to.include('"Content-Type is missing: ')
+    })
+
     it('are refused if they are too long, too deep or cannot be stored', async () => {
       const many = new URLSearchParams(Array.from({ length: 1001 }, (_, i) => `a${i}=1`).join('&'))
       const deep = JSON.parse(`{"a":${'['.repeat(40)}${']'.repeat(40)}}`)
