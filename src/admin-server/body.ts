@@ -5,25 +5,31 @@ import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { decodeText } from '../base/text.ts'
 import { badRequest, bodyTooLarge, unknownContentType } from './errors.ts'
 import { checkFieldCount, type Parameter, parseForm } from './form.ts'
-import { nest } from './parameters.ts'
 
 /** Kong 0.8 has the same limit. */
 export const bodyBytesMax = 10 * 1024 * 1024
 
+/** The parameters of a request, before they are nested. Each member overrides those above it. */
+export interface SentParameters {
+  readonly query: readonly Parameter[]
+  readonly form: readonly Parameter[]
+  readonly json: JsonObject
+}
+
 /**
- * Parameters in the body override the query string. Any method may have a body.
+ * Any method may have a body.
  * @throws {AdminError} 400 for a malformed body, 413 above `bodyBytesMax`, 415 for an unsupported Content-Type
  */
-export async function readParameters(request: IncomingMessage, query: string): Promise<JsonObject> {
-  const fromQuery = parseForm(query)
+export async function readParameters(request: IncomingMessage, queryString: string): Promise<SentParameters> {
+  const query = parseForm(queryString)
   const body = await readBody(request)
-  if (body.length === 0) return nest(fromQuery)
+  if (body.length === 0) return { query, form: [], json: {} }
   const type = request.headers['content-type'] ?? ''
   const parse = parsers.find(([media]) => media.test(type))?.[1]
   if (!parse) throw unknownContentType(type)
-  const { form = [], json } = await parse(body, type)
+  const { form = [], json = {} } = await parse(body, type)
   checkFieldCount(form.length)
-  return nest([...fromQuery, ...form], json)
+  return { query, form, json }
 }
 
 /** True for every chunked request, although its body can be empty. */

@@ -2,9 +2,11 @@
 import type { RouterContext } from '@koa/router'
 import type { JsonObject } from '../base/json.ts'
 import { readParameters } from './body.ts'
+import { nest } from './parameters.ts'
 
-export function parametersOf(ctx: RouterContext): Promise<JsonObject> {
-  return readParameters(ctx.req, ctx.querystring)
+export async function parametersOf(ctx: RouterContext): Promise<JsonObject> {
+  const { query, form, json } = await readParameters(ctx.req, ctx.querystring)
+  return nest([...query, ...form], json)
 }
 
 /**

@@ -19,6 +19,16 @@ describe('/consumers', () => {
   after(() => admin.stop())
   afterEach(() => admin.test.query('delete from consumers'))
 
+  it('finds a consumer whose name is a UUID, unless another one has this id', async () => {
+    const name = '0b6f7c1e-5d0a-4c1b-9a77-2f1f0c9d3e11'
+    const { id } = await makeConsumer(name)
+    expect((await admin.get(`/consumers/${name}`)).body.id).to.equal(id)
+    expect((await admin.json('POST', `/consumers/${name}/key-auth`, {})).body.consumer_id).to.equal(id)
+    await makeConsumer(id)
+    expect((await admin.get(`/consumers/${id}`)).body.username).to.equal(name)
+    expect((await admin.delete(`/consumers/${name}`)).status).to.equal(204)
+  })
+
   for (const encoding of encodings) {
     describe(`with ${encoding} bodies`, () => {
       const send: ReturnType<typeof sendAs> = (...request) => sendAs(admin, encoding)(...request)

@@ -26,6 +26,25 @@ describe('plugin configurations', () => {
   const stored = async (id: string) => (await admin.get(`/plugins/${id}`)).body
   const keyAuthDefaults = { key_names: ['apikey'], hide_credentials: false }
 
+  describe('with a repeated form field', () => {
+    const fields = 'name=key-auth&config.key_names=a&config.key_names=b,c'
+
+    it('keeps all values of a list, in both kinds of form and in a PATCH', async () => {
+      const { id, config } = (await admin.form('POST', collection, fields)).body
+      expect(config.key_names).to.deep.equal(['a', 'b', 'c'])
+      const body = new FormData()
+      for (const name of ['d', 'e']) body.append('config[key_names]', name)
+      const patched = await admin.fetch('PATCH', `/plugins/${id}`, { body })
+      expect(patched.body.config.key_names).to.deep.equal(['d', 'e'])
+    })
+
+    it('keeps the last value of other attributes, and lets the body override the query string', async () => {
+      const path = `${collection}?config.key_names=q`
+      const { body } = await admin.form('POST', path, `${fields}&enabled=true&enabled=false`)
+      expect([body.enabled, body.config.key_names]).to.deep.equal([false, ['a', 'b', 'c']])
+    })
+  })
+
   for (const encoding of encodings) {
     describe(`with ${encoding} bodies`, () => {
       const send: ReturnType<typeof sendAs> = (...request) => sendAs(admin, encoding)(...request)

@@ -1,6 +1,7 @@
 // Request handlers for the collections and items of every entity. The entity's field table validates a row, the route
 // limits the rows in reach, and database constraints check a row against the others.
 import type { RouterContext } from '@koa/router'
+import { readParameters, type SentParameters } from '../../admin-server/body.ts'
 import { type DeliveryOptions, deliver } from '../../admin-server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../../admin-server/entity-tag.ts'
 import { badRequest, notFound } from '../../admin-server/errors.ts'
@@ -18,6 +19,7 @@ import { isUuid, notUuid } from '../../entities/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../entities/validate.ts'
 import type { Filter, Store, WriteResult } from '../../store/store.ts'
 import { applySeals, Sealer, type Seals } from './attribute-hashing.ts'
+import { nestAttributes } from './attributes.ts'
 import { nextUrl, parseListing } from './listing.ts'
 import { findWarnings } from './warnings.ts'
 
@@ -37,6 +39,8 @@ export interface CrudOptions extends DeliveryOptions {
 
 /** Attributes of a request, before validation. */
 interface Draft {
+  readonly sent: SentParameters
+  /** As the entity reads them. The fields of a plugin are known only when its name is. */
   readonly input: JsonObject
   readonly seals: Seals
 }
@@ -56,14 +60,15 @@ export function createCrud(options: CrudOptions): Crud {
   const sealer = new Sealer(random)
 
   const draft = async (ctx: RouterContext, { entity }: Collection): Promise<Draft> => {
-    const input = await parametersOf(ctx)
-    return { input, seals: await sealer.sealAttributes(entity, input) }
+    const sent = await readParameters(ctx.req, ctx.querystring)
+    const input = nestAttributes(sent, entity.fields)
+    return { sent, input, seals: await sealer.sealAttributes(entity, input) }
   }
 
-  const check = (collection: Collection, { input, seals }: Draft, mode: WriteMode): Row => {
+  const check = (collection: Collection, { sent, input, seals }: Draft, mode: WriteMode): Row => {
     const current = 'current' in mode ? mode.current : undefined
     const shape = collection.shapeOf?.({ ...current, ...input }) ?? collection.entity
-    const row = validate(shape, { ...input, ...collection.scope }, mode, random)
+    const row = validate(shape, { ...nestAttributes(sent, shape.fields), ...collection.scope }, mode, random)
     return applySeals(row, seals, current)
   }
 
@@ -167,11 +172,12 @@ function isDuplicate(error: unknown, attribute: string): boolean {
   return codeOf(error) === 'already-exists' && (error as { attribute?: unknown }).attribute === attribute
 }
 
-/** Finds a row by id or by the entity's alias, e.g. the name of an API. */
-export function whereNamed({ alias = 'id' }: Entity, name: string): Filter {
+/** Finds a row by id or else by the entity's alias, e.g. the name of an API. An alias can be a UUID, too. */
+export async function whereNamed(store: Store, entity: Entity, name: string): Promise<Filter> {
   // Postgres refuses such text with an error; no row can contain it.
   if (!isStorable(name)) throw notFound()
-  return isUuid(name) ? { id: name } : { [alias]: name }
+  const isId = isUuid(name) && (await store.read(entity, { id: name })) !== null
+  return isId ? { id: name } : { [entity.alias ?? 'id']: name }
 }
 
 /** @throws {ValidationError} if `id` is not a UUID */

@@ -76,10 +76,7 @@ function checkHost(value: Json): FieldVerdict {
     if (rest === '') return { error: `Invalid wildcard placement: ${host}` }
     return rest.split('.').every(isLabel) ? undefined : { error: `Invalid value: ${host}` }
   }
-  const labels = host.split('.')
-  const last = labels.at(-1) as string
-  const valid = labels.length > 1 && labels.every(isLabel) && /^[a-z0-9]{2,}$/i.test(last)
-  return valid ? undefined : { error: `Invalid value: ${host}` }
+  return host.split('.').every(isLabel) ? undefined : { error: `Invalid value: ${host}` }
 }
 
 function isLabel(label: string): boolean {

@@ -29,12 +29,13 @@ describe('api entity', () => {
       '10.0.0.12',
       'x.y9',
       '_srv.a.com',
+      'orders',
+      '192.0.2.5',
+      'shop.xn--zckzah',
     ]) {
       expect(withUrl({ request_host: host }).request_host).to.equal(host)
     }
     const refused = [
-      'localhost',
-      '127.0.0.1',
       'a..com',
       '.a.com',
       'a.com.',
@@ -45,7 +46,6 @@ describe('api entity', () => {
       '/httpbin',
       'a.com:80',
       'ä.com',
-      'a.c',
     ]
     for (const host of refused) {
       expect(withUrl({ request_host: host }), host).to.deep.equal({ request_host: `Invalid value: ${host}` })

@@ -51,9 +51,9 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
     scope: within ? { [within.column]: await ownerId(store, within.owner, params[within.parameter]) } : {},
     ...(shapeOf && { shapeOf }),
   })
-  const where = ({ params }: RouterContext): Filter => {
+  const where = async ({ params }: RouterContext): Promise<Filter> => {
     const name = params[item] as string
-    return byAlias ? whereNamed(entity, name) : whereId(name, wrongId)
+    return byAlias ? whereNamed(store, entity, name) : whereId(name, wrongId)
   }
 
   const owner = within ? [pathParameter(within.parameter, describeId(within.owner))] : []
@@ -114,7 +114,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
         ...readErrors,
         404: 'There is none',
       },
-      handle: async (ctx) => crud.read(ctx, await collection(ctx), where(ctx)),
+      handle: async (ctx) => crud.read(ctx, await collection(ctx), await where(ctx)),
     },
     {
       method: 'patch',
@@ -128,7 +128,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
         404: 'There is none, or an id in the body points at nothing',
         ...matchErrors,
       },
-      handle: async (ctx) => crud.patch(ctx, await collection(ctx), where(ctx)),
+      handle: async (ctx) => crud.patch(ctx, await collection(ctx), await where(ctx)),
     },
     {
       method: 'delete',
@@ -141,7 +141,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
         404: 'There is none',
         ...matchErrors,
       },
-      handle: async (ctx) => crud.remove(ctx, await collection(ctx), where(ctx)),
+      handle: async (ctx) => crud.remove(ctx, await collection(ctx), await where(ctx)),
     },
   ]
 }
@@ -232,7 +232,7 @@ function replaceRule({ fields }: Entity, required: readonly string[] | undefined
 
 /** Finds the owner in the path by id or alias. @throws {AdminError} 404 */
 async function ownerId(store: Store, entity: Entity, name: string | undefined): Promise<string> {
-  const row = await store.read(entity, whereNamed(entity, name ?? ''))
+  const row = await store.read(entity, await whereNamed(store, entity, name ?? ''))
   if (!row) throw notFound()
   return row.id as string
 }
