@@ -20,6 +20,12 @@ describe("Kong 3's Admin API", () => {
   before(async () => {
     admin = await startGatewayAdminOnPostgres({
       plugins,
+      configuration: {
+        admin_listen: '127.0.0.1:8002',
+        admin_ssl_listen: '[::1]:8444',
+        proxy_listen: '0.0.0.0:8000',
+        postgres: { host: 'db.test', port: 5433, user: 'ann', database: 'shop', ssl: { enabled: true } },
+      },
       publish: async (_, waitMs) => {
         waited.push(waitMs)
         return { applied: 2, of: 3, lagging: ['gw-3'] }
@@ -384,6 +390,22 @@ describe("Kong 3's Admin API", () => {
     for (const name of ['services', 'routes', 'upstreams', 'targets', 'plugins/greeter', 'vaults/env'])
       expect((await ask(`GET /schemas/${name}`)).body.fields, name).to.not.be.empty
     expect((await ask('GET /schemas/vaults/hcv')).body.message).to.equal("No vault named 'hcv'")
+  })
+
+  it("shows its listeners and its datastore in the form of Kong's settings", async () => {
+    expect((await ask('GET /')).body.configuration).to.deep.include({
+      admin_listen: ['127.0.0.1:8002', '[::1]:8444 ssl'],
+      admin_listeners: [
+        { listener: '127.0.0.1:8002', ip: '127.0.0.1', port: 8002, ssl: false },
+        { listener: '[::1]:8444 ssl', ip: '::1', port: 8444, ssl: true },
+      ],
+      proxy_listen: ['0.0.0.0:8000'],
+      pg_host: 'db.test',
+      pg_port: 5433,
+      pg_user: 'ann',
+      pg_database: 'shop',
+      pg_ssl: true,
+    })
   })
 
   it('describes itself in a valid document', async () => {

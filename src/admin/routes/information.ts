@@ -3,10 +3,10 @@ import { badRequest } from '../../admin-server/errors.ts'
 import { send } from '../../admin-server/reply.ts'
 import { jsonResponse, pathParameter, type Route, type Schema } from '../../admin-server/route.ts'
 import type { Information } from '../../admin-server/routes/information.ts'
-import { parseAddress } from '../../base/address.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import type { Store } from '../../store/store.ts'
+import { kongSettings } from '../kong-settings.ts'
 import { queryOf } from '../listing.ts'
 
 /** Tools test for this version of Kong's API. */
@@ -66,20 +66,8 @@ async function describeNode(node: NodeInformation): Promise<JsonObject> {
       ),
       enabled_in_cluster: [...(await store.distinct(gatewayTables.plugins, 'name'))],
     },
-    configuration: {
-      ...configuration,
-      ...{ database: 'postgres', router_flavor: 'traditional_compatible' },
-      proxy_listeners: listenersOf(configuration),
-    },
+    configuration: { ...configuration, ...kongSettings(configuration) },
   }
-}
-
-/** Tools look here for the port of a protocol. */
-function listenersOf({ proxy_listen, proxy_listen_ssl }: JsonObject): JsonObject[] {
-  return [proxy_listen, proxy_listen_ssl].flatMap((listener, i) => {
-    const address = typeof listener === 'string' ? parseAddress(listener) : undefined
-    return address ? [{ listener: String(listener), ip: address.host, port: address.port, ssl: i === 1 }] : []
-  })
 }
 
 function countTimers(): { running: number; pending: number } {
