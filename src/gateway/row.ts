@@ -70,10 +70,16 @@ export function fillRow(fields: Fields, input: JsonObject, generate: Generate): 
   for (const name in fields) {
     const field = fields[name] as Field
     const given = Object.hasOwn(input, name) ? input[name] : undefined
-    row[name] = fillValue(field, given ?? usualValue(field, given, generate), generate)
+    const value = isPlaceholder(field, given) ? generate(field) : given
+    row[name] = fillValue(field, value ?? usualValue(field, value, generate), generate)
   }
   for (const name in input) if (!Object.hasOwn(fields, name)) setMember(row, name, input[name] as Json)
   return row
+}
+
+/** The default of a generated field only stands for its value. Tools send it back, and it must not become a secret. */
+function isPlaceholder(field: Field, given: Json | undefined): boolean {
+  return field.auto === true && given !== undefined && given === field.default
 }
 
 /** Null is a value, which defaults leave alone. Only ids and times are never null. */

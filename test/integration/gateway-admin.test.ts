@@ -6,11 +6,15 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { isPassword } from '../../src/entities/password-hash.ts'
 import { isSecret } from '../../src/entities/secret-hash.ts'
 import { record, text } from '../../src/gateway/fields.ts'
+import { sessionFields } from '../../src/plugins/session/session-fields.ts'
 import { certificate, certificateKey, chain, chainKey, rootCertificate } from '../support/certificate.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { until } from '../support/log.ts'
 
-const plugins = [{ name: 'greeter', fields: { config: record({ greeting: text({ default: 'hello' }) }) } }]
+const plugins = [
+  { name: 'greeter', fields: { config: record({ greeting: text({ default: 'hello' }) }) } },
+  { name: 'session', fields: { config: record(sessionFields) } },
+]
 
 const uuid = (n: number) => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`
 
@@ -220,6 +224,14 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('POST /plugins', { name: 'other' })).body.fields.name).to.match(
       /^plugin 'other' not enabled/,
     )
+  })
+
+  it("generates a session's secret if a tool sends the default that the schema shows", async () => {
+    const { fields } = (await ask('GET /schemas/plugins/session')).body
+    const [{ secret }] = fields.find((field: JsonObject) => field.config).config.fields
+    const { body } = await ask('POST /plugins', { name: 'session', config: { secret: secret.default } })
+    expect(body.config.secret).to.match(/^[\da-f]{32}$/)
+    await ask(`DELETE /plugins/${body.id}`)
   })
 
   describe('lists', () => {

@@ -97,6 +97,15 @@ describe('session', () => {
     return { isIn: answered.status === 200, next: jar(answered) || cookie }
   }
 
+  it("lets no request pass if the stored secret is the schema's placeholder", async () => {
+    await configure()
+    setup.put('plugins', {
+      ...plugin,
+      config: { ...(plugin.config as JsonObject), secret: '<random>' },
+    })
+    expect((await get('/?apikey=bob')).status).to.be.at.least(500)
+  })
+
   it('ends a session that is not used, and keeps one that is', async () => {
     await configure({ idling_timeout: 100, rolling_timeout: 0 })
     let cookie = jar(await get('/', 'apikey', 'bob'))
