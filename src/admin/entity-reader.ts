@@ -90,19 +90,34 @@ export class EntityReader implements References {
    * @returns    null for a server name that no certificate has
    * @throws {AdminError} 400 for a key that no row can have
    */
-  protected async whereKey({ entity, parent }: Place, key: string): Promise<Filter | null> {
-    const scope = parent ? { [parent.field]: parent.id } : {}
-    if (isUuid(key.toLowerCase())) return { ...scope, id: key.toLowerCase() }
+  protected async whereKey(place: Place, key: string): Promise<Filter | null> {
+    if (await this.isId(place, key)) return { ...scopeOf(place), id: key.toLowerCase() }
+    return this.whereName(place, key)
+  }
+
+  /** Identity providers name their users by UUIDs, so a UUID is a name if a row has this name and none has this id. */
+  protected async isId(place: Place, key: string): Promise<boolean> {
+    const id = key.toLowerCase()
+    if (!isUuid(id)) return false
+    const table = this.table(place.entity)
+    const field = keyField(place)
+    const named = field && (await this.#rows.read(table, { ...scopeOf(place), [field]: key }))
+    return !named || (await this.#rows.read(table, { id })) !== null
+  }
+
+  /** Like `whereKey`, for a key that is no id. */
+  protected async whereName(place: Place, name: string): Promise<Filter | null> {
+    const { entity } = place
     if (entity.name === 'certificates') {
-      const sni = await this.#rows.read(gatewayTables.snis, { name: key })
-      return sni && { ...scope, id: sni.certificate as string }
+      const sni = await this.#rows.read(gatewayTables.snis, { name })
+      return sni && { ...scopeOf(place), id: sni.certificate as string }
     }
-    const field = keyField({ entity, ...(parent && { parent }) })
+    const field = keyField(place)
     if (field === undefined) return refuse(invalidPrimaryKey())
-    const fault = checkConstraints(entity.fields[field] as Field, key)
+    const fault = checkConstraints(entity.fields[field] as Field, name)
     if (fault) return refuse(invalidUniqueField(field, fault))
-    const { [field]: stored = key } = entity.normalize?.({ [field]: key }) ?? {}
-    return { ...scope, [field]: stored as string }
+    const { [field]: stored = name } = entity.normalize?.({ [field]: name }) ?? {}
+    return { ...scopeOf(place), [field]: stored as string }
   }
 
   protected table({ name }: Entity): StoredEntity {
@@ -133,6 +148,10 @@ export class EntityReader implements References {
 /** The field that addresses a row besides its id. */
 export function keyField({ entity, parent }: Place): string | undefined {
   return parent ? (entity.keyWithin ?? entity.key) : entity.key
+}
+
+function scopeOf({ parent }: Place): Filter {
+  return parent ? { [parent.field]: parent.id } : {}
 }
 
 export function idOf(reference: Json | undefined): string | undefined {

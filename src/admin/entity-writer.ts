@@ -49,14 +49,15 @@ export class EntityWriter extends EntityReader {
   }
 
   /** @returns  null if there is no such row */
-  change(place: Place, key: string, given: Input): Promise<Row | null> {
-    return this.#update(place, key, given, true)
+  async change(place: Place, key: string, given: Input): Promise<Row | null> {
+    return this.#update(place, await this.whereKey(place, key), given, true)
   }
 
   /** Replaces the row with this key, or makes it. The key in the path wins over the body. */
   async replace(place: Place, key: string, body: Input): Promise<Row> {
-    const given = { ...body, input: withKey(place, key, body.input) }
-    const replaced = await this.#update(place, key, given, false)
+    const { where, input } = await this.#address(place, key, body.input)
+    const given = { ...body, input }
+    const replaced = await this.#update(place, where, given, false)
     if (replaced) return replaced
     this.#precondition(null)
     return this.insert(place, given)
@@ -72,9 +73,19 @@ export class EntityWriter extends EntityReader {
     return (await explained(entity, this.#rows.remove(this.table(entity), where, agree))) !== null
   }
 
-  async #update(place: Place, key: string, given: Input, isPatch: boolean): Promise<Row | null> {
+  /**
+   * Returns which row a PUT means, and its input with the key. An id finds its row under any parent, and so moves it:
+   * decK renames a consumer by putting its credentials under a new one. A name does not, as it can be equal by accident.
+   */
+  async #address(place: Place, key: string, input: JsonObject) {
+    const id = key.toLowerCase()
+    const isId = hasOwnKey(place, key, input) ? isUuid(id) : await this.isId(place, key)
+    if (isId) return { where: { id }, input: { ...input, id } }
+    return { where: await this.whereName(place, key), input: withName(place, key, input) }
+  }
+
+  async #update(place: Place, where: Filter | null, given: Input, isPatch: boolean): Promise<Row | null> {
     const { entity } = place
-    const where = await this.whereKey(place, key)
     if (!where) return null
     await this.#removeExpired(entity, where)
     let row: Row = {}
@@ -161,9 +172,14 @@ async function explained<T>(entity: Entity, written: Promise<T>): Promise<T> {
   }
 }
 
-/** The key in the path wins over the body. A name of a certificate joins those that are given. */
-function withKey(place: Place, key: string, input: JsonObject): JsonObject {
-  if (isUuid(key.toLowerCase())) return { ...input, id: key.toLowerCase() }
+/** Whether a body has an id, or another name than `key`. It then does not mean a row that merely has a UUID as its name. */
+function hasOwnKey(place: Place, key: string, input: JsonObject): boolean {
+  const name = input[keyField(place) ?? 'id'] ?? key
+  return input.id != null || name !== key
+}
+
+/** The name in the path wins over the body. A name of a certificate joins those that are given. */
+function withName(place: Place, key: string, input: JsonObject): JsonObject {
   if (place.entity.name !== 'certificates') return { ...input, [keyField(place) as string]: key }
   return Array.isArray(input.snis) ? { ...input, snis: [...new Set([...input.snis, key])] } : input
 }

@@ -16,8 +16,10 @@ export async function explain(
   workers: WorkerPool,
 ): Promise<RequestExplanation> {
   if (name === undefined) return workers.explain({ ...question, consumers: undefined })
-  const find = (entity: Entity): Promise<Row | null> =>
-    store.read(entity, { [isUuid(name) ? 'id' : 'username']: name })
+  const find = async (entity: Entity): Promise<Row | null> => {
+    const withId = isUuid(name) ? await store.read(entity, { id: name }) : null
+    return withId ?? store.read(entity, { username: name })
+  }
   const [service, api] = await Promise.all([gatewayTables.consumers, apiConsumer].map(find))
   if (!service && !api) throw new DoesNotExist(`there is no consumer ${name}`, 'consumer', name, undefined)
   return workers.explain({ ...question, consumers: { service: service ?? null, api: api ?? null } })

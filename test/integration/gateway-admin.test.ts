@@ -168,16 +168,72 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /oauth2_tokens?tags=a')).status).to.equal(400)
   })
 
-  it('leaves a credential with its consumer', async () => {
+  it('leaves a credential with its consumer if another one asks for the same key', async () => {
     for (const username of ['bob', 'eve']) await ask(`PUT /consumers/${username}`, {})
     const { body } = await ask('POST /consumers/bob/key-auth', { key: 'of-bob' })
     expect((await ask(`GET /consumers/eve/key-auth/${body.id}`)).status).to.equal(404)
-    expect((await ask(`PUT /consumers/eve/key-auth/${body.id}`, { key: 'of-eve' })).status).to.equal(400)
+    expect((await ask(`PUT /consumers/eve/key-auth/of-bob`, {})).status).to.equal(409)
     expect((await ask('GET /key-auths/of-bob')).body).to.deep.equal(body)
     const twice = await ask('POST /consumers/eve/key-auth', { key: 'of-bob' })
     expect([twice.status, twice.body.fields]).to.deep.equal([409, { key: 'of-bob' }])
     expect((await ask('DELETE /consumers/bob')).status).to.equal(204)
     expect((await ask('GET /key-auths/of-bob')).status).to.equal(404)
+  })
+
+  it('moves a row that is PUT by its id under another parent', async () => {
+    await ask('PUT /consumers/old-name', {})
+    const consumer = { id: (await ask('PUT /consumers/new-name', {})).body.id }
+    const bodies = {
+      'key-auth': { key: 'moved' },
+      'basic-auth': { username: 'moved', password: 'sesame' },
+      'hmac-auth': { username: 'moved', secret: 'shared' },
+      jwt: { key: 'moved', secret: 'shared' },
+      oauth2: { name: 'moved', client_id: 'moved', client_secret: 'shared' },
+      acls: { group: 'moved' },
+      plugins: { name: 'greeter' },
+    }
+    for (const [kind, body] of Object.entries(bodies)) {
+      const { id } = (await ask(`POST /consumers/old-name/${kind}`, body)).body
+      const moved = await ask(`PUT /consumers/new-name/${kind}/${id}`, body)
+      expect(moved.body, kind).to.deep.include({ id, consumer })
+      expect((await ask(`GET /consumers/old-name/${kind}`)).body.data, kind).to.deep.equal([])
+    }
+    await ask('DELETE /consumers/new-name')
+  })
+
+  describe('with a name that is a UUID', () => {
+    it('finds the row by it, also as a parent and in capital letters', async () => {
+      for (const name of [uuid(701), uuid(702).replace('0', 'A')]) {
+        const { id } = (await ask('POST /consumers', { username: name })).body
+        expect((await ask(`GET /consumers/${name}`)).body.id).to.equal(id)
+        expect((await ask(`PUT /consumers/${name}`, {})).body).to.include({ id, username: name })
+        expect((await ask(`PATCH /consumers/${name}`, { custom_id: name })).body.id).to.equal(id)
+        expect((await ask(`POST /consumers/${name}/key-auth`, { key: name })).status).to.equal(201)
+        for (const path of [`/key-auths/${name}`, `/consumers/${name}/key-auth/${name}`])
+          expect((await ask(`GET ${path}`)).body.consumer, path).to.deep.equal({ id })
+        await ask(`DELETE /consumers/${name}`)
+        expect((await ask(`GET /consumers/${id}`)).status).to.equal(404)
+      }
+    })
+
+    it('makes another row of a PUT that has an id or another name, and prefers that row from then on', async () => {
+      for (const [key, body] of [
+        [uuid(703), { id: uuid(703), host: 'new.test' }],
+        [uuid(704), { name: 'another', host: 'new.test' }],
+      ] as const) {
+        const named = (await ask('POST /services', { name: key, host: 'named.test' })).body
+        expect((await ask(`PUT /services/${key}`, body)).body.id).to.equal(key)
+        expect((await ask(`GET /services/${key}`)).body.host).to.equal('new.test')
+        expect((await ask(`GET /services/${named.id}`)).body).to.deep.equal(named)
+      }
+    })
+  })
+
+  it('says that there is no router for the expression of a route, and asks for no other field', async () => {
+    const { status, body } = await ask('POST /routes', { expression: 'http.path == "/a"', priority: 1 })
+    expect(status).to.equal(400)
+    expect(body.fields).to.have.keys('expression')
+    expect(body.fields.expression).to.include('Troop has no router for expressions')
   })
 
   it('forgets a key when its time is over, which other changes do not move', async () => {

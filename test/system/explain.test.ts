@@ -39,6 +39,12 @@ describe('explain', () => {
     ])
   })
 
+  it('finds a consumer whose name is a UUID', async () => {
+    const username = '0b6f7c1e-5d0a-4c1b-9a77-2f1f0c9d3e11'
+    await post('/consumers', { username })
+    expect((await post('/explain', { url: 'http://x', consumer: username })).status).to.equal(200)
+  })
+
   it('refuses questions that no request could be', async () => {
     const answer = async (body: object) => {
       const response = await post('/explain', body)
