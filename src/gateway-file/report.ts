@@ -96,8 +96,8 @@ function hintFor(
   value: Json | undefined,
   known: readonly string[],
 ): string | undefined {
+  if (fault.rule === 'no-expression-router') return expressionHint(value)
   if (fault.rule === 'unknown-field') {
-    if (path[0] === 'expression') return expressionHint(value)
     const typed = String(path.at(-1))
     const name = nearest(typed, known) ?? longerForm(typed, known)
     return name && `did you mean ${name}?`

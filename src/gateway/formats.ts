@@ -51,7 +51,8 @@ export const upstreamName: Format = (value) => {
   return parsed.port === undefined ? undefined : new Fault('upstream-name-port', value)
 }
 
-export const target: Format = (value) => (parseHost(value) instanceof Fault ? new Fault('target') : undefined)
+export const target: Format = (value) =>
+  parseHost(value) instanceof Fault ? new Fault('target', value) : undefined
 
 export const ipRange: Format = (value) =>
   faultOfRange(value) === undefined ? undefined : new Fault('ip-range', value)

@@ -71,6 +71,8 @@ export class GatewayModel {
    * @param references  none to check the input alone, where names of other rows count as missing
    */
   async prepare(entity: Entity, { input, isForm, old }: Write, references?: References): Promise<Prepared> {
+    const unsupported = findUnsupported(entity, input)
+    if (unsupported) return { kind: 'invalid', faults: unsupported }
     const expanded = entity.expand?.(input) ?? input
     const shape = chooseShape(entity, expanded, old)
     if (shape instanceof RecordFaults) return { kind: 'invalid', faults: shape }
@@ -115,6 +117,11 @@ export class GatewayModel {
     // Seconds since 1970, with milliseconds where the field has room for them.
     return type === 'integer' ? Math.floor(clock.now() / 1000) : clock.now() / 1000
   }
+}
+
+function findUnsupported({ unsupported = {} }: Entity, input: JsonObject): RecordFaults | undefined {
+  const used = Object.entries(unsupported).filter(([name]) => input[name] != null)
+  return used.length > 0 ? RecordFaults.of(Object.fromEntries(used)) : undefined
 }
 
 /** @returns  faults where the fields cannot be known: nothing else is checked then */

@@ -179,6 +179,8 @@ export interface Entity extends Shape {
   readonly hashed?: HashedField
   /** Fields by which requests look other rows up: one row if the field is unique, else a list. */
   readonly lookups?: readonly string[]
+  /** Fields of Kong whose feature Troop lacks. One of them refuses a row alone, since other faults may follow from it. */
+  readonly unsupported?: Readonly<Record<string, Fault>>
   /** Replaces write-only fields by those that they stand for. */
   readonly expand?: (input: JsonObject) => JsonObject
   /** Adds what the fields of the input mean for others. */

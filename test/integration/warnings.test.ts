@@ -31,6 +31,17 @@ describe('a doubtful value', () => {
     expect((await put(['calm'])).headers.has('x-troop-warning')).to.equal(false)
   })
 
+  it('can be a protocol of routes that no node serves', async () => {
+    const post = (fields: string) =>
+      fetch(`${admin.origin}/routes`, { method: 'POST', body: new URLSearchParams(fields) })
+    const { status, headers } = await post('protocols=tcp&protocols=udp&destinations[1].port=9000')
+    expect(status).to.equal(201)
+    expect(headers.get('x-troop-warning')).to.equal(
+      'protocols: routes for tcp, udp are stored, but not served',
+    )
+    expect((await post('paths=/a')).headers.has('x-troop-warning')).to.equal(false)
+  })
+
   it('is escaped and bounded in the header', async () => {
     const escaped = await put(['東\r\n!'])
     expect(escaped.headers.get('x-troop-warning')).to.equal('config.words[0]: \\u6771\\u000d\\u000a! is loud')

@@ -64,6 +64,7 @@ const fields: Fields = {
       ['tls_passthrough'],
       ['grpc', 'grpcs'],
     ],
+    warn: warnOfStreams,
   }),
   methods: set(text({ match: new LuaPattern('^%u+$') })),
   hosts: wildcardHosts,
@@ -162,7 +163,14 @@ export const routes: Entity = {
   key: 'name',
   fields,
   entity_checks: entityChecks,
+  unsupported: { expression: new Fault('no-expression-router') },
   variants: { by: 'protocols', shapeOf },
+}
+
+/** Kong's Ingress Controller writes such routes beside others, and would stop at a refusal. */
+function warnOfStreams(protocols: readonly string[]): string | undefined {
+  const streams = protocols.filter((protocol) => streamProtocols.includes(protocol))
+  return streams.length > 0 ? `routes for ${streams.join(', ')} are stored, but not served` : undefined
 }
 
 /** By the first protocol that is known: the others are checked with the field. */

@@ -446,7 +446,7 @@ filter_chains: [{name: f}]`),
   it('say what takes the place of expressions', async () => {
     const route = `{name: r, expression: 'http.path == "/a.json"', paths: [/a]}`
     expect(await errorsOf(`${v3}routes: [${route}]`)).to.deep.equal([
-      'kong.yml:2: route r, expression: unknown field / write what it compares as paths, hosts, methods, headers or snis; ' +
+      'kong.yml:2: route r, expression: Troop has no router for expressions / write what it compares as paths, hosts, methods, headers or snis; ' +
         `http.path == "/a.json" is paths: ['~/a\\.json$'], before format 3.0 ['/a\\.json$']`,
     ])
   })

@@ -379,7 +379,7 @@ describe('the gateway model', () => {
         expect(await prepare('targets', { target, upstream })).to.include({ target: expected })
       for (const target of ['a.test:65536', 'a b', '1.2.3.400', 'http://a', ':::', 'a..b', 'a-'])
         expect(await faultsOf('POST /schemas/targets/validate', { target, upstream }), target).to.deep.equal({
-          target: 'Invalid target; not a valid hostname or ip address',
+          target: `Invalid target ('${target}'); not a valid hostname or ip address`,
         })
     })
 
