@@ -66,7 +66,13 @@ export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
   return mapObject(row, (value, name) => {
     const field = fields[name]
     if (isSameValue(field, value, field && usualValue(field))) return undefined
-    const isRecord = field?.type === 'record' && field.fields && isObject(value)
-    return isRecord ? withoutDefaults(field.fields, value) : value
+    return withoutInnerDefaults(field, value)
   })
+}
+
+/** Records in lists count, too: decK refuses a route whose `sources` have `port: null`. */
+function withoutInnerDefaults(field: Field | undefined, value: Json): Json {
+  if (Array.isArray(value)) return value.map((element) => withoutInnerDefaults(field?.elements, element))
+  const isRecord = field?.type === 'record' && field.fields && isObject(value)
+  return isRecord ? withoutDefaults(field.fields, value) : value
 }

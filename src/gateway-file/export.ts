@@ -11,7 +11,7 @@ export interface ExportOptions {
   readonly stored: StoredRows
   /** Only rows that have all of them. */
   readonly tags: readonly string[]
-  /** decK refuses a field that Kong knows, and texts for the services of routes. */
+  /** decK refuses a field that Kong knows, and texts for some references. */
   readonly format: 'kong' | 'deck'
   /** Whether consumers have their ids in the file. Otherwise only those have that others mention. */
   readonly keepsConsumers?: boolean
@@ -19,6 +19,9 @@ export interface ExportOptions {
 
 /** decK refuses some of them without the default values, and takes these for changes of the others. */
 const complete = ['jwt_secrets', 'oauth2_credentials']
+
+/** decK takes the service of a route and the set of a key only as a map with its name or id. */
+const referringByMap = ['routes', 'keys']
 
 /** Set by the gateway when a row is made. */
 const timeFields = ['created_at', 'updated_at', 'expires_at']
@@ -85,7 +88,8 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
         ...Object.fromEntries(
           outer.map(([name, field]) => {
             const other = referenceTo(field.reference as string, row[name])
-            return [name, kind === 'routes' && format === 'deck' ? { name: other } : other]
+            const isMap = format === 'deck' && referringByMap.includes(kind)
+            return [name, isMap ? { [other === row[name] ? 'id' : 'name']: other } : other]
           }),
         ),
       }
