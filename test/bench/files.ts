@@ -1,10 +1,9 @@
-// A configuration file applied by `troop config apply`, and by decK: Debian's version, and the requests of today's.
+// A configuration file applied by `troop config apply`, and by Debian's decK.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
-import { DeckRequests } from '../clients/programs/deck-requests.ts'
 import { markdownTable, median } from '../support/measure.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { findProgram } from '../support/program.ts'
@@ -12,7 +11,7 @@ import { runProgram } from '../support/run-program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 
-type Tool = readonly [name: string, apply: (path: string, text: string) => Promise<unknown>]
+type Tool = readonly [name: string, apply: (path: string) => Promise<unknown>]
 
 interface Run {
   readonly ms: number
@@ -36,10 +35,7 @@ export async function bench({ toy }: BenchOptions): Promise<string> {
     const [{ dir, gatewayAdmin }] = group.nodes as [(typeof group.nodes)[0]]
     const program = findProgram('deck')
     const troop = [join(root, 'src/bin.ts'), 'config', 'apply', '--prune', '--yes', '--admin', gatewayAdmin]
-    const tools: Tool[] = [
-      ['troop config apply', (path) => runProgram(process.execPath, ...troop, path)],
-      ["today's decK, by its requests", (_, text) => new DeckRequests(gatewayAdmin).sync(text)],
-    ]
+    const tools: Tool[] = [['troop config apply', (path) => runProgram(process.execPath, ...troop, path)]]
     if (program)
       tools.push([
         'deck sync 1.4',
@@ -49,11 +45,10 @@ export async function bench({ toy }: BenchOptions): Promise<string> {
     const services = toy ? 2 : 100
     const path = join(dir, 'kong.yml')
     const run = async ([name, apply]: Tool, file: JsonObject, mustFail = false): Promise<Run> => {
-      const text = stringify(file)
-      await writeFile(path, text)
+      await writeFile(path, stringify(file))
       const [before] = await group.database.query('select max(position) as head from events')
       const startedAt = systemClock.monotonic()
-      const error = await apply(path, text).catch((error: Error) => error)
+      const error = await apply(path).catch((error: Error) => error)
       const ms = systemClock.monotonic() - startedAt
       const [{ count }] = (await group.database.query(
         `select count(distinct first)::int from events where position > ${before.head}`,

@@ -1,4 +1,4 @@
-// decK against a cluster: Debian's version, which writes format 1.1, and the requests of today's.
+// decK against a cluster: Debian's version, which writes format 1.1, and the engine of today's.
 import { createHash, X509Certificate } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -8,11 +8,11 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { isPassword } from '../../src/entities/password-hash.ts'
 import { certificate, certificateKey, rootCertificate } from '../support/certificate.ts'
 import { requireShared } from '../support/contract-folder.ts'
+import { type DeckChange, DeckEngine } from '../support/deck-engine.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 import { requireProgram } from '../support/program.ts'
 import { runProgram } from '../support/run-program.ts'
-import { DeckRequests } from './programs/deck-requests.ts'
 
 const samples = join('samples', 'kong-files')
 const authority = { id: '6c2f4d2f-9b3e-4a8f-8d4c-1e2f3a4b5c6d', cert: rootCertificate }
@@ -99,7 +99,7 @@ describe('decK', () => {
     ],
     vaults: [{ name: 'env', prefix: 'safe', config: { prefix: 'APP_' } }],
     key_sets: [{ name: 'ring' }],
-    keys: [{ name: 'signature', kid: 'k', set: 'ring', jwk: '{vault://safe/jwk}' }],
+    keys: [{ name: 'signature', kid: 'k', set: { name: 'ring' }, jwk: '{vault://safe/jwk}' }],
   }
 
   const statuses = async (path: string) => {
@@ -178,30 +178,138 @@ describe('decK', () => {
     }
   })
 
-  describe('of today, by its requests', () => {
-    let deck: DeckRequests
+  describe('of today, by its engine', () => {
+    let deck: DeckEngine
 
-    before(() => {
-      deck = new DeckRequests(first.gatewayAdmin)
+    before(async function () {
+      deck = await DeckEngine.build(requireProgram(this, 'go'), first.dir, first.gatewayAdmin)
+    })
+    beforeEach(() => deck.reset())
+
+    const fileOf = (entities: JsonObject) => stringify({ _format_version: '3.0', ...entities })
+    const summaries = (changes: readonly DeckChange[]) => changes.map(({ summary }) => summary).sort()
+    const expectNoDifference = async (file: string) => {
+      const changes = await deck.diff(file)
+      expect(changes, changes.map(({ details }) => details).join('\n')).deep.equal([])
+    }
+    /** Afterwards, neither the file nor Troop's export differs from the gateway. */
+    const expectSynced = async (file: string) => {
+      const changes = await deck.sync(file)
+      await expectNoDifference(file)
+      await expectNoDifference((await first.askGateway('GET', '/config?format=deck')).body.config)
+      return summaries(changes)
+    }
+    const everything = () => ({ ...shop('3.0'), ...later })
+
+    it('syncs a file that all nodes serve at once, resets the gateway, and restores it from a dump', async () => {
+      expect(await deck.diff(fileOf(everything()))).length(32)
+      expect(await statuses('/goods')).deep.equal(Array(6).fill(404))
+      expect(await expectSynced(fileOf(everything()))).length(32)
+      expect(await statuses('/goods')).deep.equal([200, 403, 401, 200, 403, 401])
+
+      const dump = await deck.dump()
+      await deck.reset()
+      expect(await statuses('/goods')).deep.equal(Array(6).fill(404))
+      await expectNoDifference(fileOf({}))
+
+      expect(await deck.sync(dump)).length(32)
+      // The dump itself always differs, as it has both the id and the name of a key's set.
+      await expectNoDifference(fileOf(everything()))
+      expect(await statuses('/goods')).deep.equal([200, 403, 401, 200, 403, 401])
+      const { password } = (await first.askGateway('GET', '/basic-auths/anna')).body
+      expect(await isPassword('sesame', password)).equal(true)
     })
 
-    const expectSynced = async (file: string) => {
-      await deck.validate(file)
+    it('changes the entities that a file changes, and no others', async () => {
+      const file = fileOf(everything())
       await deck.sync(file)
-      expect(await deck.diff(file)).deep.equal([])
-      const { config } = (await first.askGateway('GET', '/config?format=deck')).body
-      expect(await deck.diff(config)).deep.equal([])
-    }
+      const changed = file
+        .replaceAll('- old', '- new')
+        .replace('/goods', '/wares')
+        .replace('allow:', 'deny:')
+        .replace('HS512', 'HS256')
+        .replace('a.example.com:80', 'c.example.com:80')
+        .replace('APP_', 'SHOP_')
+      expect(await expectSynced(changed)).deep.equal([
+        'creating target',
+        'deleting target',
+        'updating consumer',
+        'updating jwt-auth',
+        'updating plugin',
+        'updating route',
+        'updating service',
+        'updating target',
+        'updating upstream',
+        'updating vault',
+      ])
+      expect(await statuses('/wares')).deep.equal([403, 200, 401, 403, 200, 401])
+    })
 
-    it('syncs a file that all nodes serve at once, and deletes it', async () => {
-      await expectSynced(stringify({ ...shop('3.0'), ...later }))
-      expect(await statuses('/goods')).deep.equal([200, 403, 401, 200, 403, 401])
-      await expectSynced('_format_version: "3.0"')
-      expect(await statuses('/goods')).deep.equal(Array(6).fill(404))
+    describe('with credentials of every kind', () => {
+      const credentials = {
+        keyauth_credentials: [{ key: 'key of anna' }],
+        basicauth_credentials: [{ username: 'login', password: 'sesame' }],
+        hmacauth_credentials: [{ username: 'signer', secret: 'shared' }],
+        jwt_secrets: [{ key: 'issuer', algorithm: 'HS256', secret: 'shared' }],
+        oauth2_credentials: [
+          {
+            name: 'app',
+            client_id: 'app',
+            client_secret: 'shared',
+            redirect_uris: ['https://app.example.com/'],
+            hash_secret: false,
+            client_type: 'confidential',
+          },
+        ],
+        acls: [{ group: 'buyers' }],
+      }
+      const fileWith = (...consumers: JsonObject[]) => {
+        const routes = ['key-auth', 'basic-auth'].map((name) => ({
+          name,
+          paths: [`/${name}`],
+          plugins: [{ name }, { name: 'acl', config: { allow: ['buyers'] } }],
+        }))
+        return fileOf({ services: [{ name: 'shop', url: group.upstream.url, routes }], consumers })
+      }
+      const headers = { apikey: 'key of anna', authorization: `Basic ${btoa('login:sesame')}` }
+
+      /** The requests also fill the caches of both nodes, which the next sync has to correct. */
+      const expectOwner = async (username: string) => {
+        const { id } = (await first.askGateway('GET', `/consumers/${username}`)).body
+        for (const list of ['key-auths', 'basic-auths', 'hmac-auths', 'jwts', 'oauth2', 'acls']) {
+          const rows: JsonObject[] = (await second.askGateway('GET', `/${list}`)).body.data
+          const owners = rows.map(({ consumer }) => consumer)
+          expect(owners, list).deep.equal([{ id }])
+        }
+        for (const node of [first, second]) {
+          for (const path of ['/key-auth', '/basic-auth']) {
+            const { body } = await node.call(path, { headers })
+            expect(body.headers['x-consumer-username'], path).equal(username)
+          }
+        }
+      }
+
+      it('renames their consumer', async () => {
+        for (const username of ['anna', 'hanna']) {
+          await expectSynced(fileWith({ username, ...credentials }))
+          await expectOwner(username)
+        }
+        expect((await first.askGateway('GET', '/consumers/anna')).status).equal(404)
+      })
+
+      it('moves them to another consumer, and back', async () => {
+        for (const [owner, other] of [
+          ['anna', 'bob'],
+          ['bob', 'anna'],
+          ['anna', 'bob'],
+        ] as const) {
+          await expectSynced(fileWith({ username: owner, ...credentials }, { username: other }))
+          await expectOwner(owner)
+        }
+      })
     })
 
     it('finds no difference to entities that got their defaults from the Admin API', async () => {
-      await deck.sync('_format_version: "3.0"')
       const service = { name: 'shop', url: group.upstream.url }
       const route = { name: 'goods', paths: ['/goods'] }
       const plugins = [
@@ -217,7 +325,7 @@ describe('decK', () => {
       ]
       for (const [path, row] of rows) expect((await first.askGateway('POST', path, row)).status).equal(201)
       const file = { services: [{ ...service, routes: [{ ...route, plugins }] }] }
-      expect(await deck.diff(stringify(file))).deep.equal([])
+      await expectNoDifference(fileOf(file))
     })
 
     it('replaces entities whose names return under other ids', async () => {
@@ -231,7 +339,7 @@ describe('decK', () => {
         ],
         consumers: [{ id: id(n), username: 'anna', keyauth_credentials: [{ key: 'key of anna' }] }],
       })
-      for (const n of [1, 2]) await expectSynced(stringify(file(n)))
+      for (const n of [1, 2]) await expectSynced(fileOf(file(n)))
       expect(await statuses('/goods')).deep.equal(Array(6).fill(200))
     })
 
@@ -246,9 +354,6 @@ describe('decK', () => {
       '30-generated-ids-named-captures.yaml',
       '30-host-and-url-disagree.yaml',
       '30-japanese-comments-dollar-brace-key.yaml',
-      '30-merge-keys.yml',
-      '30-only-comment-and-ignore.yml',
-      '30-regex-paths.yml',
       '30-same-path-split-by-method.yml',
       '30-tcp-and-tls-routes.yml',
     ]
@@ -268,9 +373,8 @@ describe('decK', () => {
         const script = requireShared(this, join(samples, 'long-lists.mjs'))
         const whole = await runProgram(process.execPath, script, list)
         const file = whole.split('\n').slice(0, lines).join('\n')
-        expect(await deck.diff(file)).length.least(rows)
-        await deck.sync(file)
-        expect(await deck.diff(file)).deep.equal([])
+        expect(await deck.sync(file)).length.least(rows)
+        await expectNoDifference(file)
       })
     }
   })

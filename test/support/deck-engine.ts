@@ -1,0 +1,77 @@
+// Builds and runs test/clients/programs/deck, a command line around the library that does the work of today's decK.
+import { execFile } from 'node:child_process'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { runProgram } from './run-program.ts'
+import { root } from './sources.ts'
+
+export interface DeckChange {
+  /** The action and decK's word for the entity, e.g. `updating key-auth`. */
+  readonly summary: string
+  /** The name of the entity, and the differences of an update. */
+  readonly details: string
+}
+
+export class DeckEngine {
+  readonly #program: string
+  readonly #file: string
+  readonly #origin: string
+
+  /**
+   * The first build on a machine downloads the modules and takes minutes. Later ones use Go's cache.
+   * @param go      path of the Go command
+   * @param folder  takes the program and its files
+   * @param origin  of the Admin API
+   */
+  static async build(go: string, folder: string, origin: string): Promise<DeckEngine> {
+    const program = join(folder, 'deck-engine')
+    await promisify(execFile)(go, ['build', '-buildvcs=false', '-o', program], {
+      cwd: join(root, 'test', 'clients', 'programs', 'deck'),
+      env: { ...process.env, CGO_ENABLED: '0' },
+    })
+    return new DeckEngine(program, join(folder, 'deck-engine.yaml'), origin)
+  }
+
+  private constructor(program: string, file: string, origin: string) {
+    this.#program = program
+    this.#file = file
+    this.#origin = origin
+  }
+
+  /** Makes the gateway hold what the text of a file says, and nothing else. */
+  async sync(text: string): Promise<readonly DeckChange[]> {
+    await writeFile(this.#file, text)
+    return parseChanges(await this.#run('sync', this.#file))
+  }
+
+  /** Returns what `sync` would change. */
+  async diff(text: string): Promise<readonly DeckChange[]> {
+    await writeFile(this.#file, text)
+    return parseChanges(await this.#run('diff', this.#file))
+  }
+
+  /** Deletes all entities. */
+  async reset(): Promise<readonly DeckChange[]> {
+    return parseChanges(await this.#run('reset'))
+  }
+
+  /** Returns all entities as the text of a file. */
+  async dump(): Promise<string> {
+    await this.#run('dump', this.#file)
+    return readFile(this.#file, 'utf8')
+  }
+
+  #run(...words: readonly string[]): Promise<string> {
+    return runProgram(this.#program, this.#origin, ...words)
+  }
+}
+
+/** The library prints its warnings between the changes. */
+function parseChanges(output: string): readonly DeckChange[] {
+  const lines = output.split('\n').filter((line) => line.startsWith('["'))
+  return lines.map((line) => {
+    const [action, kind, ...details] = JSON.parse(line) as string[]
+    return { summary: `${action} ${kind}`, details: details.join(' ') }
+  })
+}
