@@ -1,8 +1,9 @@
 // Rows of `certificates` in TLS handshakes with clients and services.
 import { once } from 'node:events'
+import http2 from 'node:http2'
 import https from 'node:https'
 import type { AddressInfo } from 'node:net'
-import type { ConnectionOptions } from 'node:tls'
+import tls, { type ConnectionOptions } from 'node:tls'
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
 import { caCertificates } from '../../src/gateway/entities/ca-certificates.ts'
@@ -92,6 +93,32 @@ describe('stored certificates', () => {
     await until(() => line() !== undefined)
     expect(line()?.fields.reason).include(`certificate ${id} for shop.example`).include('ee key too small')
   })
+
+  for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const)
+    it(`matches snis on a resumed session of ${maxVersion}, in HTTP/1.1 and HTTP/2`, async () => {
+      serve(ecdsa)
+      const route = gateway.add('routes', { snis: ['shop.example'] })
+      gateway.add('plugins', {
+        name: 'request-termination',
+        route: route.id as string,
+        config: { status_code: 401 },
+      })
+      const options = { servername: 'shop.example', rejectUnauthorized: false, maxVersion }
+      const agent = new https.Agent()
+      const statusOf = async () =>
+        (await ask(gateway.tlsPort, '/', { headers: ['Host', 'shop.example'], tls: options, agent })).status
+      expect([await statusOf(), await statusOf()]).deep.equal([401, 401])
+
+      const first = tls.connect(gateway.tlsPort, '127.0.0.1', options)
+      const [session] = await once(first.resume(), 'session')
+      first.destroy()
+      const resumed = await connectTls(gateway.tlsPort, { ...options, session, ALPNProtocols: ['h2'] })
+      expect(resumed.isSessionReused()).equal(true)
+      const client = http2.connect('https://shop.example', { createConnection: () => resumed })
+      const [headers] = await once(client.request(), 'response')
+      client.destroy()
+      expect(headers[':status']).equal(401)
+    })
 
   describe('of a service', () => {
     let upstream: https.Server

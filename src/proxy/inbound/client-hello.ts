@@ -1,6 +1,11 @@
-// Finds out which types of key a TLS client can use. Of a context that is chosen by server name, node:tls serves one
-// certificate only, so the gateway has to choose between two. node:tls shows the client's signature algorithms at that
-// point, but not its cipher suites, which also decide in TLS 1.2. These are read from the client's first bytes.
+// Reads from the first bytes of a TLS client what node:tls does not show.
+//
+// The types of key that the client can use: of a context that is chosen by server name, node:tls serves one certificate only,
+// so the gateway has to choose between two. node:tls shows the client's signature algorithms at that point, but not its
+// cipher suites, which also decide in TLS 1.2.
+//
+// The server name of a resumed session: in TLS 1.2, OpenSSL takes it from the session, where node:tls has not stored it.
+// Routes with `snis` would match only the first connection of each client.
 import type { KeyObject } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
@@ -16,7 +21,12 @@ const hellos = new WeakMap<Socket, Buffer>()
 export function peekAtHellos(server: Server, clock: Clock, timeoutMs: number): void {
   const [startHandshake] = server.listeners('connection') as [(socket: Socket) => void]
   server.removeListener('connection', startHandshake)
-  server.on('secureConnection', (socket) => hellos.delete(parentOf(socket)))
+  server.on('secureConnection', (socket) => {
+    const hello = hellos.get(parentOf(socket))
+    hellos.delete(parentOf(socket))
+    if (hello && !socket.servername && socket.isSessionReused())
+      socket.servername = serverNameOf(hello) ?? false
+  })
   server.on('connection', (socket: Socket) => {
     const start = (hello: Buffer) => {
       hellos.set(socket, hello)
@@ -66,18 +76,53 @@ function parentOf(socket: TLSSocket): Socket {
   return (socket as unknown as { readonly _parent: Socket })._parent
 }
 
-/** The headers of record and message, the version and the random number come first (RFC 5246, 7.4.1.2). */
-const sessionIdAt = 5 + 4 + 2 + 32
+/** The type and the version of a record come first (RFC 5246, 6.2.1). */
+const recordLengthAt = 1 + 2
+/** Within the record, the header of the message, the version and the random number come first (RFC 5246, 7.4.1.2). */
+const sessionIdAt = 4 + 2 + 32
+
+/** A field of variable length (RFC 5246, 4.3), and the bytes after it. Both are cut off where the bytes end. */
+interface Vector {
+  readonly value: Buffer
+  readonly rest: Buffer
+  readonly isWhole: boolean
+}
+
+function readVector(bytes: Buffer, lengthBytes: 1 | 2): Vector {
+  const end = lengthBytes + (bytes.length < lengthBytes ? 0 : bytes.readUIntBE(0, lengthBytes))
+  return { value: bytes.subarray(lengthBytes, end), rest: bytes.subarray(end), isWhole: end <= bytes.length }
+}
+
+/** Reads no further than the first record. */
+function readSuites(hello: Buffer): Vector {
+  const record = readVector(hello.subarray(recordLengthAt), 2).value
+  const sessionId = readVector(record.subarray(sessionIdAt), 1)
+  return readVector(sessionId.rest, 2)
+}
 
 /** Returns none if the list does not lie within these bytes and their first record. */
-function cipherSuitesOf(bytes: Buffer): number[] {
-  if (bytes.length <= sessionIdAt) return []
-  const end = Math.min(bytes.length, 5 + bytes.readUInt16BE(3))
-  const listAt = sessionIdAt + 1 + bytes.readUInt8(sessionIdAt) + 2
-  if (listAt > end) return []
-  const listBytes = bytes.readUInt16BE(listAt - 2)
-  if (listAt + listBytes > end) return []
-  return Array.from({ length: listBytes >> 1 }, (_, i) => bytes.readUInt16BE(listAt + 2 * i))
+function cipherSuitesOf(hello: Buffer): number[] {
+  const { value, isWhole } = readSuites(hello)
+  return isWhole ? Array.from({ length: value.length >> 1 }, (_, i) => value.readUInt16BE(2 * i)) : []
+}
+
+/** The number of the extension `server_name` (RFC 6066, 3). */
+const serverNameType = 0
+
+/** Returns undefined if no name lies within these bytes and their first record. */
+function serverNameOf(hello: Buffer): string | undefined {
+  const compressions = readVector(readSuites(hello).rest, 1)
+  let extensions = readVector(compressions.rest, 2).value
+  while (extensions.length > 2) {
+    const { value, rest } = readVector(extensions.subarray(2), 2)
+    if (extensions.readUInt16BE(0) === serverNameType) {
+      // The length of a list and the type of its only element come first.
+      const name = readVector(value.subarray(2 + 1), 2)
+      return name.isWhole ? name.value.toString('latin1') : undefined
+    }
+    extensions = rest
+  }
+  return undefined
 }
 
 /** The suites of TLS 1.2 with AES or ChaCha20, by their numbers at IANA. Keys of Edwards curves use those of ECDSA. */
