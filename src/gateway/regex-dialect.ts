@@ -2,9 +2,9 @@
 // this file has the differences.
 import { type Token, tokensOf } from './regex-tokens.ts'
 
-/** Rewrites what RE2 spells in another way: `\u0061`, `\p{Script=Latin}`, `a++`. */
+/** Rewrites what RE2 spells in another way: `\u0061`, `\p{Script=Latin}`, `a++`, `a{1, 3}`. */
 export function withRe2Spelling(regex: string): string {
-  if (!/\\[upPU]|[*+]\+/.test(regex)) return regex
+  if (!/\\[upPU]|[*+]\+|\{[\d,]* /.test(regex)) return regex
   const tokens = tokensOf(regex)
   return tokens
     .map((token, i) => (isRepeatedRepetition(token, tokens[i - 1]) ? '' : respell(token.text)))
@@ -20,15 +20,18 @@ function respell(token: string): string {
   return token
     .replace(/^\\[uU]\{?([\da-fA-F]+)\}?$/, '\\x{$1}')
     .replace(/^(\\[pP]\{)(?:Script|sc|General_Category|gc)[=:]/, '$1')
+    .replace(/^\{ *(\d+) *(?:(,) *(\d*) *)?\}$/, '{$1$2$3}')
 }
 
-/** Names a construct that RE2 would compile with another meaning than it has in Kong. */
+/** Names a construct that RE2 would compile with another meaning than it has in Kong, or than its author can mean. */
 export function findOtherMeaning(regex: string): string | undefined {
   const tokens = tokensOf(regex)
   const boundary = tokens.find(({ text, inClass }) => !inClass && (text === '\\<' || text === '\\>'))
   if (boundary) return `${boundary.text} is not supported: write \\b for the edge of a word`
   if (tokens.some((_, i) => isClassOperator(tokens, i)))
     return 'the operators &&, -- and ~~ between brackets are not supported: list the characters'
+  const openStart = tokens.find(({ text }) => /^\{ *, *\d+ *\}$/.test(text))
+  if (openStart) return `${openStart.text} is no repetition: write {0,${openStart.text.replace(/\D/g, '')}}`
   if (/\\b\{[a-z]/.test(regex)) return '\\b{…} is not supported: write \\b'
   return hasNestedClass(tokens)
     ? 'brackets within brackets are not supported: join them, or write \\['

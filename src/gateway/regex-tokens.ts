@@ -9,7 +9,7 @@ export interface Token {
 
 /** An escape, the start of a character class, which can begin with a `]`, a number of repetitions, or one character. */
 const outside =
-  /\\(?:[pPxuU]\{[^}]*\}|[pP].|x..|u[\da-fA-F]{4}|[0-7]{1,3}|Q.*?(?:\\E|$)|.)|\[\^?\]?|\{[\d,]*\}|./suy
+  /\\(?:[pPxuU]\{[^}]*\}|[pP].|x..|u[\da-fA-F]{4}|[0-7]{1,3}|Q.*?(?:\\E|$)|.)|\[\^?\]?|\{[\d, ]*\}|./suy
 /** Between brackets: an escape, a class such as `[:alpha:]`, or one character. */
 const inside = /\\(?:[pPxuU]\{[^}]*\}|u[\da-fA-F]{4}|.)|\[:\^?[a-z]+:\]|./suy
 

@@ -44,6 +44,8 @@ describe('PathRegex', () => {
   it("reads Rust's spellings of characters, scripts and repetitions", () => {
     expect(matched('/\\u0061\\u{62}', '/ab')).equal('/ab')
     expect(matched('/\\p{Script=Latin}++', '/äb7')).equal('/äb')
+    expect(matched('/\\d{1, 3}x{ 2 }', '/12xxx')).equal('/12xx')
+    expect(matched('/a{ }[{ 1}]\\{1, 2}', '/a{ } {1, 2}')).equal('/a{ } {1, 2}')
     expect(matched('/a\\++[*+]+', '/a++*')).equal('/a++*')
   })
 

@@ -28,6 +28,7 @@ describe('the patterns of a route', () => {
     '[a-z&&[^b]]': 'operators',
     '[[a-c][x-z]]': 'brackets within brackets',
     '\\<a': 'edge of a word',
+    '\\d{,3}': 'write {0,3}',
     '(?=a)': 'look-around',
   }
   for (const [regex, reason] of Object.entries(refused))
