@@ -130,6 +130,32 @@ describe('nodes that are too old for some rows', () => {
       expect(await isRequired()).to.equal(false)
     })
 
+    it('prevent such a row in a bulk write, which also releases them', async () => {
+      const entity = storedEntities.find(({ name }) => name === 'gateway_hmacauth_credentials') as Entity
+      const [{ id: consumer } = {}] = await owned.query('select id from gateway_consumers')
+      const plain = {
+        id: systemRandom.uuid(),
+        created_at: 1,
+        consumer,
+        username: 'a',
+        secret: 'plain',
+      } as Row
+      const referring = { ...plain, secret: reference }
+      const write = async (change: Omit<RowChange, 'entity'>) => {
+        const { stamp } = await store.scan([], () => undefined)
+        await store.write(null, (rows) => rows.writeAll([{ entity, ...change }], stamp.position))
+      }
+      await register('old', '0.2.0')
+      expect((await refusal(write({ after: referring }))).code).to.equal('nodes-too-old')
+      await write({ after: plain })
+      expect((await refusal(write({ before: plain, after: referring }))).code).to.equal('nodes-too-old')
+      await owned.query('delete from nodes')
+      await write({ before: plain, after: referring })
+      expect(await isRequired()).to.equal(true)
+      await write({ before: referring })
+      expect(await requirements()).to.deep.equal(['requires-0.2.0'])
+    })
+
     it('do not prevent other changes of a row that was there before the rule', async () => {
       await addSecret(reference)
       await owned.query(`delete from migrations_core where name = 'requires-0.3.0'`)
