@@ -12,8 +12,9 @@ import {
   uniqueViolation,
   unresolvedReference,
 } from '../gateway/errors.ts'
-import { Fault } from '../gateway/fault.ts'
+import { Fault, RecordFaults } from '../gateway/fault.ts'
 import type { Prepared } from '../gateway/gateway.ts'
+import { findPlaceholderSecrets } from '../gateway/placeholder-secrets.ts'
 import type { Entity } from '../gateway/schema.ts'
 import { AlreadyExists, DoesNotExist, StillReferenced } from '../store/errors.ts'
 
@@ -31,14 +32,27 @@ export function missing(field: string, key: string): ErrorResponse {
   return notFound({ [field]: key })
 }
 
-/** @throws {AdminError} if the model refused the input */
-export function requireValid(prepared: Prepared, entity: Entity): Extract<Prepared, { kind: 'valid' }> {
-  if (prepared.kind === 'valid') return prepared
+type Valid = Extract<Prepared, { kind: 'valid' }>
+
+/** @throws {AdminError} if the model refused the input, or if a secret in it is a placeholder */
+export function requireValid(prepared: Prepared, entity: Entity): Valid {
+  if (prepared.kind === 'valid') return checkPlaceholders(prepared, entity)
   if (prepared.kind === 'unresolved') return refuse(unresolvedReference(prepared.faults))
   // Names of a certificate are looked up before the certificate is checked.
   const snis = entity.name === 'certificates' ? prepared.faults.at('snis') : undefined
   const first = Array.isArray(snis) ? snis.find((fault) => fault !== null) : undefined
   return refuse(first instanceof Fault ? invalidUniqueField('name', first) : schemaViolation(prepared.faults))
+}
+
+/** A file can mark a real secret that looks like a placeholder. A request cannot, so doubt only gets a warning here. */
+function checkPlaceholders(valid: Valid, entity: Entity): Valid {
+  const faults = new RecordFaults()
+  const warnings = [...valid.warnings]
+  for (const { path, isCertain } of findPlaceholderSecrets(entity, valid.row)) {
+    if (isCertain) faults.set(path.join('.'), new Fault('secret-placeholder'))
+    else warnings.push({ path, message: 'this looks like a placeholder, but is itself the secret' })
+  }
+  return faults.isEmpty ? { ...valid, warnings } : refuse(schemaViolation(faults))
 }
 
 /** Translates a violated constraint; returns undefined for any other error. */

@@ -2,6 +2,7 @@
 // has a name, so the same configuration gives the same bytes.
 import { Document, visit } from 'yaml'
 import type { Json, JsonObject, Row } from '../base/json.ts'
+import { findPlaceholderSecrets } from '../gateway/placeholder-secrets.ts'
 import type { Entity } from '../gateway/schema.ts'
 import { fieldsOf, withoutDefaults } from './comparison.ts'
 import { kinds, type StoredRows } from './matching.ts'
@@ -104,17 +105,26 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
     ...(format === 'kong' && { _transform: false }),
     ...(format === 'deck' && tags.length > 0 && { _info: { select_tags: [...tags] } }),
   }
-  return yamlOf({ ...header, ...lists })
+  const doubtful = [...chosen].flatMap(([kind, rows]) => doubtfulSecrets(entities.get(kind) as Entity, rows))
+  return yamlOf({ ...header, ...lists }, new Set(doubtful))
+}
+
+/** Returns the secrets that only look like placeholders. Real placeholders stay unmarked, so that an apply names them. */
+function doubtfulSecrets(entity: Entity, rows: readonly Row[]): string[] {
+  const found = rows.flatMap((row) => findPlaceholderSecrets(entity, row))
+  return found.filter(({ isCertain }) => !isCertain).map(({ text }) => text)
 }
 
 const placeholderStart = '${{'
 
-function yamlOf(file: JsonObject): string {
+/** @param marked  texts that get the tag `!!str`, which says that they are meant as they stand */
+function yamlOf(file: JsonObject, marked: ReadonlySet<unknown>): string {
   // Readers of YAML 1.1 take `on` and `1:30` for other things than texts.
   const document = new Document(file, { version: '1.1', aliasDuplicateObjects: false })
   visit(document, {
     Scalar(_, scalar) {
       if (String(scalar.value).includes(placeholderStart)) scalar.type = 'QUOTE_DOUBLE'
+      if (marked.has(scalar.value)) scalar.tag = 'tag:yaml.org,2002:str'
     },
   })
   // Readers look for placeholders before they parse the YAML, so an escape hides a text that looks like one.

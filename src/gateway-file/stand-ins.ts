@@ -2,6 +2,7 @@
 // become a secret or open a guard. Elsewhere such a text only gets a warning, from values.ts.
 import { RecordFaults } from '../gateway/fault.ts'
 import { chooseShape } from '../gateway/gateway.ts'
+import { admits, looksLikePlaceholder } from '../gateway/placeholder-secrets.ts'
 import type { Field } from '../gateway/schema.ts'
 import { printPath } from '../gateway/warnings.ts'
 import { type Entry, labelOf } from './entry.ts'
@@ -17,20 +18,6 @@ interface Value {
   /** Whether it is a field that holds a secret, or a part of one. */
   readonly isSecret: boolean
 }
-
-/** These are narrow, since passwords such as `pa$$word`, `$ecret` and `a${b}c` are what they seem. */
-const placeholders: readonly RegExp[] = [
-  /^\$[A-Z_][A-Z\d_]*$/,
-  /^\$[a-z]+(?:_[a-z\d]+)+$/,
-  /^\$\{[A-Za-z_][^}]*\}$/,
-  /\$\{[A-Z_][A-Z\d_]+\}/,
-  /^\$\([A-Z_]\w*\)$/,
-  /^\{\{.*\}\}$/,
-  /\{\{ [^{}]+ \}\}/,
-]
-
-/** Whoever knows these secrets gets past the plugin. Those of other plugins are for servers that Troop calls. */
-const admittingPlugins: readonly unknown[] = ['session', 'oauth2', 'standard-webhooks']
 
 /** A wrong text in these fields of plugins lets in whom it should keep out, or shares a cached response. */
 const guardingFields: readonly unknown[] = ['deny', 'trigger', 'vary_headers', 'vary_query_params']
@@ -60,7 +47,7 @@ function faultOf(
 ): [message: string, hint: string] | undefined {
   const { tag } = value.member
   if (!isUnknownTag(tag)) {
-    if (!admits(entry)) return undefined
+    if (!admits(entry.entity, entry.fields)) return undefined
     const hint = '--env fills $NAME from the environment; if this is the real secret, write !!str before it'
     return ['this placeholder was not filled, and would itself be the secret', hint]
   }
@@ -68,14 +55,6 @@ function faultOf(
   const effect = value.isSecret ? 'would itself be the secret' : 'could let requests past a plugin'
   const hint = 'write the value without the tag, or write $NAME and fill it with --env'
   return [`the tag ${tag} is unknown, and the text after it ${effect}`, hint]
-}
-
-/** Whether the secrets of an entry let callers in. */
-function admits({ entity, fields }: Entry): boolean {
-  if (entity.name === 'plugins') return admittingPlugins.includes(fields.name)
-  // The other algorithms use the public key, and files have any text as the secret beside it.
-  if (entity.name === 'jwt_secrets') return String(fields.algorithm).startsWith('HS')
-  return 'consumer' in entity.fields
 }
 
 function guards({ entity }: Entry, { path: [first, second] }: Value, hasPlugins: boolean): boolean {
@@ -112,5 +91,5 @@ function partOf(field: Field | undefined, name: string | number): Field | undefi
 function isSuspect({ value, tag, isFilled }: Member, isSecret: boolean): boolean {
   if (isFilled || tag === '!!str') return false
   if (isUnknownTag(tag)) return true
-  return isSecret && typeof value === 'string' && placeholders.some((pattern) => pattern.test(value.trim()))
+  return isSecret && typeof value === 'string' && looksLikePlaceholder(value)
 }

@@ -108,6 +108,7 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
     `plugin '${name}' not enabled; ${replacementOf(String(name)) ?? "add it to the 'plugins' configuration property"}`,
   'secret-reference': () => takesNoReference,
   'partial-reference': () => 'a vault reference must be the whole value, such as {vault://env/name}',
+  'secret-placeholder': () => 'this placeholder was not filled, and would itself be the secret',
   'vault-name': (name) => `vault '${name}' is not installed`,
   'sni-repeated': (name) => `${name} is duplicated`,
   'sni-taken': (name, certificate) => `${name} already associated with existing certificate '${certificate}'`,

@@ -73,6 +73,7 @@ export interface FaultValues {
   jwk: []
   'secret-reference': []
   'partial-reference': []
+  'secret-placeholder': []
   pem: [kind: 'public' | 'private']
   // Rules of one entity.
   protocol: [name: Json]
