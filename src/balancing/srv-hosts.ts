@@ -1,7 +1,7 @@
 // Balances services whose host is found by SRV records, as those of Consul are. A worker asks for records only after a host has
-// failed, so a service that works by its address and port never causes such a query, and never waits for one.
+// failed, so a service that works by its address and port never causes such a query, and never waits for one. It returns
+// to its address as soon as that accepts connections, so a restart moves its requests no longer than it takes.
 import { type Clock, waitAtMost } from '../base/clock.ts'
-import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { AddressMemory } from './address-memory.ts'
 import { Balancer } from './balancer.ts'
@@ -9,15 +9,21 @@ import { type NameResolver, preferPort, type ResolvedAddress, resolveRecords } f
 import { upstreamSettings } from './upstream-settings.ts'
 import type { AddressState } from './upstream-state.ts'
 
-/** Services are compared by identity. */
 export interface NamedService {
   readonly host: string
   readonly port: number
   readonly encrypted: boolean
 }
 
+export interface ServiceResolver extends NameResolver {
+  /** Returns the name, with its search domain, under which the host has addresses. Undefined if it has none. */
+  completeName(host: string): Promise<string | undefined>
+}
+
 export interface SrvHostsOptions {
-  readonly resolver: NameResolver
+  readonly resolver: ServiceResolver
+  /** Resolves with true if the host accepts a connection at the service's port. Never rejects. */
+  readonly canConnect: (service: NamedService) => Promise<boolean>
   readonly clock: Clock
   readonly random: Pick<Random, 'fraction'>
 }
@@ -40,7 +46,8 @@ const idleRefreshesMax = 600
 
 export class SrvHosts {
   readonly #options: SrvHostsOptions
-  readonly #hosts = new Map<NamedService, FollowedHost>()
+  /** By `keyOf`, so that all routes to a host share its records, also after their plugins have changed. */
+  readonly #hosts = new Map<string, FollowedHost>()
   /** Round-robin by weight, without health checks. */
   readonly #settings = upstreamSettings({}, null).balancer
   /** Ids are negative, since connections are found by them and those of targets are positive. */
@@ -53,7 +60,7 @@ export class SrvHosts {
 
   /** Returns undefined unless `lookUp` has found records that the service goes by. */
   find(service: NamedService): Balancer | undefined {
-    const followed = this.#hosts.size === 0 ? undefined : this.#hosts.get(service)
+    const followed = this.#hosts.size === 0 ? undefined : this.#hosts.get(keyOf(service))
     if (followed) followed.idleRefreshes = 0
     return followed?.balancer
   }
@@ -65,10 +72,10 @@ export class SrvHosts {
    */
   lookUp(service: NamedService, hasAddress: boolean): Promise<void> | undefined {
     if (hasAddress && hasOwnPort(service)) return undefined
-    const known = this.#hosts.get(service)
+    const known = this.#hosts.get(keyOf(service))
     if (known) return known.answered
     const followed: FollowedHost = { answered: undefined, balancer: undefined, idleRefreshes: 0 }
-    this.#hosts.set(service, followed)
+    this.#hosts.set(keyOf(service), followed)
     followed.answered = waitAtMost(this.#options.clock, answerMs, this.#refresh(service, followed))
     return followed.answered
   }
@@ -80,28 +87,36 @@ export class SrvHosts {
 
   async #refresh(service: NamedService, followed: FollowedHost): Promise<void> {
     // While name servers fail, the last addresses stay.
-    const resolved = await this.#resolve(service).catch(() => undefined)
+    const resolved = await this.#resolve(service, followed).catch(() => undefined)
     if (resolved) this.#update(service, followed, resolved)
     this.#options.clock.after(refreshMs, () => {
       if (this.#isStopped) return
       if (followed.balancer && followed.idleRefreshes++ < idleRefreshesMax)
         void this.#refresh(service, followed)
-      else this.#hosts.delete(service)
+      else this.#hosts.delete(keyOf(service))
     })
   }
 
   /** Returns no addresses if the service goes by those of its host, with its own port. */
-  async #resolve(service: NamedService): Promise<readonly ResolvedAddress[]> {
-    const { resolver } = this.#options
+  async #resolve(service: NamedService, { balancer }: FollowedHost): Promise<readonly ResolvedAddress[]> {
+    const { resolver, canConnect } = this.#options
     const { host, port } = service
-    const records = await resolver.resolveServices(host)
-    if (records.length === 0) return []
-    const isPortRight = hasOwnPort(service) || records.some((record) => record.port === port)
-    if (isPortRight && (await hasAddress(resolver, host))) return []
+    const addressed = await resolver.completeName(host)
+    if (addressed && hasOwnPort(service)) return []
+    // Without a balancer, a request has just tried the address.
+    if (addressed && balancer && (await canConnect(service))) return []
+    // The records of the same host in another search domain belong to another service.
+    const records = await resolver.resolveServices(addressed ?? host)
+    if (addressed && records.some((record) => record.port === port)) return []
     return preferPort(await resolveRecords(resolver, records), port)
   }
 
   #update(service: NamedService, followed: FollowedHost, resolved: readonly ResolvedAddress[]): void {
+    if (resolved.length === 0) {
+      // The addresses stay present, since a request that has chosen one would find no other.
+      followed.balancer = undefined
+      return
+    }
     const before = followed.balancer?.addresses ?? []
     const addresses = resolved.map(({ address, service: record }) => {
       const port = record?.port || service.port
@@ -111,8 +126,7 @@ export class SrvHosts {
       const memory = known?.memory.buffer ?? AddressMemory.bufferFor(1)
       return { id, host: service.host, address, port, weight: record?.weight ?? 1, memory }
     })
-    followed.balancer =
-      addresses.length > 0 ? this.#balance(service, addresses, followed.balancer) : undefined
+    followed.balancer = this.#balance(service, addresses, followed.balancer)
     const kept = new Set(addresses.map(({ id }) => id))
     for (const { id, memory } of before) if (!kept.has(id)) memory.setPresence(false)
   }
@@ -143,13 +157,6 @@ function hasOwnPort({ port, encrypted }: NamedService): boolean {
   return port !== 80 && !(encrypted && port === 443)
 }
 
-/** @throws {Error} if name servers fail */
-async function hasAddress(resolver: NameResolver, host: string): Promise<boolean> {
-  try {
-    await resolver.resolve(host)
-    return true
-  } catch (error) {
-    if (codeOf(error) === 'ENOTFOUND') return false
-    throw error
-  }
+function keyOf({ host, port, encrypted }: NamedService): string {
+  return `${host} ${port} ${encrypted}`
 }

@@ -392,13 +392,31 @@ describe('balancing', () => {
     expect(targets.map(({ port }) => `web.test:${port}`)).to.include(request?.host)
   })
 
-  it('finds a service without a port by SRV records once its address refuses', async () => {
-    addRecords(['127.0.0.1'])
-    // A test has no port 80 of its own, so the refusal comes before any connection.
+  /** A test has no port 80 of its own, so the refusal comes before any connection. Returns the hosts that have refused. */
+  function refuseAllNames(): readonly string[] {
+    const refused: string[] = []
     const refusal = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' })
-    const lookup: LookupFunction = (_host, _options, done) => void setImmediate(done, refusal, '')
+    const lookup: LookupFunction = (host, _options, done) => {
+      refused.push(host)
+      setImmediate(done, refusal, '')
+    }
     Object.assign(resolver, { lookup })
-    expect((await addWebService({ retries: 2 })(post)).status).to.equal(200)
+    return refused
+  }
+
+  it('finds a service without a port by SRV records after its address has refused once', async () => {
+    addRecords(['127.0.0.1'])
+    const refused = refuseAllNames()
+    expect((await addWebService({ retries: 5 })(post)).status).to.equal(200)
+    // A slow machine can add one attempt to return to the address.
+    expect(refused).to.have.length.within(1, 2)
+  })
+
+  it('gives a service without a port and without SRV records just its retries', async () => {
+    dns.names.set('web.test', { addresses: ['127.0.0.1'], ttlSeconds: 60 })
+    const refused = refuseAllNames()
+    expect((await addWebService({ retries: 2 })(post)).status).to.equal(502)
+    expect(refused).to.have.length(3)
   })
 
   it('asks for no SRV record of a service with a port and an address, even if it fails', async () => {

@@ -1,12 +1,16 @@
 // Names of upstreams, asked of a real name server on UDP.
+import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { SrvHosts } from '../../src/balancing/srv-hosts.ts'
 import { resolveRecords } from '../../src/balancing/srv-records.ts'
 import type { Clock } from '../../src/base/clock.ts'
+import { systemRandom } from '../../src/base/random.ts'
+import { canConnect } from '../../src/proxy/outbound/can-connect.ts'
 import { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
 import { DnsServer } from '../support/dns-server.ts'
 import { fairClock } from '../support/fair-clock.ts'
@@ -50,6 +54,36 @@ describe('host resolver', () => {
     dns.names.set('node.test.corp.test', { addresses: ['10.0.0.2'], ttlSeconds: 60 })
     const [found] = await resolveRecords(names, [record])
     expect([found?.address, questions()]).to.deep.equal(['10.0.0.1', ['A node.test']])
+  })
+
+  it('gives a service with an address no SRV records of another search domain', async () => {
+    await writeFile(join(dir, 'resolv.conf'), 'search staging.test live.test\n')
+    dns.names.set('node.test', { addresses: ['10.0.0.1'], ttlSeconds: 60 })
+    dns.names.set('web.staging.test', { addresses: ['10.0.0.2'], ttlSeconds: 60 })
+    for (const name of ['web.live.test', 'shop.live.test'])
+      dns.names.set(name, { addresses: ['10.0.0.1'], ttlSeconds: 60, services: [record] })
+    const hosts = new SrvHosts({
+      resolver: names,
+      canConnect: async () => false,
+      clock,
+      random: systemRandom,
+    })
+    const services = ['web', 'shop'].map((host) => ({ host, port: 80, encrypted: false }))
+    for (const service of services) await hosts.lookUp(service, true)
+    expect(services.map((service) => hosts.find(service)?.addresses[0]?.port)).to.deep.equal([
+      undefined,
+      8001,
+    ])
+  })
+
+  it('tells whether a name accepts connections', async () => {
+    dns.names.set('web.test', { addresses: ['127.0.0.1'], ttlSeconds: 60 })
+    const server = createServer().listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const address = { host: 'web.test', port: (server.address() as AddressInfo).port }
+    const whileListening = await canConnect(address, names.lookup)
+    await once(server.close(), 'close')
+    expect([whileListening, await canConnect(address, names.lookup)]).to.deep.equal([true, false])
   })
 
   it('finds the SRV records of a new name as soon as its address', async () => {

@@ -138,7 +138,6 @@ export class Attempts implements Exchange, AttemptOwner {
 
   onFailure(failure: AttemptFailure): void {
     const { error, isHarmless } = failure
-    const { upstream } = this.request
     if (this.#hasTargetLeft(failure)) {
       this.body?.pause()
       this.#send()
@@ -147,22 +146,28 @@ export class Attempts implements Exchange, AttemptOwner {
     if (!isHarmless) this.#balanced?.onFailure(error)
     this.failed ??= []
     this.failed.push({ ...this.#current, failure: { error, at: this.#context.http.clock.monotonic() } })
-    // Retries do not wait for the records, and use them once they are there.
     const records = this.#lookUpRecords(failure)
-    if (this.#mayRepeat(failure) && this.#findTarget(isHarmless)) {
-      this.body?.pause()
-      if (!isHarmless) this.receiver.onRetry(error, upstream)
+    if (records) {
+      // A retry at the same address could take another `connect_timeout`, so it waits for the records.
+      const isReady = records.then(() => this.#beginWithRecords() || this.#prepareRetry(failure))
+      this.#sendLater(isReady, error)
+    } else if (this.#prepareRetry(failure)) {
       this.#send()
-    } else if (records) {
-      this.#sendLater(
-        records.then(() => this.#beginWithRecords()),
-        error,
-      )
     } else {
       this.#hasFailed = true
       this.body?.discard()
       this.receiver.onFailure(error)
     }
+  }
+
+  /** Returns false if the request is not tried again. */
+  #prepareRetry(failure: AttemptFailure): boolean {
+    const { error, isHarmless } = failure
+    const { upstream } = this.request
+    if (!this.#mayRepeat(failure) || !this.#findTarget(isHarmless)) return false
+    this.body?.pause()
+    if (!isHarmless) this.receiver.onRetry(error, upstream)
+    return true
   }
 
   /** Returns undefined unless the host of a service could not be reached, and SRV records would count. */
@@ -175,8 +180,10 @@ export class Attempts implements Exchange, AttemptOwner {
 
   /** Returns false if the service has no records. Otherwise their servers get all its retries. */
   #beginWithRecords(): boolean {
+    this.#balanced = this.#balance()
+    if (!this.#balanced) return false
     this.#retries = 0
-    return this.#findTarget(false) && this.#balanced !== undefined
+    return this.#findTarget(false)
   }
 
   /** True if the target left before it got anything, and another one is chosen or expected. That is no attempt. */

@@ -39,6 +39,8 @@ const loopback: readonly LookupAddress[] = [
 ]
 
 interface ResolvedHost {
+  /** The name that was found, with its search domain. Undefined if none exists. */
+  readonly name?: string
   /** IPv4 first, since many names have unreachable IPv6 addresses. Empty if the name does not exist. */
   addresses: readonly LookupAddress[]
   /** Expiry, on the monotonic clock. */
@@ -108,6 +110,18 @@ export class HostResolver {
       const first = use % all.length
       return [...all.slice(first), ...all.slice(0, first)]
     })
+  }
+
+  /**
+   * Returns the name under which `host` has addresses, with its search domain and a last dot. Undefined if it has none.
+   * @throws {Error} the resolver's
+   */
+  async completeName(host: string): Promise<string | undefined> {
+    const given = host.toLowerCase()
+    const { hosts, search } = await this.#readFiles()
+    if (ownAddresses(given, hosts)) return given
+    const { name } = await this.#find(given, search)
+    return name && `${name}.`
   }
 
   /**
@@ -189,7 +203,7 @@ export class HostResolver {
       return []
     })
     if (ipv4.length > 0) {
-      const cached = this.#hostOf(ipv4)
+      const cached = this.#hostOf(name, ipv4)
       const added = ipv6.then(
         (records) => {
           cached.addresses = [...cached.addresses, ...records.map(toAddress)]
@@ -202,13 +216,13 @@ export class HostResolver {
     const records = await ipv6
     // IPv4 addresses may exist, but their lookup failed.
     if (records.length === 0 && failure) throw failure
-    return records.length > 0 ? this.#hostOf(records) : undefined
+    return records.length > 0 ? this.#hostOf(name, records) : undefined
   }
 
-  #hostOf(records: readonly DnsRecord[]): ResolvedHost {
+  #hostOf(name: string, records: readonly DnsRecord[]): ResolvedHost {
     const ttlSeconds = Math.min(...records.map(({ ttl }) => ttl))
     const until = this.#options.clock.monotonic() + ttlSeconds * 1000
-    return { addresses: records.map(toAddress), until, isStale: false, uses: 0 }
+    return { name, addresses: records.map(toAddress), until, isStale: false, uses: 0 }
   }
 
   async #recordsOf(name: string, family: 4 | 6): Promise<DnsRecord[]> {

@@ -11,6 +11,7 @@ import { heldBytesMaxDefault } from '../buffered-body.ts'
 import { ProxyCounters } from '../proxy-counters.ts'
 import type { Upstream } from '../upstream.ts'
 import { Attempts, type AttemptsContext } from './attempts.ts'
+import { canConnect } from './can-connect.ts'
 import { siteOf } from './endpoint.ts'
 import { HostResolver } from './host-resolver.ts'
 import { Http2Pool } from './http2-pool.ts'
@@ -96,7 +97,12 @@ export class HttpOutbound implements Outbound {
     const timeouts = { ...defaultTimeouts, ...options.timeouts }
     this.#options = options
     this.#resolver = options.resolver ?? new HostResolver({ clock })
-    this.#srvHosts = new SrvHosts({ resolver: this.#resolver, clock, random: systemRandom })
+    this.#srvHosts = new SrvHosts({
+      resolver: this.#resolver,
+      canConnect: (service) => canConnect(service, this.#resolver.lookup),
+      clock,
+      random: systemRandom,
+    })
     this.#tlsContext = options.tlsContext ?? new UpstreamTlsContext()
     this.#now = clock.monotonic()
     this.#context = {

@@ -11,17 +11,20 @@ describe('SrvHosts', () => {
   let ports: readonly number[] | 'failure' | 'silence'
   /** True if `web.test` has an address of its own. */
   let hasAddress: boolean
+  /** True if that address accepts connections. */
+  let isListening: boolean
 
   beforeEach(() => {
     clock = new ManualClock()
     hasAddress = true
-    hosts = new SrvHosts({ resolver: { resolve, resolveServices }, clock, random: seededRandom(1) })
+    isListening = false
+    const resolver = {
+      resolve: async () => [{ address: '10.0.0.1', family: 4 }],
+      completeName: async (host: string) => (hasAddress ? `${host}.` : undefined),
+      resolveServices,
+    }
+    hosts = new SrvHosts({ resolver, canConnect: async () => isListening, clock, random: seededRandom(1) })
   })
-
-  async function resolve(host: string) {
-    if (host === 'node.test.' || hasAddress) return [{ address: '10.0.0.1', family: 4 }]
-    throw Object.assign(new Error('no address'), { code: 'ENOTFOUND' })
-  }
 
   async function resolveServices() {
     if (ports === 'silence') return new Promise<never>(() => {})
@@ -75,6 +78,23 @@ describe('SrvHosts', () => {
     ports = []
     await refresh()
     expect(portsOf(service)).to.equal(undefined)
+  })
+
+  it('returns to the address of a service once it accepts connections, and lets chosen servers finish', async () => {
+    const service = serviceAt(80)
+    ports = [9090]
+    await hosts.lookUp(service, true)
+    await refresh()
+    const [chosen] = hosts.find(service)?.addresses ?? []
+    isListening = true
+    await refresh()
+    expect([chosen?.memory.isAvailable, portsOf(service)]).to.deep.equal([true, undefined])
+  })
+
+  it('shares the records among all routes to the same host and port', async () => {
+    ports = [8001]
+    await hosts.lookUp(serviceAt(80), true)
+    expect([portsOf(serviceAt(80)), portsOf(serviceAt(8080))]).to.deep.equal([[8001], undefined])
   })
 
   it('waits half a second for a name server that drops the query, and only once', async () => {
