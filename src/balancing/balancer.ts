@@ -57,6 +57,10 @@ export class Balancer {
     return this.#addresses
   }
 
+  get formerName(): string | undefined {
+    return this.#state.formerName
+  }
+
   /** True if more addresses may come, since a name is being looked up. */
   get isResolving(): boolean {
     return this.#state.isResolving

@@ -63,14 +63,18 @@ export class Balancing {
     const next = balancer ?? this.#createBalancer(upstream)
     this.#byId.set(upstream.id, next)
     this.#byName.set(upstream.name, next)
+    const { formerName } = upstream
+    if (formerName && !this.#byName.has(formerName)) this.#byName.set(formerName, next)
   }
 
   #remove(id: string): void {
     const balancer = this.#byId.get(id)
+    if (!balancer) return
     this.#byId.delete(id)
-    balancer?.wake()
-    // Another upstream may have taken over the name.
-    if (balancer && this.#byName.get(balancer.name) === balancer) this.#byName.delete(balancer.name)
+    balancer.wake()
+    // Another upstream may have taken over a name.
+    for (const name of [balancer.name, balancer.formerName])
+      if (name && this.#byName.get(name) === balancer) this.#byName.delete(name)
   }
 
   #createBalancer(upstream: UpstreamState): Balancer {

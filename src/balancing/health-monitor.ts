@@ -23,8 +23,8 @@ const settleMs = 100
 /** Interval at which the open requests are counted meanwhile. */
 const settlePollMs = 1
 /**
- * Time for which a removed upstream still serves the requests that were matched before its services moved away, and are in their
- * plugins. The write takes that much longer.
+ * Time for which the name of a removed or renamed upstream still serves the requests that were matched before its services moved
+ * away. The write takes that much longer. It can't wait for these requests themselves, since their plugins can take any time.
  */
 const lingerMs = 100
 
@@ -40,7 +40,7 @@ export class HealthMonitor {
   readonly #workers = new Map<number, WorkerPort>()
   /** Removed addresses with open requests, and until when writes wait for them. */
   readonly #leaving = new Map<MonitoredAddress, number>()
-  /** Each resolves when the removed upstreams of one transaction have ended. */
+  /** Each resolves when the names that one transaction has given up are gone. */
   readonly #lingering = new Set<Promise<void>>()
   #lastId = 0
 
@@ -67,10 +67,11 @@ export class HealthMonitor {
       upstream.stop()
       this.#upstreams.delete(upstream.id)
     }
+    const renamed = reroutes ? this.#keepFormerNames(changed) : []
     const set = changed.map((rows) => this.#set(rows))
-    const lingers = reroutes && ended.length > 0
+    const lingers = reroutes && ended.length + renamed.length > 0
     this.#publish(set, lingers ? [] : ended)
-    if (lingers) this.#publishLater(ended)
+    if (lingers) this.#publishLater(renamed, ended)
   }
 
   /**
@@ -121,6 +122,16 @@ export class HealthMonitor {
     }
   }
 
+  /** Returns the upstreams that are about to get another name. */
+  #keepFormerNames(changed: readonly UpstreamRows[]): MonitoredUpstream[] {
+    return changed.flatMap(({ upstream: { id, name } }) => {
+      const known = this.#upstreams.get(String(id))
+      if (!known || known.name === name) return []
+      known.formerName = known.name
+      return known
+    })
+  }
+
   #set(rows: UpstreamRows): MonitoredUpstream {
     const known = this.#upstreams.get(String(rows.upstream.id))
     known?.update(rows)
@@ -147,10 +158,12 @@ export class HealthMonitor {
     }
   }
 
-  #publishLater(ended: readonly MonitoredUpstream[]): void {
+  #publishLater(renamed: readonly MonitoredUpstream[], ended: readonly MonitoredUpstream[]): void {
     const published = this.#options.clock.sleep(lingerMs).then(() => {
       this.#lingering.delete(published)
-      this.#publish([], ended)
+      const remaining = renamed.filter((upstream) => this.#upstreams.get(upstream.id) === upstream)
+      for (const upstream of remaining) upstream.formerName = undefined
+      this.#publish(remaining, ended)
     })
     this.#lingering.add(published)
   }

@@ -81,6 +81,8 @@ export interface AddressReport {
 
 export class MonitoredUpstream {
   readonly id: string
+  /** Workers also find the upstream under this name, for a moment after a transaction has renamed it. */
+  formerName: string | undefined
   readonly #deps: MonitoredUpstreamDeps
   readonly #epoch = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
   /** By the text of the target: what is deleted and made again in one transaction stays. */
@@ -106,6 +108,7 @@ export class MonitoredUpstream {
     return {
       ...{ id: this.id, name: this.#name, epoch: this.#epoch, settings: this.#settings.balancer },
       addresses: addresses.filter(({ weight }) => weight > 0),
+      formerName: this.formerName,
       targets: this.#targets.size,
       isResolving: this.#targets.values().some(({ row, resolved }) => !resolved && row.weight !== 0),
     }

@@ -44,6 +44,8 @@ export interface UpstreamState {
   readonly name: string
   readonly settings: BalancerSettings
   readonly addresses: readonly AddressState[]
+  /** The upstream is also found under this name, unless another one has it. */
+  readonly formerName?: string | undefined
   /** Number of targets, with those that have no address or the weight 0. */
   readonly targets: number
   /** True while the name of a target awaits its first answer from DNS. */

@@ -88,6 +88,32 @@ describe('HealthMonitor', () => {
     expect([balancing.find('a'), target.memory.isGone]).to.deep.equal([undefined, true])
   })
 
+  it('keeps the former name of an upstream that is renamed with its service, until the write has settled', async () => {
+    const balancing = connect(1)
+    update('a', { '10.0.0.1:80': 1 })
+    const upstream = upstreamRow('b', { id: 'a' })
+    monitor.update([{ upstream, targets: targetRows({ '10.0.0.2:80': 1 }), certificate: null }], [], true)
+    const settled = monitor.settle()
+    expect(choose(balancing, 'a').target.address).to.equal('10.0.0.2')
+    clock.advance(100)
+    await settled
+    expect([balancing.find('a'), balancing.find('b')?.name]).to.deep.equal([undefined, 'b'])
+  })
+
+  it('gives a former name to the upstream that has it now', async () => {
+    const balancing = connect(1)
+    for (const name of ['a', 'b']) update(name, {})
+    const swapped = [upstreamRow('b', { id: 'a' }), upstreamRow('a', { id: 'b' })]
+    const changed = swapped.map((upstream) => ({ upstream, targets: [], certificate: null }))
+    monitor.update(changed, [], true)
+    const settled = monitor.settle()
+    const found = () => ['a', 'b'].map((name) => balancing.find(name)?.name)
+    expect(found()).to.deep.equal(['a', 'b'])
+    clock.advance(100)
+    await settled
+    expect(found()).to.deep.equal(['a', 'b'])
+  })
+
   it('keeps an upstream that comes back while its removal settles', async () => {
     const balancing = connect(1)
     update('a', { '10.0.0.1:80': 1 })
