@@ -19,16 +19,20 @@ interface Position {
 
 type Located = Position & { readonly error: ReportedError }
 
+/** No field lies that deep, but the name of an unknown one can have any number of dots. */
+const stepsMax = 50
+
 /**
  * Returns the members of Kong's response that hold the errors.
  * @param isFlat  whether errors of entities go to `flattened_errors` instead of `fields`
  */
 export function errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): JsonObject {
-  const located = locate(rootOf(text), errors)
-  if (!isFlat) return { fields: nest(located) }
+  const root = rootOf(text)
+  const located = locate(root, errors)
+  if (!isFlat) return { fields: nest(root, located) }
   const byEntity = Map.groupBy(located, ({ entity }) => entity)
   const flattened = [...byEntity].flatMap(([entity, own]) => (entity ? [flatten(entity, own)] : []))
-  return { fields: nest(byEntity.get(undefined) ?? []), flattened_errors: flattened }
+  return { fields: nest(root, byEntity.get(undefined) ?? []), flattened_errors: flattened }
 }
 
 function rootOf(text: string): Json {
@@ -66,14 +70,23 @@ function positionIn({ path: outer, entity }: Position, name: string | number, va
   return { path, entity: isListed && typeof name === 'number' && isObject(value) ? { path, value } : entity }
 }
 
-function nest(located: readonly Located[]): JsonObject {
+function nest(root: Json, located: readonly Located[]): JsonObject {
   const fields: Fields = {}
   for (const { path, entity, error } of located) {
-    const steps = error.field?.match(/[^.[\]]+/g)?.map((step) => (/^\d+$/.test(step) ? Number(step) : step))
-    const start = entity?.path ?? (steps ? [] : path)
-    put(fields, [...start, ...(steps ?? ['@entity', 0])], messageOf(error))
+    const names = error.field?.match(/[^.[\]]+/g)?.slice(0, stepsMax)
+    const steps = names ? stepsTo(names, entity?.value ?? root) : ['@entity', 0]
+    const start = entity?.path ?? (names ? [] : path)
+    put(fields, [...start, ...steps], messageOf(error))
   }
   return fields as JsonObject
+}
+
+/** A name of digits is an index only where the file has such an element, since a list is filled up to each index. */
+function stepsTo([name, ...others]: readonly string[], value: Json): Path {
+  if (name === undefined) return []
+  const members = membersOf(value)
+  const step = members.has(Number(name)) ? Number(name) : name
+  return [step, ...stepsTo(others, members.get(step)?.value ?? null)]
 }
 
 function flatten({ path, value }: NonNullable<Position['entity']>, located: readonly Located[]): JsonObject {
@@ -98,16 +111,18 @@ function messageOf({ code, entity, message }: ReportedError): string {
   return code === 'not-supported' ? `${entity}: ${message}` : message
 }
 
-function put(fields: Fields, path: Path, message: string): void {
-  let at = fields
-  for (const [depth, step] of path.entries()) {
-    if (Array.isArray(at)) while (at.length < Number(step)) at.push(null)
-    if (depth === path.length - 1) at[step] ??= message
-    else {
-      // Names come from the file, and one can be `__proto__`.
-      if (!Object.hasOwn(at, step) || typeof at[step] !== 'object' || at[step] === null)
-        setMember(at as Record<string, Json>, String(step), typeof path[depth + 1] === 'number' ? [] : {})
-      at = at[step] as Fields
-    }
+/** The first message for a place stays. Names come from the file, so one can be `__proto__` or `length`. */
+function put(fields: Fields, [step = '', ...others]: Path, message: string): void {
+  if (Array.isArray(fields)) {
+    if (typeof step !== 'number') return
+    while (fields.length < step) fields.push(null)
   }
+  const before = Object.hasOwn(fields, step) ? fields[step] : null
+  const set = (value: Json) => setMember(fields as Record<string, Json>, String(step), value)
+  if (others.length === 0) {
+    if (!before) set(message)
+    return
+  }
+  if (!before || typeof before === 'string') set(typeof others[0] === 'number' ? [] : {})
+  put(fields[step] as Fields, others, message)
 }

@@ -295,6 +295,20 @@ consumers:
       expect({}).to.not.have.property('stray')
     })
 
+    it('report fields whose names are digits, or members of every object or list', async () => {
+      const lines = ['constructor: 1', 'tags: [[]]', 'tags.length.x: 1', 'limits: 1', 'limits.1000: 1']
+      const { body } = await ask('POST', '/config', file + lines.map((line) => `  ${line}\n`).join(''))
+      const tags = ['expected a string, got []']
+      expect(body.fields).to.deep.equal({
+        consumers: [{ constructor: 'unknown field', tags, limits: { 1000: 'unknown field' } }],
+      })
+    })
+
+    it('get 400 for a field whose name has thousands of dots', async () => {
+      const sent = JSON.stringify({ _format_version: '3.0', ['a.'.repeat(20_000)]: 1 })
+      expect((await ask('POST', '/config', sent)).body).to.include({ code: 14 })
+    })
+
     it('get 304 with check_hash, unless someone has changed the gateway', async () => {
       const post = async () =>
         (await fetch(`${admin.origin}/config?check_hash=1`, { method: 'POST', body: file })).status
