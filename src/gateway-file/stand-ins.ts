@@ -6,7 +6,7 @@ import { admits, looksLikePlaceholder } from '../gateway/placeholder-secrets.ts'
 import type { Field } from '../gateway/schema.ts'
 import { printPath } from '../gateway/warnings.ts'
 import { type Entry, labelOf } from './entry.ts'
-import { FileInvalid } from './errors.ts'
+import { type FaultPlace, type FileFault, FileInvalid, ValueDoubtful } from './errors.ts'
 import { type Member, membersOf, placeOf } from './places.ts'
 import type { Report } from './report.ts'
 import { isUnknownTag } from './syntax.ts'
@@ -19,11 +19,18 @@ interface Value {
   readonly isSecret: boolean
 }
 
+/** People also spell passwords with a dollar sign for the S, as in `$ECRET1` or `$uper_secret`. */
+const dollarWord = /^\$\w+$/
+/** Names of variables have several words in capitals, or end with what they hold. */
+const variableName = /^\$[A-Z\d]*_[A-Z\d_]+$|(?:KEY|TOKEN|SECRET|PASS|PASSWORD|_key|_token|_password)$/
+
 /** A wrong text in these fields of plugins lets in whom it should keep out, or shares a cached response. */
 const guardingFields: readonly unknown[] = ['deny', 'trigger', 'vary_headers', 'vary_query_params']
 
 /** A route with a wrong text in these does not match, and a route without its plugins may take the requests. */
 const conditions: readonly unknown[] = ['hosts', 'paths', 'methods', 'headers', 'snis']
+
+const fillIt = 'write $NAME and fill it from the environment with --env or the setting apply_env'
 
 export function checkStandIns(entries: readonly Entry[], report: Report): void {
   const plugins = entries.filter(({ entity }) => entity.name === 'plugins')
@@ -31,30 +38,30 @@ export function checkStandIns(entries: readonly Entry[], report: Report): void {
   for (const entry of entries) {
     const hasPlugins = withPlugins.has(entry) || withPlugins.has(entry.references.get('service'))
     for (const value of suspectValuesOf(entry)) {
-      const [message, hint] = faultOf(entry, value, hasPlugins) ?? []
-      if (message === undefined) continue
       const place = { ...placeOf(value.member), entity: labelOf(entry), field: printPath(value.path) }
-      report.addFault(new FileInvalid(message, place, hint))
+      const fault = isUnknownTag(value.member.tag)
+        ? tagFault(entry, value, hasPlugins, place)
+        : placeholderFault(entry, value.member, place)
+      if (fault) report.addFault(fault)
     }
   }
 }
 
 /** The messages leave out the text, which may be a real secret after all. */
-function faultOf(
-  entry: Entry,
-  value: Value,
-  hasPlugins: boolean,
-): [message: string, hint: string] | undefined {
-  const { tag } = value.member
-  if (!isUnknownTag(tag)) {
-    if (!admits(entry.entity, entry.fields)) return undefined
-    const hint = '--env fills $NAME from the environment; if this is the real secret, write !!str before it'
-    return ['this placeholder was not filled, and would itself be the secret', hint]
-  }
+function placeholderFault(entry: Entry, { value }: Member, place: FaultPlace): FileFault | undefined {
+  if (!admits(entry.entity, entry.fields)) return undefined
+  const text = String(value).trim()
+  if (dollarWord.test(text) && !variableName.test(text))
+    return new ValueDoubtful('this looks like a placeholder, but is itself the secret', place)
+  const hint = `write the secret, or ${fillIt}; if this is the real secret, write !!str before it`
+  return new FileInvalid('this placeholder was not filled, and would itself be the secret', place, hint)
+}
+
+function tagFault(entry: Entry, value: Value, hasPlugins: boolean, place: FaultPlace): FileFault | undefined {
   if (!value.isSecret && !guards(entry, value, hasPlugins)) return undefined
   const effect = value.isSecret ? 'would itself be the secret' : 'could let requests past a plugin'
-  const hint = 'write the value without the tag, or write $NAME and fill it with --env'
-  return [`the tag ${tag} is unknown, and the text after it ${effect}`, hint]
+  const message = `the tag ${value.member.tag} is unknown, and the text after it ${effect}`
+  return new FileInvalid(message, place, `write the value without the tag, or ${fillIt}`)
 }
 
 function guards({ entity }: Entry, { path: [first, second] }: Value, hasPlugins: boolean): boolean {

@@ -168,10 +168,18 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
 
     it('is refused if a placeholder would be a secret', async () => {
       const braced = ['{KEY}', '{key:-none}', '(KEY)'].map((name) => `$${name}`)
-      for (const text of ['$KEY', '$api_key', ...braced, `live-${braced[0]}`, '{{ .Values.key }}', '{{key}}'])
+      for (const text of [
+        '$KEY',
+        '$ANON_KEY',
+        '$api_key',
+        ...braced,
+        `live-${braced[0]}`,
+        '{{ .Values.key }}',
+        '{{key}}',
+      ])
         for (const file of secrets(`"${text}"`))
           expect((await errorsOf(file)).join(), file).to.match(
-            /^kong.yml:\d: .*would itself be the secret \/ --env/,
+            /^kong.yml:\d: .*would itself be the secret \/ .* --env or the setting apply_env; .*!!str/,
           )
     })
 
@@ -180,6 +188,11 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
         for (const file of secrets(text)) await readValid(file)
       for (const file of [...secrets('$KEY'), ...secrets('!ENV $KEY')])
         await readValid(file, { KEY: '$ECRET' }, true)
+    })
+
+    it('gets a warning for a secret that may be a password as well as a variable', async () => {
+      for (const file of ['$ECRET1', '$UPERMAN', '$uper_secret'].flatMap(secrets))
+        expect((await warningsOf(file)).join(), file).to.include('looks like a placeholder')
     })
 
     it('can have a placeholder in a secret that lets nobody in', async () => {
