@@ -105,14 +105,11 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
     ...(format === 'kong' && { _transform: false }),
     ...(format === 'deck' && tags.length > 0 && { _info: { select_tags: [...tags] } }),
   }
-  const doubtful = [...chosen].flatMap(([kind, rows]) => doubtfulSecrets(entities.get(kind) as Entity, rows))
-  return yamlOf({ ...header, ...lists }, new Set(doubtful))
-}
-
-/** Returns the secrets that only look like placeholders. Real placeholders stay unmarked, so that an apply names them. */
-function doubtfulSecrets(entity: Entity, rows: readonly Row[]): string[] {
-  const found = rows.flatMap((row) => findPlaceholderSecrets(entity, row))
-  return found.filter(({ isCertain }) => !isCertain).map(({ text }) => text)
+  // An apply would refuse these secrets without a mark, and a backup has to be restorable.
+  const marked = [...chosen].flatMap(([kind, rows]) =>
+    rows.flatMap((row) => findPlaceholderSecrets(entities.get(kind) as Entity, row)),
+  )
+  return yamlOf({ ...header, ...lists }, new Set(marked.map(({ text }) => text)))
 }
 
 const placeholderStart = '${{'

@@ -2,7 +2,7 @@
 // become a secret or open a guard. Elsewhere such a text only gets a warning, from values.ts.
 import { RecordFaults } from '../gateway/fault.ts'
 import { chooseShape } from '../gateway/gateway.ts'
-import { admits, looksLikePlaceholder } from '../gateway/placeholder-secrets.ts'
+import { admits, isPlaceholder, looksLikePlaceholder } from '../gateway/placeholder-secrets.ts'
 import type { Field } from '../gateway/schema.ts'
 import { printPath } from '../gateway/warnings.ts'
 import { type Entry, labelOf } from './entry.ts'
@@ -48,10 +48,10 @@ export function checkStandIns(entries: readonly Entry[], report: Report): void {
 }
 
 /** The messages leave out the text, which may be a real secret after all. */
-function placeholderFault(entry: Entry, { value }: Member, place: FaultPlace): FileFault | undefined {
+function placeholderFault(entry: Entry, { value, tag }: Member, place: FaultPlace): FileFault | undefined {
   if (!admits(entry.entity, entry.fields)) return undefined
   const text = String(value).trim()
-  if (dollarWord.test(text) && !variableName.test(text))
+  if (tag === '!!str' || (dollarWord.test(text) && !variableName.test(text)))
     return new ValueDoubtful('this looks like a placeholder, but is itself the secret', place)
   const hint = `write the secret, or ${fillIt}; if this is the real secret, write !!str before it`
   return new FileInvalid('this placeholder was not filled, and would itself be the secret', place, hint)
@@ -96,7 +96,8 @@ function partOf(field: Field | undefined, name: string | number): Field | undefi
 }
 
 function isSuspect({ value, tag, isFilled }: Member, isSecret: boolean): boolean {
-  if (isFilled || tag === '!!str') return false
+  if (isFilled) return false
   if (isUnknownTag(tag)) return true
-  return isSecret && typeof value === 'string' && looksLikePlaceholder(value)
+  if (!isSecret || typeof value !== 'string') return false
+  return tag === '!!str' ? isPlaceholder(value) : looksLikePlaceholder(value)
 }

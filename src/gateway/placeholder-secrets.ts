@@ -50,7 +50,7 @@ function findInRecord(
     if (field.fields && isObject(value)) return findInRecord(field.fields, value, path)
     const isSecret = field.encrypted ?? secrets.includes(name)
     if (!isSecret || typeof value !== 'string' || !looksLikePlaceholder(value)) return []
-    return [{ path, text: value, isCertain: matchesAny(certain, value) }]
+    return [{ path, text: value, isCertain: isPlaceholder(value) }]
   })
 }
 
@@ -60,8 +60,12 @@ export function admits(entity: Entity, row: Row): boolean {
   return ('consumer' in entity.fields || entity.name === 'oauth2_tokens') && needsSecret(row)
 }
 
+export function isPlaceholder(text: string): boolean {
+  return matchesAny(certain, text)
+}
+
 export function looksLikePlaceholder(text: string): boolean {
-  return matchesAny(certain, text) || matchesAny(likely, text)
+  return isPlaceholder(text) || matchesAny(likely, text)
 }
 
 function matchesAny(patterns: readonly RegExp[], text: string): boolean {

@@ -97,8 +97,11 @@ describe('an export of a stored secret', () => {
     }
   })
 
-  it('is refused with its line if the secret is a placeholder', async () => {
-    for (const key of placeholders)
-      expect((await readExport(key)).errors.join(), key).match(/^kong.yml:6: .*would itself be the secret$/)
+  it('can be applied with a warning if the secret is a placeholder', async () => {
+    for (const key of placeholders) {
+      const { entries, errors, warnings } = await readExport(key)
+      expect([errors.map(String), entries.at(-1)?.fields.key]).deep.equal([[], key])
+      expect(warnings.join(), key).match(/^kong.yml:6: .*is itself the secret$/)
+    }
   })
 })
