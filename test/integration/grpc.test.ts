@@ -68,6 +68,13 @@ describe('gRPC through the gateway', () => {
       expect((await client.one('one', 'hello')).code).equal(status.UNAVAILABLE)
     })
 
+    it('ends a call with NOT_FOUND if a plugin of its route answers 404', async () => {
+      const route = gateway.add('routes', { paths: ['/test.Echo'] }).id as string
+      const config = { status_code: 404, message: 'No such order' }
+      gateway.add('plugins', { name: 'request-termination', route, enabled: true, config })
+      expect((await client.one('one', 'hello')).code).equal(status.NOT_FOUND)
+    })
+
     it('forwards a unary call, with metadata in both directions', async () => {
       addApi()
       const told = await client.one('one', 'hello', { 'x-answer': 'yes', 'x-asked': 'a' })

@@ -84,7 +84,7 @@ export function isGrpcType(contentType: string | undefined): boolean {
 
 /** @param message  default: the name of the status */
 export function grpcStatus(status: number, message?: string): Record<string, string> {
-  const code = grpcCodes[status] ?? (status < 500 ? 3 : 13)
+  const code = routeCodes[status] ?? (status < 500 ? 3 : 13)
   return {
     'Content-Type': 'application/grpc',
     'grpc-status': String(code),
@@ -93,10 +93,14 @@ export function grpcStatus(status: number, message?: string): Record<string, str
   }
 }
 
+/** A plugin that answers 404 on a route speaks for the service, so the status is `NOT_FOUND`. */
+const routeCodes: typeof grpcCodes = { ...grpcCodes, 404: 5 }
+
 const grpcNames: Readonly<Record<number, string>> = {
   1: 'Canceled',
   3: 'InvalidArgument',
   4: 'DeadlineExceeded',
+  5: 'NotFound',
   6: 'AlreadyExists',
   7: 'PermissionDenied',
   8: 'ResourceExhausted',

@@ -123,6 +123,8 @@ export function badRequest(incoming: IncomingRequest, id: string): GatewayRespon
 }
 
 export function noRouteMatched(incoming: IncomingRequest, id: string): GatewayResponse {
+  // gRPC calls an unknown method `UNIMPLEMENTED`, and clients then try an older one.
+  if (isGrpcRequest(incoming)) return { status: 404, headers: grpcStatus(501) }
   return errorMessage({ status: 404, message: 'no Route matched with those values' }, incoming, id)
 }
 
