@@ -1,5 +1,4 @@
 // Recognizes a request that has passed gateways so often that its service must lead back to them (RFC 9110, 7.6.3).
-import { plainAddress } from './client-address.ts'
 import { headerFlags } from './field-names.ts'
 import type { IncomingRequest } from './request.ts'
 
@@ -10,14 +9,15 @@ const passesMax = 10
 const listCharsMin = 4 * passesMax
 
 /**
- * Routes add the gateway to `Via`. APIs do not, but both add their peer to `X-Forwarded-For`, and in a loop the same
- * peer comes again.
+ * Routes add the gateway to `Via`. APIs do not, but both add an address to `X-Forwarded-For`, and in a loop the same one
+ * comes again. It need not be that of the peer: behind a trusted proxy, APIs add the client's.
  */
-export function isLooping({ headers, remoteAddress }: IncomingRequest): boolean {
+export function isLooping({ headers }: IncomingRequest): boolean {
   for (const field of headers.fields) {
     if ((field.flags & lists) === 0 || field.value.length < listCharsMin) continue
-    const peer = plainAddress(remoteAddress)
-    const passes = field.value.split(',').filter((hop) => hop.trim() === peer || hop.includes(' troop/'))
+    const hops = field.value.split(',').map((hop) => hop.trim())
+    const isVia = (field.flags & headerFlags.via) !== 0
+    const passes = hops.filter((hop) => (isVia ? hop.includes(' troop/') : hop === hops.at(-1)))
     if (passes.length >= passesMax) return true
   }
   return false

@@ -54,6 +54,14 @@ describe('a request that comes back to the gateway', () => {
     })
   }
 
+  it('gets 508 through an API if the gateway trusts its own address', async () => {
+    await one.stop()
+    one = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
+    addApi(one, one.port)
+    const headers = ['Host', 'test', 'X-Forwarded-For', '192.0.2.7']
+    expect((await ask(one.port, '/loop', { headers })).status).equal(508)
+  })
+
   it('is recognized by Via if a proxy in between has replaced X-Forwarded-For', async () => {
     addRoute(one, other.port)
     const via = Array.from({ length: 10 }, () => '1.1 troop/0.2.0, 1.1 nginx').join(', ')
