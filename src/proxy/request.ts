@@ -6,7 +6,7 @@ import type { Headers } from './headers.ts'
 /** A request as received. Never changed. */
 export interface IncomingRequest {
   readonly method: string
-  /** The request target byte for byte, each as one latin1 character, e.g. `/a%2Fb?x=1`. */
+  /** The request target as sent, but with bytes beyond ASCII percent-encoded, e.g. `/a%2Fb?x=1`. */
   readonly target: string
   readonly httpVersion: string
   /** As received, with hop-by-hop fields. */

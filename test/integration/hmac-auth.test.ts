@@ -116,6 +116,17 @@ describe('hmac-auth', () => {
     }
   })
 
+  it('accepts a signed request line with bytes beyond ASCII, and no other target in its place', async () => {
+    const target = Buffer.from('/café?q=é').toString('latin1')
+    const signature = sign(`date: ${date}\nGET ${target} HTTP/1.1`)
+    const headers = { date, authorization: signingHeader('bobs', 'date request-line', signature) }
+    expect(seen(await send(headers, target)).url).equal('/caf%C3%A9?q=%C3%A9')
+    expect((await send(headers, '/caf%C3%A9%3Fq=%C3%A9')).status).equal(403)
+    const session = await connectHttp2(gateway.port, null)
+    const asked = askHttp2(session, { ...headers, ':authority': 'test', ':path': target })
+    expect((await asked.finally(() => session.destroy())).status).equal(200)
+  })
+
   it('accepts a signature in Proxy-Authorization only [contract 211]', async () => {
     const { headers } = seen(await send({ date, 'proxy-authorization': good() }))
     expect(headers).include({ 'proxy-authorization': good() })

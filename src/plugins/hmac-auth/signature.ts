@@ -51,7 +51,17 @@ const form =
 const versions = ['1.1', '2.0', '2', '1.0'] as const
 
 /** Returns true if the request, as it was received, was signed with `secret`. */
-export function isSignedWith(secret: string, signed: Signed, incoming: PluginRequest['incoming']): boolean {
+export function isSignedWith(secret: string, signed: Signed, incoming: Incoming): boolean {
+  if (verifies(secret, signed, incoming)) return true
+  // The gateway percent-encodes bytes beyond ASCII on arrival, and the client has signed them as it sent them.
+  const { method, target, headers } = incoming
+  const sent = target.replace(/%[89A-F][\dA-F]/g, (code) => String.fromCharCode(Number(`0x${code.slice(1)}`)))
+  return sent !== target && verifies(secret, signed, { method, target: sent, headers })
+}
+
+type Incoming = Pick<PluginRequest['incoming'], 'method' | 'target' | 'headers'>
+
+function verifies(secret: string, signed: Signed, incoming: Incoming): boolean {
   const given = Buffer.from(signed.signature, 'base64')
   const digest = digests[(signed.algorithm ?? 'hmac-sha1') as keyof typeof digests]
   const values = signedValues(incoming, signed)
@@ -65,10 +75,7 @@ export function isSignedWith(secret: string, signed: Signed, incoming: PluginReq
  * Returns the value of each named header as received, repeated fields joined, undefined for missing ones. If
  * `request-line` names no header, the request line without its version comes last.
  */
-function signedValues(
-  incoming: PluginRequest['incoming'],
-  { headers: names, algorithm }: Signed,
-): (string | undefined)[] {
+function signedValues(incoming: Incoming, { headers: names, algorithm }: Signed): (string | undefined)[] {
   const { method, target, headers } = incoming
   const all = names.length > namesMax ? headers.toObject() : undefined
   const values = names.map((name) => {
