@@ -78,7 +78,8 @@ function unfoldGroups(source: string): string {
 function repeat({ text, steps }: Piece, count: string): Piece {
   const [least = 0, most = least] = (count.match(/\d+/g) ?? []).map(Number)
   const isOpen = count.includes(',}')
-  const total = steps * (isOpen ? least + 1 : most)
+  // A piece without steps, such as `(a){0}`, still has a text that would be written out.
+  const total = Math.max(steps, 1) * (isOpen ? least + 1 : most)
   if (most < least || total > stepsMax) throw new SyntaxError('repeats too much')
   if (!text.startsWith('(?:')) return { text: text + count, steps: total }
   const rest = isOpen ? `${text}*` : `${text}?`.repeat(most - least)

@@ -30,6 +30,10 @@ describe('compileAgentPattern', () => {
     expect(compileAgentPattern('^(a{1,40}){30}b')('a'.repeat(1000))).equal(false)
   })
 
+  it('does not write out a large count of an empty group', () => {
+    expect(() => compileAgentPattern('(a){0}{5000}')).throw('error parsing regexp')
+  })
+
   it('refuses malformed patterns, and those that were too large for 0.1.0 as well', () => {
     for (const source of ['((a{100}){100}){100}', '(a{50}){50}', '(a{40}){30})', '(a{40}){30}(?=b)'])
       expect(() => compileAgentPattern(source), source).throw('error parsing regexp')
