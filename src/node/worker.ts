@@ -127,6 +127,7 @@ class ProxyWorker implements WorkerMethods {
       ...inboundOptions,
       tls: {
         ...{ pair: proxy.pair, contextFor, ticketKeys },
+        needsHellos: () => this.#gateway?.needsHellos() ?? false,
         handshakeTimeoutMs: config['proxy.tls_handshake_timeout'],
       },
     })

@@ -71,6 +71,8 @@ export interface ProxyOptions {
 export interface Gateway {
   readonly handle: RequestHandler
   readonly contextFor: ContextFor
+  /** True while the configuration needs the hellos of TLS clients. */
+  readonly needsHellos: () => boolean
   /** Says what would be done with a request, without doing it. */
   readonly explain: (request: ExplainedRequest) => Promise<RequestExplanation>
   /** For requests that never reach `handle`. */
@@ -134,6 +136,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     },
     refusalPage: (reason) => routing.wording.refusalPage(reason),
     contextFor: (serverName) => certificates.contextFor(serverName),
+    needsHellos: () => options.routes.needsHellos,
     explain: (request) =>
       explainRequest(
         {

@@ -120,10 +120,10 @@ export class DataPlane {
       ...{ limits: options.limits ?? {}, graceMs: options.graceMs ?? 1000 },
       ...{ fastLane: options.fastLane ?? true, http2: options.http2 ?? true },
     }
-    const { contextFor } = this.gateway
+    const { contextFor, needsHellos } = this.gateway
     this.inbound = new HttpInbound(inboundOptions)
     this.tlsInbound =
-      options.tls && new HttpInbound({ ...inboundOptions, tls: { contextFor, ...options.tls } })
+      options.tls && new HttpInbound({ ...inboundOptions, tls: { contextFor, needsHellos, ...options.tls } })
   }
 
   async start(): Promise<this> {

@@ -3,12 +3,15 @@ import { once } from 'node:events'
 import http2 from 'node:http2'
 import https from 'node:https'
 import type { AddressInfo } from 'node:net'
+import { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import tls, { type ConnectionOptions } from 'node:tls'
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
 import { caCertificates } from '../../src/gateway/entities/ca-certificates.ts'
 import { certificates } from '../../src/gateway/entities/certificates.ts'
 import { findWarnings } from '../../src/gateway/warnings.ts'
+import { ProxyCounters } from '../../src/proxy/proxy-counters.ts'
 import {
   certificate,
   certificateKey,
@@ -21,7 +24,8 @@ import {
 } from '../support/certificate.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
-import { ask, connectTls } from '../support/raw-http.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+import { ask, connect, connectTls, exchange } from '../support/raw-http.ts'
 
 const rsa = { cert: rsaCertificate, key: rsaCertificateKey }
 const ecdsa = { cert: sitesCertificate, key: sitesCertificateKey }
@@ -71,6 +75,81 @@ describe('stored certificates', () => {
       expect(await nameFor({})).equal(otherName)
     })
   }
+
+  describe('the first bytes of a client', () => {
+    const both = { ...rsa, cert_alt: ecdsa.cert, key_alt: ecdsa.key }
+    const onlyRsa = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' } as const
+    const count = (counter: 'accepted' | 'active' | 'handshakesFailed') =>
+      new ProxyCounters(gateway.counters).get(counter)
+    let clock: ManualClock
+    beforeEach(async () => {
+      await gateway.stop()
+      clock = new ManualClock()
+      gateway = await new TestGateway({ clock }).start()
+    })
+
+    /** Returns a connection that sends each write in pieces of 10 bytes. */
+    async function trickling(): Promise<Duplex> {
+      const socket = (await connect(gateway.tlsPort)).setNoDelay()
+      async function send(bytes: Buffer): Promise<void> {
+        for (let at = 0; at < bytes.length; at += 10) {
+          socket.write(bytes.subarray(at, at + 10))
+          await setImmediate()
+        }
+      }
+      const stream = new Duplex({ read() {}, write: (bytes, _, done) => send(bytes).then(() => done()) })
+      socket.on('data', (bytes) => stream.push(bytes)).on('error', () => {})
+      socket.on('close', () => stream.push(null))
+      return stream.on('close', () => socket.destroy())
+    }
+
+    /** The gateway sets a timer while it waits for the first bytes. */
+    async function isAwaited(): Promise<boolean> {
+      const [timers, accepted] = [clock.pending, count('accepted')]
+      const socket = await connect(gateway.tlsPort)
+      await until(() => count('accepted') > accepted)
+      const hasTimer = clock.pending > timers
+      socket.destroy()
+      await until(() => count('active') === 0)
+      return hasTimer
+    }
+
+    it('are left to node:tls while no certificate has cert_alt and no route has snis', async () => {
+      const id = serve(rsa)
+      expect(await isAwaited()).equal(false)
+      gateway.add('certificates', { ...both, id })
+      expect(await isAwaited()).equal(true)
+      gateway.add('certificates', { ...rsa, id })
+      expect(await isAwaited()).equal(false)
+    })
+
+    it('may arrive in pieces, also with a post-quantum key share', async () => {
+      serve(both)
+      expect(await nameFor({ ...onlyRsa, socket: await trickling() })).equal('rsa')
+      expect(await nameFor({ ecdhCurve: 'X25519MLKEM768', socket: await trickling() })).equal('shop.example')
+    })
+
+    it('may resume a session', async () => {
+      serve(both)
+      const options = { ...onlyRsa, servername: 'shop.example', rejectUnauthorized: false }
+      const first = await connectTls(gateway.tlsPort, options)
+      const second = await connectTls(gateway.tlsPort, { ...options, session: first.getSession() })
+      expect(second.isSessionReused()).equal(true)
+      for (const socket of [first, second]) socket.destroy()
+    })
+
+    it('end the connection if they are malformed or late', async () => {
+      serve(both)
+      for (const bytes of ['GET / HTTP/1.1\r\n\r\n', `\x16\x03\x01\x00\x40${'\xff'.repeat(64)}`])
+        await exchange(gateway.tlsPort, bytes)
+      const socket = await connect(gateway.tlsPort)
+      await until(() => count('accepted') === 3)
+      clock.advance(10_000)
+      await once(socket.resume(), 'close')
+      await until(() => count('active') === 0)
+      expect(count('handshakesFailed')).equal(3)
+    })
+  })
 
   it('warns of a certificate or an authority that TLS refuses, with the reason', () => {
     const warnings = findWarnings(

@@ -14,11 +14,15 @@ import type { Clock } from '../../base/clock.ts'
 /** The first bytes of connections whose handshake is under way. */
 const hellos = new WeakMap<Socket, Buffer>()
 
+/** A hello with post-quantum key shares has about 2,000 bytes, and the server name can come after them. */
+const peekedBytesMax = 4096
+
 /**
  * Makes the server start each handshake after a look at the first bytes. A client that sends none is reported as
  * `tlsClientError`, as node:tls does.
+ * @param isNeeded  while it returns false, connections go straight to node:tls
  */
-export function peekAtHellos(server: Server, clock: Clock, timeoutMs: number): void {
+export function peekAtHellos(server: Server, isNeeded: () => boolean, clock: Clock, timeoutMs: number): void {
   const [startHandshake] = server.listeners('connection') as [(socket: Socket) => void]
   server.removeListener('connection', startHandshake)
   server.on('secureConnection', (socket) => {
@@ -28,6 +32,10 @@ export function peekAtHellos(server: Server, clock: Clock, timeoutMs: number): v
       socket.servername = serverNameOf(hello) ?? false
   })
   server.on('connection', (socket: Socket) => {
+    if (!isNeeded()) {
+      startHandshake.call(server, socket)
+      return
+    }
     const start = (hello: Buffer) => {
       hellos.set(socket, hello)
       startHandshake.call(server, socket)
@@ -42,16 +50,27 @@ function peek(socket: Socket, clock: Clock, timeoutMs: number): Promise<Buffer> 
   const fail = (code: string, message: string) => reject(Object.assign(new Error(message), { code }))
   const timer = clock.after(timeoutMs, () => fail('ERR_TLS_HANDSHAKE_TIMEOUT', 'TLS handshake timeout'))
   const onClose = () => fail('ECONNRESET', 'socket hang up')
-  const onData = (bytes: Buffer) => {
-    socket.pause().unshift(bytes)
+  let bytes = Buffer.alloc(0)
+  const onData = (chunk: Buffer) => {
+    bytes = Buffer.concat([bytes, chunk])
+    if (!isEnough(bytes)) return
+    socket.off('data', onData).pause().unshift(bytes)
     resolve(bytes)
   }
-  socket.once('data', onData).on('error', reject).on('end', onClose).on('close', onClose)
+  socket.on('data', onData).on('error', reject).on('end', onClose).on('close', onClose)
   return promise.finally(() => {
     timer.cancel()
     socket.off('error', reject).off('end', onClose).off('close', onClose)
   })
 }
+
+/** Bytes that begin no handshake record are left to node:tls at once. */
+function isEnough(bytes: Buffer): boolean {
+  if (bytes[0] !== handshakeRecord) return true
+  return bytes.length >= 5 && bytes.length >= Math.min(5 + bytes.readUInt16BE(3), peekedBytesMax)
+}
+
+const handshakeRecord = 22
 
 /** What a client offers for the server's authentication. An empty list is unknown, and rules nothing out. */
 export interface ClientOffer {
@@ -71,7 +90,7 @@ export function offerOf(socket: TLSSocket): ClientOffer {
   }
 }
 
-/** node:tls has no documented way from a TLS socket to its TCP socket. */
+/** node:tls has no documented way from a TLS socket to its TCP socket. Without this one, the hello is unknown. */
 function parentOf(socket: TLSSocket): Socket {
   return (socket as unknown as { readonly _parent: Socket })._parent
 }

@@ -23,9 +23,11 @@ export interface TlsOptions {
   readonly pair: KeyPair
   /** Default: `pair` for all names. Not called for clients without a server name. */
   readonly contextFor?: ContextFor
+  /** True while the first bytes of clients have to be read (client-hello.ts). Default: never. */
+  readonly needsHellos?: () => boolean
   /** 48 random bytes. Threads that share them resume each other's sessions. Default: the thread's own. */
   readonly ticketKeys?: Buffer
-  /** For the first bytes of a connection, and again for the rest of its handshake. Default 10,000. */
+  /** For the handshake. If the first bytes are read, they get as much time again. Default 10,000. */
   readonly handshakeTimeoutMs?: number
   /** Offers HTTP/2 to clients. Default true. */
   readonly http2?: boolean
@@ -34,7 +36,7 @@ export interface TlsOptions {
 /** The port is not open yet. */
 export function createTlsServer(
   http: https.ServerOptions,
-  { pair, contextFor, ticketKeys, handshakeTimeoutMs = 10_000, http2 = true }: TlsOptions,
+  { pair, contextFor, needsHellos, ticketKeys, handshakeTimeoutMs = 10_000, http2 = true }: TlsOptions,
   clock: Clock,
 ): Server {
   const server = https.createServer({
@@ -48,7 +50,7 @@ export function createTlsServer(
   })
   // The default listener answers a failed handshake as a bad request.
   server.removeAllListeners('tlsClientError')
-  if (contextFor) peekAtHellos(server, clock, handshakeTimeoutMs)
+  if (needsHellos) peekAtHellos(server, needsHellos, clock, handshakeTimeoutMs)
   return server
 }
 
@@ -80,7 +82,7 @@ function sniCallback(contextFor: ContextFor): https.ServerOptions['SNICallback']
   return function (this: TLSSocket, serverName, done) {
     const serve = (context: ServerContext | undefined) => done(null, context && chooseFor(this, context))
     const found = contextFor(serverName)
-    if (found instanceof Promise) found.then(serve, done)
+    if (found instanceof Promise) found.then(serve).catch(done)
     else serve(found)
   }
 }

@@ -25,7 +25,7 @@ export class RouteTables {
   readonly #logger: Pick<Logger, 'warn'> | undefined
   #revision = 0
   readonly #services = this.#follow(() => new RowTable())
-  readonly #certificates = this.#follow(() => new RowTable())
+  readonly #certificates = this.#follow(() => new CertificateTable())
   readonly #authorities = this.#follow(() => new RowTable())
   readonly #vaults = this.#follow(() => new Vaults(() => this.#logger))
   readonly #routes = this.#follow(
@@ -69,6 +69,11 @@ export class RouteTables {
 
   get serverNames(): ServerNames {
     return this.#serverNames.table
+  }
+
+  /** True if a certificate has `cert_alt` or a route has `snis`. Both need the hellos of TLS clients. */
+  get needsHellos(): boolean {
+    return this.#certificates.table.withAlternative.size > 0 || this.routes.hasServerNames
   }
 
   service(id: Row[string] | undefined): Row | null {
@@ -156,5 +161,21 @@ class RowTable implements Table {
 
   remove(id: string): void {
     this.#rows.delete(id)
+  }
+}
+
+class CertificateTable extends RowTable {
+  /** The ids of the rows that have `cert_alt`. */
+  readonly withAlternative = new Set<string>()
+
+  override insert(row: Row): void {
+    super.insert(row)
+    if (row.cert_alt) this.withAlternative.add(row.id as string)
+    else this.withAlternative.delete(row.id as string)
+  }
+
+  override remove(id: string): void {
+    super.remove(id)
+    this.withAlternative.delete(id)
   }
 }
