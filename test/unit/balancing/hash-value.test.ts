@@ -9,7 +9,14 @@ describe('the hashed value of a request', () => {
   const request: HashedRequest = {
     ...{ consumer: null, credential: null, clientAddress: '10.1.1.1' },
     incoming: { headers, target: '/a%2Fb/c?x=2&flag&x=%31&empty=' },
-    headers: Headers.from(['X-Session', 'changed', 'X-Consumer-Username', 'kim']),
+    headers: Headers.from([
+      'X-Session',
+      'changed',
+      'X-Consumer-Username',
+      'kim',
+      'Cookie',
+      'sid=changed; added=4',
+    ]),
     query: 'x=changed&added=3',
     captures: { 0: '/a', user: 'kim' },
   }
@@ -22,6 +29,7 @@ describe('the hashed value of a request', () => {
     ['header whose hyphen is written as `_`', 'a, b', { hash_on: 'header', hash_on_header: 'x_session' }],
     ['header that a plugin has added', 'kim', { hash_on: 'header', hash_on_header: 'X-Consumer-Username' }],
     ['argument that a plugin has added', '3', { hash_on: 'query_arg', hash_on_query_arg: 'added' }],
+    ['cookie that a plugin has added', '4', { hash_on: 'cookie', hash_on_cookie: 'added' }],
     ['cookie', 'abc', { hash_on: 'cookie', hash_on_cookie: 'sid' }],
     ['decoded path', '/a/b/c', { hash_on: 'path' }],
     ['argument with several values', '1,2', { hash_on: 'query_arg', hash_on_query_arg: 'x' }],
