@@ -19,6 +19,11 @@ export class DatastoreError extends TroopError {
   }
 }
 
+/** Whether a statement had a character that the encoding of the database lacks. */
+export function isUntranslatable(error: unknown): boolean {
+  return error instanceof DatastoreError && error.sqlState === '22P05'
+}
+
 /** The connection ended after COMMIT was sent, so the write may or may not have happened. */
 export class OutcomeUnknown extends TroopError {
   constructor(cause: unknown) {

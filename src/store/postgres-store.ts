@@ -6,6 +6,7 @@ import type { Row } from '../base/json.ts'
 import { silentLogger } from '../base/logger.ts'
 import type { Stamped } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
+import { isUntranslatable } from '../database/errors.ts'
 import type { Tables } from '../database/tables.ts'
 import type { Entity, Lookup } from '../entities/define.ts'
 import { toRefusal } from './constraints.ts'
@@ -27,6 +28,8 @@ import { scanStamped } from './table-scan.ts'
 /** For the read replica. */
 type Watch = Pick<ReplicaDeps, 'clock' | 'logger'>
 
+type Key = readonly (string | null)[]
+
 export class PostgresStore extends PostgresReader implements Store {
   readonly #database: Database
   readonly #replica: Replica
@@ -40,12 +43,11 @@ export class PostgresStore extends PostgresReader implements Store {
   async find(
     entity: Entity,
     lookup: Lookup,
-    keys: readonly (readonly (string | null)[])[],
+    keys: readonly Key[],
     source: 'primary' | 'replica',
   ): Promise<Stamped<readonly Row[]>> {
-    const where = hasAnyKey(lookup, keys)
-    if (source === 'primary') return readStamped(this.#database.primary, entity.name, where)
-    return this.#replica.read((connections) => readStamped(connections, entity.name, where))
+    const read = (db: Kysely<Tables>) => readUnderKeys(db, entity, lookup, keys)
+    return source === 'primary' ? read(this.#database.primary) : this.#replica.read(read)
   }
 
   scan(entities: readonly Entity[], take: TakeRows): Promise<Stamped<number>> {
@@ -75,13 +77,40 @@ export class PostgresStore extends PostgresReader implements Store {
   }
 }
 
+/** Clients choose the keys. No row has one with a character that the encoding of the database lacks. */
+async function readUnderKeys(
+  db: Kysely<Tables>,
+  { name }: Entity,
+  lookup: Lookup,
+  keys: readonly Key[],
+): Promise<Stamped<readonly Row[]>> {
+  try {
+    return await readStamped(db, name, hasAnyKey(lookup, keys))
+  } catch (error) {
+    if (!isUntranslatable(error)) throw error
+    const possible: Key[] = []
+    for (const key of keys) if (await fitsEncoding(db, key)) possible.push(key)
+    return readStamped(db, name, hasAnyKey(lookup, possible))
+  }
+}
+
+async function fitsEncoding(db: Kysely<Tables>, key: Key): Promise<boolean> {
+  try {
+    await sql`select ${key.join()}::text`.execute(db)
+    return true
+  } catch (error) {
+    if (isUntranslatable(error)) return false
+    throw error
+  }
+}
+
 /** Returns a condition for rows under one of the keys. */
-function hasAnyKey(lookup: Lookup, keys: readonly (readonly (string | null)[])[]): RawBuilder<unknown> {
+function hasAnyKey(lookup: Lookup, keys: readonly Key[]): RawBuilder<unknown> {
   const everywhere = keys.length > 0 && lookup.everywhere ? [lookup.by.map(() => null)] : []
   const conditions = [...keys, ...everywhere].map((values) => sql`(${hasValues(filterOf(lookup, values))})`)
   return conditions.length > 0 ? sql.join(conditions, sql` or `) : sql`false`
 }
 
-function filterOf(lookup: Lookup, values: readonly (string | null)[]): Filter {
+function filterOf(lookup: Lookup, values: Key): Filter {
   return Object.fromEntries(lookup.by.map((column, i) => [column, values[i] ?? null]))
 }

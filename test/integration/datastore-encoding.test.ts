@@ -4,6 +4,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import type { LogFields } from '../../src/base/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/database/database.ts'
+import { consumer } from '../../src/entities/consumer.ts'
 import { migrateDatastore } from '../../src/node/datastore.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { startAdmin, type TestAdmin } from '../support/admin.ts'
@@ -45,6 +46,18 @@ describe('a database in LATIN1', () => {
   it('gets a warning at the start, which one in UTF8 does not', async () => {
     expect(await migrate(latin1)).to.deep.equal(['LATIN1'])
     expect(await migrate(utf8)).to.deep.equal([])
+  })
+
+  it("finds no row under a client's key that it cannot store, and still those under other keys", async () => {
+    const { id } = (await admin.json('POST', '/consumers', { username: 'René' })).body
+    const byName = { prefix: 'names', by: ['username'] }
+    const find = async (...names: string[]) => {
+      const keys = names.map((name) => [name])
+      const { value } = await new PostgresStore(database).find(consumer, byName, keys, 'primary')
+      return value.map((row) => row.id)
+    }
+    expect(await find('東京')).to.deep.equal([])
+    expect(await find('東京', 'René')).to.deep.equal([id])
   })
 
   it('stores the characters that it has, and refuses others with its encoding', async () => {
