@@ -43,10 +43,10 @@ export function findConfigFault(
   filled: JsonObject,
   canRefuse: boolean,
 ): ConfigFault | undefined {
-  const reason = plugin.checkStored?.(filled)
-  if (reason !== undefined) return { reason, closes: true }
+  const refusal = plugin.checkStored?.(filled)
   // A guard without its secret might accept an empty one, or the text of the reference.
   const secret = findUnusableSetting(plugin.schema?.fields.config?.fields ?? plugin.config, complete, filled)
-  const closes = canRefuse && filled.fault_tolerant === undefined
-  return secret && { reason: `${secret.field} ${secret.reason}`, closes }
+  const reason = secret ? `${secret.field} ${secret.reason}` : refusal
+  if (reason === undefined) return undefined
+  return { reason, closes: refusal !== undefined || (canRefuse && filled.fault_tolerant === undefined) }
 }

@@ -5,6 +5,7 @@ import { gatewayTables } from '../../src/gateway/stored.ts'
 import { describeWarning, findWarnings } from '../../src/gateway/warnings.ts'
 import { session } from '../../src/plugins/session/session.ts'
 import { heldBytesMaxDefault } from '../../src/proxy/buffered-body.ts'
+import { completeConfig, findConfigFault } from '../../src/proxy/stored-config.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
@@ -104,6 +105,16 @@ describe('session', () => {
       config: { ...(plugin.config as JsonObject), secret: '<random>' },
     })
     expect((await get('/?apikey=bob')).status).to.be.at.least(500)
+  })
+
+  it('is named as a problem of the node if its stored secret is the placeholder or null', () => {
+    for (const secret of ['<random>', null]) {
+      const config = completeConfig(session, { secret })
+      expect(findConfigFault(session, config, config, true)).to.deep.equal({
+        reason: 'secret is missing, or is the placeholder of the schema',
+        closes: true,
+      })
+    }
   })
 
   it('ends a session that is not used, and keeps one that is', async () => {

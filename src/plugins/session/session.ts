@@ -11,6 +11,9 @@ export const session = definePlugin({
   name: 'session',
   priority: 1900,
   foresees: true,
+  // A stored placeholder arrives here as null.
+  checkStored: ({ secret }) =>
+    secret ? undefined : 'secret is missing, or is the placeholder of the schema',
   schema: {
     fields: {
       ...{ ...forAllProtocols, ...notForConsumers },
