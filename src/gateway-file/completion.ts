@@ -7,6 +7,7 @@ import { Fault, RecordFaults } from '../gateway/fault.ts'
 import { integer } from '../gateway/fields.ts'
 import { normalizePath } from '../gateway/formats.ts'
 import { chooseShape, type GatewayModel } from '../gateway/gateway.ts'
+import { isPlaceholder } from '../gateway/row.ts'
 import type { Entity, Field, Fields } from '../gateway/schema.ts'
 import { describeOutside, type Entry, foreignFields, labelOf, type Outside } from './entry.ts'
 import { NotInFile } from './errors.ts'
@@ -157,9 +158,10 @@ function checkHash({ isHashed }: Header, { hashed }: Entity, row: JsonObject): R
 /** Leaves out references, and what the gateway has made because it was not given. */
 function withoutGenerated(fields: Fields, row: JsonObject, given: JsonObject): JsonObject {
   return mapObject(row, (value, name) => {
-    const { auto, reference, fields: inner } = fields[name] as Field
+    const field = fields[name] as Field
+    const { auto, reference, fields: inner } = field
     const own = given[name] ?? null
-    if (reference !== undefined || (auto && own === null)) return undefined
+    if (reference !== undefined || (auto && own === null) || isPlaceholder(field, own)) return undefined
     return inner && isObject(value) ? withoutGenerated(inner, value, isObject(own) ? own : {}) : value
   })
 }

@@ -78,8 +78,18 @@ export function fillRow(fields: Fields, input: JsonObject, generate: Generate): 
 }
 
 /** The default of a generated field only stands for its value. Tools send it back, and it must not become a secret. */
-function isPlaceholder(field: Field, given: Json | undefined): boolean {
+export function isPlaceholder(field: Field, given: Json | undefined): boolean {
   return field.auto === true && given !== undefined && given === field.default
+}
+
+/** Returns the values that a row has for fields whose default is a placeholder, records within records included. */
+export function valuesBehindPlaceholders(fields: Fields, row: Row): (readonly [Field, Json])[] {
+  return Object.entries(fields).flatMap(([name, field]) => {
+    const value = row[name] ?? null
+    if (field.fields && isObject(value)) return valuesBehindPlaceholders(field.fields, value)
+    const hasPlaceholder = isPlaceholder(field, field.default)
+    return hasPlaceholder && value !== null && value !== field.default ? [[field, value] as const] : []
+  })
 }
 
 /** Null is a value, which defaults leave alone. Only ids and times are never null. */

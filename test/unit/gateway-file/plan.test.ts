@@ -130,6 +130,19 @@ describe('plan', () => {
     expect(planChanges({ ...options, stored: new Map([['plugins', [row]]]) }).changes).deep.equal([])
   })
 
+  it("keeps a session's secret if the file has the placeholder of the schema", async () => {
+    const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
+    const plugins = [{ name: 'session', config: { secret: '<random>' } }]
+    const bytes = Buffer.from(JSON.stringify({ _format_version: '3.0', plugins }))
+    const changesOf = async (stored: StoredRows) => {
+      const { entries } = await readGateway([{ name: 'kong.json', bytes }], { model, environment: {} })
+      return planChanges({ ...model, entries, stored, scope: {}, nowMs: 1e12, random: systemRandom }).changes
+    }
+    const row = (await changesOf(new Map()))[0]?.after as Row
+    expect((row.config as JsonObject).secret).match(/^[0-9a-f]{32}$/)
+    expect(await changesOf(new Map([['plugins', [row]]]))).deep.equal([])
+  })
+
   it('gives equal plugins different secrets', async () => {
     const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
     const services = ['a', 'b'].map((name) => ({ name, host: 'a.test', plugins: [{ name: 'session' }] }))
