@@ -150,7 +150,7 @@ export function keyField({ entity, parent }: Place): string | undefined {
   return parent ? (entity.keyWithin ?? entity.key) : entity.key
 }
 
-function scopeOf({ parent }: Place): Filter {
+export function scopeOf({ parent }: Place): Filter {
   return parent ? { [parent.field]: parent.id } : {}
 }
 

@@ -4,12 +4,13 @@ import type { Json, JsonObject, Row } from '../base/json.ts'
 import { isUuid } from '../entities/uuid.ts'
 import { invalidOption, schemaViolation } from '../gateway/errors.ts'
 import { Fault, RecordFaults } from '../gateway/fault.ts'
+import type { Write } from '../gateway/gateway.ts'
 import type { Entity } from '../gateway/schema.ts'
 import type { Hashes } from '../gateway/secret-hasher.ts'
 import { toStored } from '../gateway/stored.ts'
 import type { Warning } from '../gateway/warnings.ts'
 import type { Filter, StoreTransaction } from '../store/store.ts'
-import { EntityReader, idOf, keyField, type ModelContext, type Place } from './entity-reader.ts'
+import { EntityReader, idOf, keyField, type ModelContext, type Place, scopeOf } from './entity-reader.ts'
 import { refuse, requireValid, violation } from './refusal.ts'
 
 /** The body of a request. */
@@ -74,14 +75,14 @@ export class EntityWriter extends EntityReader {
   }
 
   /**
-   * Returns which row a PUT means, and its input with the key. An id finds its row under any parent, and so moves it:
-   * decK renames a consumer by putting its credentials under a new one. A name does not, as it can be equal by accident.
+   * Returns which row a PUT means, and its input with the key. decK renames a consumer by putting its credentials under
+   * a new one, so an id finds its row under any parent if the body confirms the move. A wrong path alone moves nothing.
    */
   async #address(place: Place, key: string, input: JsonObject) {
     const id = key.toLowerCase()
     const isId = hasOwnKey(place, key, input) ? isUuid(id) : await this.isId(place, key)
-    if (isId) return { where: { id }, input: { ...input, id } }
-    return { where: await this.whereName(place, key), input: withName(place, key, input) }
+    if (!isId) return { where: await this.whereName(place, key), input: withName(place, key, input) }
+    return { where: namesParent(place, input) ? { id } : { ...scopeOf(place), id }, input: { ...input, id } }
   }
 
   async #update(place: Place, where: Filter | null, given: Input, isPatch: boolean): Promise<Row | null> {
@@ -94,8 +95,8 @@ export class EntityWriter extends EntityReader {
       this.#precondition(this.show(entity, old))
       const id = old.id as string
       const prepared = isPatch
-        ? await this.#prepare(place, given, old)
-        : await this.#prepare(place, { ...given, input: { ...given.input, id } })
+        ? await this.#prepare(place, given, { old: takeTtl(entity, old)[0] })
+        : await this.#prepare(place, { ...given, input: { ...given.input, id } }, { replaced: old })
       row = await this.#hide(entity, prepared, old, given)
       const stored = toStored(entity, row, this.context.clock.now())
       // A PATCH without a `ttl` leaves the end as it is.
@@ -114,10 +115,13 @@ export class EntityWriter extends EntityReader {
     if (row && this.isExpired(row)) await this.#rows.remove(this.table(entity), { id: row.id as string })
   }
 
-  async #prepare({ entity, parent }: Place, { input, isForm }: Input, old?: Row): Promise<Row> {
+  async #prepare(
+    { entity, parent }: Place,
+    { input, isForm }: Input,
+    before: Pick<Write, 'old' | 'replaced'> = {},
+  ): Promise<Row> {
     const [fields, ttl] = takeTtl(entity, parent ? { ...input, [parent.field]: { id: parent.id } } : input)
-    const before = old && takeTtl(entity, old)[0]
-    const write = { input: fields, isForm, ...(before && { old: before }) }
+    const write = { input: fields, isForm, ...before }
     const { row, warnings } = requireValid(await this.context.model.prepare(entity, write, this), entity)
     this.warnings.push(...warnings)
     return ttl === undefined ? row : { ...row, ttl: parseTtl(isForm ? Number(ttl) : ttl) }
@@ -172,10 +176,14 @@ async function explained<T>(entity: Entity, written: Promise<T>): Promise<T> {
   }
 }
 
-/** Whether a body has an id, or another name than `key`. It then does not mean a row that merely has a UUID as its name. */
+function namesParent({ parent }: Place, input: JsonObject): boolean {
+  return parent !== undefined && idOf(input[parent.field]) === parent.id
+}
+
+/** Whether a body has `key` as its id, or no id and another name. It then does not mean a row whose name is `key`. */
 function hasOwnKey(place: Place, key: string, input: JsonObject): boolean {
-  const name = input[keyField(place) ?? 'id'] ?? key
-  return input.id != null || name !== key
+  if (typeof input.id === 'string') return input.id.toLowerCase() === key.toLowerCase()
+  return (input[keyField(place) ?? 'id'] ?? key) !== key
 }
 
 /** The name in the path wins over the body. A name of a certificate joins those that are given. */

@@ -12,7 +12,7 @@ import { vaultTypes } from './entities/vaults.ts'
 import { Fault, RecordFaults } from './fault.ts'
 import { resolveReferences } from './reference-resolution.ts'
 import type { References } from './references.ts'
-import { convertForm, fillRow, mergeRow } from './row.ts'
+import { convertForm, fillRow, type Generate, mergeRow, valuesBehindPlaceholders } from './row.ts'
 import type { Entity, Field, Shape } from './schema.ts'
 import { SecretHasher } from './secret-hasher.ts'
 import { findWarnings, type Warning } from './warnings.ts'
@@ -23,6 +23,8 @@ export interface Write {
   readonly isForm?: boolean
   /** The row that PATCH changes, with all its fields. Absent for POST and PUT, which make a whole row. */
   readonly old?: Row
+  /** The row that PUT replaces. */
+  readonly replaced?: Row
 }
 
 export type Prepared =
@@ -70,7 +72,11 @@ export class GatewayModel {
    * Checks and completes a write: each pass relies on those before it.
    * @param references  none to check the input alone, where names of other rows count as missing
    */
-  async prepare(entity: Entity, { input, isForm, old }: Write, references?: References): Promise<Prepared> {
+  async prepare(
+    entity: Entity,
+    { input, isForm, old, replaced }: Write,
+    references?: References,
+  ): Promise<Prepared> {
     const unsupported = findUnsupported(entity, input)
     if (unsupported) return { kind: 'invalid', faults: unsupported }
     const expanded = entity.expand?.(input) ?? input
@@ -88,7 +94,11 @@ export class GatewayModel {
     if (resolved instanceof RecordFaults) return { kind: 'unresolved', faults: resolved }
 
     const given = old ? mergeRow(shape.fields, old, resolved) : resolved
-    const row = fillRow(shape.fields, given, this.#generate)
+    const row = fillRow(
+      shape.fields,
+      given,
+      replaced ? this.#keepOrGenerate(entity, replaced) : this.#generate,
+    )
     const nowMs = this.#options.clock.now()
     const broken =
       checkRecord(shape, row, { isUpdate: old !== undefined, nowMs }) ??
@@ -108,6 +118,15 @@ export class GatewayModel {
   /** Clients may choose when a row was made, not when it was changed. */
   #updatedAt({ fields: { updated_at } }: Shape): JsonObject {
     return updated_at ? { updated_at: this.#generate(updated_at) } : {}
+  }
+
+  /** decK replaces a plugin at each sync if its file leaves the secret out. A new secret would end all sessions. */
+  #keepOrGenerate(entity: Entity, replaced: Row): Generate {
+    const shape = chooseShape(entity, replaced, undefined)
+    const kept = new Map(
+      shape instanceof RecordFaults ? [] : valuesBehindPlaceholders(shape.fields, replaced),
+    )
+    return (field) => kept.get(field) ?? this.#generate(field)
   }
 
   readonly #generate = ({ uuid, timestamp, type }: Field): Json => {

@@ -328,6 +328,16 @@ describe('decK', () => {
       await expectNoDifference(fileOf(file))
     })
 
+    it("keeps a session's secret that the file leaves out", async () => {
+      const syncedSecret = async () => {
+        await deck.sync(fileOf({ plugins: [{ name: 'session' }] }))
+        return (await first.askGateway('GET', '/plugins')).body.data[0].config.secret
+      }
+      const secret = await syncedSecret()
+      expect(secret).match(/^[\da-f]{32}$/)
+      expect(await syncedSecret()).equal(secret)
+    })
+
     it('replaces entities whose names return under other ids', async () => {
       const id = (n: number) => `00000000-0000-4000-8000-00000000000${n}`
       const file = (n: number) => ({

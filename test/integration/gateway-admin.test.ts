@@ -172,6 +172,8 @@ describe("Kong 3's Admin API", () => {
     for (const username of ['bob', 'eve']) await ask(`PUT /consumers/${username}`, {})
     const { body } = await ask('POST /consumers/bob/key-auth', { key: 'of-bob' })
     expect((await ask(`GET /consumers/eve/key-auth/${body.id}`)).status).to.equal(404)
+    for (const input of [{ key: 'of-eve' }, body])
+      expect((await ask(`PUT /consumers/eve/key-auth/${body.id}`, input)).status).to.equal(400)
     expect((await ask(`PUT /consumers/eve/key-auth/of-bob`, {})).status).to.equal(409)
     expect((await ask('GET /key-auths/of-bob')).body).to.deep.equal(body)
     const twice = await ask('POST /consumers/eve/key-auth', { key: 'of-bob' })
@@ -180,7 +182,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /key-auths/of-bob')).status).to.equal(404)
   })
 
-  it('moves a row that is PUT by its id under another parent', async () => {
+  it('moves a row that is PUT by its id under another parent, which the body names too', async () => {
     await ask('PUT /consumers/old-name', {})
     const consumer = { id: (await ask('PUT /consumers/new-name', {})).body.id }
     const bodies = {
@@ -194,7 +196,7 @@ describe("Kong 3's Admin API", () => {
     }
     for (const [kind, body] of Object.entries(bodies)) {
       const { id } = (await ask(`POST /consumers/old-name/${kind}`, body)).body
-      const moved = await ask(`PUT /consumers/new-name/${kind}/${id}`, body)
+      const moved = await ask(`PUT /consumers/new-name/${kind}/${id}`, { ...body, consumer })
       expect(moved.body, kind).to.deep.include({ id, consumer })
       expect((await ask(`GET /consumers/old-name/${kind}`)).body.data, kind).to.deep.equal([])
     }
@@ -214,6 +216,13 @@ describe("Kong 3's Admin API", () => {
         await ask(`DELETE /consumers/${name}`)
         expect((await ask(`GET /consumers/${id}`)).status).to.equal(404)
       }
+    })
+
+    it('replaces the row by a PUT of what a GET has returned', async () => {
+      const { body } = await ask('POST /consumers', { username: uuid(705) })
+      const replaced = await ask(`PUT /consumers/${uuid(705)}`, { ...body, custom_id: 'returned' })
+      expect(replaced.body).to.include({ id: body.id, custom_id: 'returned' })
+      await ask(`DELETE /consumers/${body.id}`)
     })
 
     it('makes another row of a PUT that has an id or another name, and prefers that row from then on', async () => {
@@ -288,6 +297,16 @@ describe("Kong 3's Admin API", () => {
     const { body } = await ask('POST /plugins', { name: 'session', config: { secret: secret.default } })
     expect(body.config.secret).to.match(/^[\da-f]{32}$/)
     await ask(`DELETE /plugins/${body.id}`)
+  })
+
+  it("keeps a session's secret through a PUT that has none, or the placeholder", async () => {
+    const { id, config } = (await ask('POST /plugins', { name: 'session' })).body
+    const secretAfter = async (fields: JsonObject) =>
+      (await ask(`PUT /plugins/${id}`, { name: 'session', ...fields })).body.config.secret
+    for (const fields of [{}, { config: { audience: 'shop' } }, { config: { secret: '<random>' } }])
+      expect(await secretAfter(fields)).to.equal(config.secret)
+    expect(await secretAfter({ config: { secret: 'chosen' } })).to.equal('chosen')
+    await ask(`DELETE /plugins/${id}`)
   })
 
   describe('lists', () => {
