@@ -20,6 +20,9 @@ const certain: readonly RegExp[] = [
   /^\$?\{\{.*\}\}$/,
 ]
 
+/** Each of them contains one of these. */
+export const placeholderStarts = ['${', '$(', '{{']
+
 /** These are narrow, since passwords such as `pa$$word`, `$ecret` and `a${b}c` are what they seem. */
 const likely: readonly RegExp[] = [
   /^\$[A-Z_][A-Z\d_]*$/,

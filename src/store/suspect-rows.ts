@@ -7,9 +7,9 @@ import { hasValues } from './postgres-reader.ts'
 
 /** A row is suspect if it meets one of the conditions. */
 export interface Suspects {
-  /** One of these columns contains the text. */
+  /** One of these columns contains one of the texts. */
   readonly columns: readonly string[]
-  readonly text: string
+  readonly texts: readonly string[]
   /** The column `name` has another value than these. */
   readonly otherNameThan?: readonly string[]
 }
@@ -41,8 +41,10 @@ export async function readSuspects(
   return new Map([...byTable].map(([name, found]) => [name, found.map(({ image }) => image)]))
 }
 
-function conditionOf({ columns, text, otherNameThan: names }: Suspects): RawBuilder<unknown> {
-  const conditions = columns.map((column) => sql`strpos(${sql.ref(`entity.${column}`)}::text, ${text}) > 0`)
+function conditionOf({ columns, texts, otherNameThan: names }: Suspects): RawBuilder<unknown> {
+  const conditions = columns.flatMap((column) =>
+    texts.map((text) => sql`strpos(${sql.ref(`entity.${column}`)}::text, ${text}) > 0`),
+  )
   if (names) conditions.push(sql`entity.name <> all(${names}::text[])`)
   return sql.join(conditions, sql` or `)
 }

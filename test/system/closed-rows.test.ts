@@ -78,6 +78,7 @@ describe('a datastore of 0.2.0 with rows that cannot run', () => {
       'plugins porter true',
       'api_plugins porter true',
       'keyauth_credentials null true',
+      'keyauth_credentials null false',
       'jwt_secrets null true',
       'certificates null false',
       'settings null false',
@@ -142,7 +143,8 @@ async function fill(node: NodeProcess, url: string): Promise<void> {
     await post('/apis', { name, request_path: `/${name}`, upstream_url: url })
   await post('/apis/old-gate/plugins', { name: 'porter' })
   await post('/consumers', { username: 'ann' })
-  for (const key of ['{vault://env/shop-key}', 'plain']) await post('/consumers/ann/key-auth', { key })
+  for (const key of ['{vault://env/shop-key}', '{{ key }}', 'plain'])
+    await post('/consumers/ann/key-auth', { key })
   await post('/consumers/ann/jwt', { secret: '{vault://env/shop-secret}' })
   const now = Date.now()
   const pair = makeSelfSigned({ validFrom: now - 88 * dayMs, validTo: now + 2 * dayMs, serial: '01' })

@@ -3,9 +3,10 @@ import { type Validity, validityOf } from '../../base/certificate-validity.ts'
 import type { Json, Row } from '../../base/json.ts'
 import type { Entity } from '../../entities/define.ts'
 import { referenceStart } from '../../entities/reference-text.ts'
+import { isPlaceholder, placeholderStarts } from '../../gateway/placeholder-secrets.ts'
 import { findPatternFault } from '../../gateway/route-patterns.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
-import { findUnusableCredential, secretColumns } from '../../gateway/unusable-secrets.ts'
+import { findUnusableCredential, needsSecret, secretColumns } from '../../gateway/unusable-secrets.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import type { Plugin } from '../../plugins/plugin.ts'
 import type { Vaults } from '../../proxy/routing/vaults.ts'
@@ -63,7 +64,11 @@ function pluginCheck(
   return {
     table,
     entity,
-    suspects: { columns: ['config'], text: referenceStart, otherNameThan: unchecked.map(({ name }) => name) },
+    suspects: {
+      columns: ['config'],
+      texts: [referenceStart],
+      otherNameThan: unchecked.map(({ name }) => name),
+    },
     find(row, vaults) {
       if (row.enabled === false) return []
       const plugin = byName.get(row.name as string)
@@ -82,6 +87,8 @@ function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Find
   return fault ? [{ field: 'config', ...fault }] : []
 }
 
+const guessable = 'it is a placeholder that was not filled, and everybody who guesses it gets in'
+
 /** Returns none for a table without secrets. */
 function credentialChecks(table: Entity): RowCheck[] {
   const name = table.name.replace(/^gateway_/, '')
@@ -89,10 +96,12 @@ function credentialChecks(table: Entity): RowCheck[] {
   if (!columns) return []
   const find = (row: Row, vaults: Vaults): Finding[] => {
     const secret = findUnusableCredential(table.name, row, (reference) => vaults.read(reference))
-    return secret ? [{ field: secret.field, closes: true, reason: `it ${secret.reason}` }] : []
+    if (secret) return [{ field: secret.field, closes: true, reason: `it ${secret.reason}` }]
+    const unfilled = columns.filter((column) => needsSecret(row) && isPlaceholder(String(row[column])))
+    return unfilled.map((field) => ({ field, closes: false, reason: guessable }))
   }
   const entity = name === table.name ? `api_${name}` : name
-  return [{ table, entity, suspects: { columns, text: referenceStart }, find }]
+  return [{ table, entity, suspects: { columns, texts: [referenceStart, ...placeholderStarts] }, find }]
 }
 
 function checkCertificate(row: Row, vaults: Vaults): Finding[] {
