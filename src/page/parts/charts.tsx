@@ -1,9 +1,11 @@
 // Requests, errors and latency of the last hour.
-import type { Traffic, TrafficMinute } from '../../base/cluster-activity.ts'
+import { hasManyErrors, type Traffic, type TrafficMinute } from '../../base/cluster-activity.ts'
 import { now } from '../state/clock.ts'
 import { amount, minuteOf } from '../words/numbers.ts'
 
 const hourMs = 3_600_000
+/** The axis begins with the data, but two samples should not look like an hour. */
+const spanMinMs = 5 * 60_000
 const [width, height] = [300, 60]
 
 interface ChartsProps {
@@ -22,7 +24,14 @@ export function Charts({ traffic, marks = [] }: ChartsProps) {
   return (
     <div class="charts">
       <Chart {...common} name="Requests" unit="per s" value={recent?.requests_per_s} read={rateOf} />
-      <Chart {...common} name="Errors" unit="%" value={recent && errorShare(recent)} read={errorShare} />
+      <Chart
+        {...common}
+        name="Errors"
+        unit="%"
+        value={recent && errorShare(recent)}
+        read={errorShare}
+        isWrong={recent !== undefined && hasManyErrors(recent)}
+      />
       <Chart
         {...common}
         name="Latency, p99"
@@ -44,17 +53,19 @@ interface ChartProps {
   readonly unit: string
   readonly value: number | null | undefined
   readonly note?: string
+  readonly isWrong?: boolean
   readonly minutes: readonly TrafficMinute[]
   /** Returns null where nothing was measured. */
   readonly read: (minute: TrafficMinute) => number | null
   readonly marks: readonly number[]
 }
 
-function Chart({ name, unit, value, note, minutes, read, marks }: ChartProps) {
+function Chart({ name, unit, value, note, isWrong, minutes, read, marks }: ChartProps) {
   const end = Math.max(now.peek() - (now.peek() % 60_000), minutes.at(-1)?.at ?? 0)
+  const spanMs = Math.min(hourMs, Math.max(spanMinMs, end - (minutes[0]?.at ?? end)))
   const values = minutes.map(read)
   const highest = Math.max(0, ...values.map((one) => one ?? 0))
-  const x = (at: number) => Math.min(width, (1 - (end - at) / hourMs) * width).toFixed(1)
+  const x = (at: number) => Math.min(width, (1 - (end - at) / spanMs) * width).toFixed(1)
   const y = (one: number) => (height - 1 - (highest > 0 ? (one / highest) * (height - 11) : 0)).toFixed(1)
   const steps = minutes.map(({ at }, i) => {
     const one = values[i]
@@ -65,7 +76,8 @@ function Chart({ name, unit, value, note, minutes, read, marks }: ChartProps) {
   const limit = values.some((one) => one !== null) ? `highest ${amount(highest)} ${unit}` : 'none measured'
   return (
     <figure>
-      <figcaption>
+      <figcaption class={isWrong ? 'fail' : undefined}>
+        {isWrong && '× '}
         {name} <b>{value == null ? <span class="soft">none</span> : amount(value)}</b> {value != null && unit}{' '}
         <span class="soft old">{note}</span>
       </figcaption>
@@ -80,13 +92,13 @@ function Chart({ name, unit, value, note, minutes, read, marks }: ChartProps) {
         <path
           class="e"
           d={marks
-            .filter((at) => at > end - hourMs)
+            .filter((at) => at > end - spanMs)
             .map((at) => `M${x(at)} 0V${height}`)
             .join('')}
         />
       </svg>
       <div class="scale">
-        <span>{minuteOf(end - hourMs)}</span>
+        <span>{minuteOf(end - spanMs)}</span>
         <span>{limit}</span>
         <span>{minuteOf(end)}</span>
       </div>
