@@ -47,7 +47,11 @@ export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
       classes: 'wide c-short',
       cell: ({ service }) => (service ? nameOf(services, service) : none),
     },
-    { title: 'Plugins, in order', classes: 'wide soft', cell: ({ plugins }) => joined(plugins) },
+    {
+      title: 'Plugins, in order',
+      classes: 'wide soft',
+      cell: ({ plugins }) => <span title={joined(plugins)}>{joined(plugins)}</span>,
+    },
     { title: 'Requests per s', classes: 'n wide load', sort: 'traffic', cell: requestRate },
     { title: 'Errors, 5 min', classes: 'n c-rate', cell: errorRate },
   ],
@@ -74,7 +78,7 @@ export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
 
 /** One line about a row, for phones and for the results of a search. */
 export const detailOf: Readonly<Record<string, (row: Row) => string>> = {
-  routes: (row) => `${joined(row.methods, ' ')} ${takenBy(row)}`.trim(),
+  routes: pathFirst,
   services: addressOf,
   consumers: ({ custom_id }) => joined(custom_id),
   plugins: pluginScope,
@@ -87,6 +91,12 @@ function takenBy({ hosts, paths }: Row): string {
   const [path = '/', ...otherPaths] = (paths ?? []) as string[]
   const others = otherHosts.length + otherPaths.length
   return `${host}${path}${others > 0 ? ` and ${others} more` : ''}`
+}
+
+/** A narrow screen cuts the end of the line, and the path tells routes apart best. */
+function pathFirst({ paths, hosts, methods }: Row): string {
+  const parts = [joined(paths) || '/', joined(hosts), joined(methods, ' ')]
+  return parts.filter((part) => part).join(' · ')
 }
 
 function addressOf({ protocol, host, port, path, enabled }: Row): string {
@@ -116,14 +126,15 @@ function errorRate({ id }: Row, { traffic }: LiveData) {
 }
 
 function targetHealth({ id }: Row, { health }: LiveData) {
-  const { targets = 0, unhealthy = [] } = health?.get(String(id)) ?? {}
-  if (unhealthy.length === 0) return targets === 0 ? none : `${targets} of ${targets}`
+  const { targets = 0, unhealthy = [], failing = [] } = health?.get(String(id)) ?? {}
+  if (unhealthy.length + failing.length === 0) return targets === 0 ? none : `${targets} of ${targets}`
   return (
     <span class="fail">
       <b>
-        × {targets - unhealthy.length} of {targets}
+        × {targets - unhealthy.length - failing.length} of {targets}
       </b>
-      , out: {listed(unhealthy)}
+      {unhealthy.length > 0 && `, out: ${listed(unhealthy)}`}
+      {failing.length > 0 && `, failing: ${listed(failing)}`}
     </span>
   )
 }

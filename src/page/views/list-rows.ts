@@ -3,6 +3,7 @@ import type { Row } from '../../base/json.ts'
 import { inRunOrder } from '../forms/schema.ts'
 import { idOf, type Kind, plugins, referencedKinds, routes } from '../kinds.ts'
 import { asFailure, type RowList, read } from '../state/admin-client.ts'
+import type { Query } from '../state/place.ts'
 import { type Filter, parseFilter } from '../words/filter.ts'
 
 export const pageRows = 100
@@ -11,6 +12,8 @@ export const pageRows = 100
 export interface RowWindow extends RowList {
   readonly offset: number
   readonly filter: Filter
+  /** The names of the plugins for all requests, in a list of routes. Its rows leave them out. */
+  readonly globalPlugins: readonly string[]
 }
 
 /** @param pages  the numbers of the first and the last, from 0 */
@@ -44,28 +47,40 @@ export async function readWindow(
   const [first, last] = pages
   const offset = first * pageRows
   try {
-    const lists = await Promise.all(Array.from({ length: last - first + 1 }, (_, i) => readPage(first + i)))
-    return { data: lists.flatMap(({ data }) => data), total: lists[0]?.total ?? 0, offset, filter }
+    const [globalPlugins, ...lists] = await Promise.all([
+      kind === routes ? readGlobalPlugins() : [],
+      ...Array.from({ length: last - first + 1 }, (_, i) => readPage(first + i)),
+    ])
+    const data = lists.flatMap(({ data }) => data)
+    return { data, total: lists[0]?.total ?? 0, offset, filter, globalPlugins }
   } catch (error) {
     // The name of the owner may be half typed.
-    if (owner && asFailure(error).status === 404) return { data: [], total: 0, offset, filter }
+    if (owner && asFailure(error).status === 404)
+      return { data: [], total: 0, offset, filter, globalPlugins: [] }
     throw error
   }
 }
 
-/** Adds to each route the names of the plugins that run for all its requests. */
-async function withPlugins(rows: readonly Row[]): Promise<readonly Row[]> {
-  if (rows.length === 0) return rows
-  const serviceIds = new Set(rows.flatMap(({ service }) => idOf(service) ?? []))
-  const scopes = [
-    { route: rows.map(({ id }) => id).join() },
-    { route: 'null', service: [...serviceIds].join() },
-    { route: 'null', service: 'null' },
-  ]
+async function readGlobalPlugins(): Promise<readonly string[]> {
+  return (await readEnabledPlugins([{ route: 'null', service: 'null' }])).map(({ name }) => String(name))
+}
+
+/** Returns the plugins without a consumer, in the order in which they run. */
+async function readEnabledPlugins(scopes: readonly Query[]): Promise<readonly Row[]> {
   const lists = await Promise.all(
     scopes.map((scope) => read<RowList>('/plugins', { search: '', consumer: 'null', size: 1000, ...scope })),
   )
-  const all = await inRunOrder(lists.flatMap(({ data }) => data).filter(({ enabled }) => enabled))
+  return inRunOrder(lists.flatMap(({ data }) => data).filter(({ enabled }) => enabled))
+}
+
+/** Adds to each route the names of its own plugins and those of its service. */
+async function withPlugins(rows: readonly Row[]): Promise<readonly Row[]> {
+  if (rows.length === 0) return rows
+  const serviceIds = new Set(rows.flatMap(({ service }) => idOf(service) ?? []))
+  const all = await readEnabledPlugins([
+    { route: rows.map(({ id }) => id).join() },
+    ...(serviceIds.size > 0 ? [{ route: 'null', service: [...serviceIds].join() }] : []),
+  ])
   return rows.map((row) => {
     const isFor = ({ route, service }: Row) =>
       (!route || idOf(route) === row.id) && (!service || idOf(service) === idOf(row.service))

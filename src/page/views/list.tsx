@@ -1,6 +1,7 @@
 // The list of routes, or of another entity.
 import {
   errorShareMax,
+  hasManyErrors,
   type RouteTrafficList,
   type Traffic,
   type UpstreamList,
@@ -136,8 +137,8 @@ function loudRoutes(live: LiveData | undefined): string[] {
 }
 
 function isLoud(id: string, live: LiveData | undefined): boolean {
-  const { errors = 0, requests = 0 } = live?.traffic?.get(id) ?? {}
-  return errors > requests * errorShareMax
+  const recent = live?.traffic?.get(id)
+  return recent !== undefined && hasManyErrors(recent)
 }
 
 interface ListReadingProps {
@@ -147,16 +148,18 @@ interface ListReadingProps {
   readonly live: LiveData
 }
 
-function ListReading({ kind, rows: { total, filter }, all, live }: ListReadingProps) {
+function ListReading({ kind, rows: { total, filter, globalPlugins }, all, live }: ListReadingProps) {
   const loud = loudRoutes(live).length
-  const impaired = [...(live.health?.values() ?? [])].filter(({ unhealthy }) => unhealthy.length > 0)
+  const health = [...(live.health?.values() ?? [])]
+  const impaired = health.filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
+  const state = health.some(({ failing }) => failing.length > 0) ? 'fail' : 'are out'
   const { rate = 0, unanswered = [] } = live
   const isFiltered = filter.words !== '' || Object.keys(filter.named).length > 0
   const sentence =
     loud > 0
       ? `${counted(loud, 'route')} ${loud === 1 ? 'answers' : 'answer'} with errors`
       : impaired.length > 0
-        ? `${counted(impaired.length, 'upstream')} ${impaired.length === 1 ? 'has' : 'have'} targets that are out`
+        ? `${counted(impaired.length, 'upstream')} ${impaired.length === 1 ? 'has' : 'have'} targets that ${state}`
         : counted(all, kind.noun)
   return (
     <Reading title={capitalized(kind.path)} sentence={sentence}>
@@ -166,6 +169,12 @@ function ListReading({ kind, rows: { total, filter }, all, live }: ListReadingPr
       {kind === routes && (
         <>
           The gateway gets <b>{amount(rate)} requests per s</b>.
+        </>
+      )}
+      {globalPlugins.length > 0 && (
+        <>
+          {' '}
+          For all requests: <a href={href('/plugins')}>{listed(globalPlugins, 6)}</a>.
         </>
       )}
       {impaired.length > 0 && <b>See {listed(impaired.map(({ name }) => name))}.</b>}
