@@ -41,6 +41,12 @@ export function untimedNodes(change: Change): readonly MemberDetails[] {
   return nodes.value.filter((node) => hasChange(node, change) && !(node.name in change.nodes))
 }
 
+/** True if the node started after a change that others got at once. Nodes that join together miss each other's joining. */
+export function gotAtStart({ name, uptime_ms: uptime }: MemberDetails, { event, nodes }: Change): boolean {
+  const isMissed = !(name in nodes) && Object.keys(nodes).length > 0 && event.entity !== 'nodes'
+  return isMissed && uptime !== null && now.peek() - uptime > event.at
+}
+
 /** A failed node may have acknowledged changes to other nodes since it last reported to this one. */
 export function lagOf({ name, applied, lag }: MemberDetails, changes: readonly Change[]): number | null {
   const newest = changes.find((change) => name in change.nodes)?.position ?? 0
@@ -90,6 +96,7 @@ export function Mark({ node, change, changes, isLarge, stops = false, unit = '' 
     late,
     stops,
     untimed: ms === undefined,
+    away: gotAtStart(node, change),
   }
   return (
     <td
@@ -99,7 +106,9 @@ export function Mark({ node, change, changes, isLarge, stops = false, unit = '' 
       style={{ '--t': ms ?? 0 }}
     >
       {ms === undefined ? (
-        <span class="hidden">has it, time unknown</span>
+        <span class={classes.away ? undefined : 'hidden'}>
+          {classes.away ? 'at start' : 'has it, time unknown'}
+        </span>
       ) : (
         <span>
           {late && '! '}

@@ -1,8 +1,17 @@
 // Every change that the log keeps. The chosen one stands above the list.
 import { useEffect, useState } from 'preact/hooks'
 import type { Change, ChangeList, ShownEvent } from '../../base/cluster-activity.ts'
-import { kindOfTable, pathOf } from '../kinds.ts'
-import { Arrivals, hasChange, isLate, isOnItsWay, slowestMs, untimedNodes } from '../parts/arrivals.tsx'
+import { readFields, valueAt } from '../forms/schema.ts'
+import { kindOfTable, pathOf, plugins } from '../kinds.ts'
+import {
+  Arrivals,
+  gotAtStart,
+  hasChange,
+  isLate,
+  isOnItsWay,
+  slowestMs,
+  untimedNodes,
+} from '../parts/arrivals.tsx'
 import { readChange } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
@@ -11,7 +20,7 @@ import { nodes, revision } from '../state/cluster.ts'
 import { useHeld, useLoad } from '../state/loading.ts'
 import { href, hrefWith, place } from '../state/place.ts'
 import { authorOf, summarize, summarizeEvent } from '../words/change-summary.ts'
-import { differencesOf } from '../words/differences.ts'
+import { differencesOf, isSame, labelOf } from '../words/differences.ts'
 import { parseFilter } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, counted, dayOf, duration, whole } from '../words/numbers.ts'
@@ -43,7 +52,7 @@ export function HistoryView() {
     detail.data && (listed?.position === detail.data.change.position ? listed : detail.data.change)
   const waiting =
     list.data?.data.filter(({ position }) => position > (shown.data[0]?.position ?? 0)).length ?? 0
-  const days = [...Map.groupBy(shown.data, ({ event }) => dayOf(event.at))]
+  const days = [...Map.groupBy(withoutRepeatedResets(shown.data), ({ event }) => dayOf(event.at))]
   return (
     <>
       {change && detail.data ? (
@@ -101,6 +110,12 @@ export function HistoryView() {
       </p>
     </>
   )
+}
+
+/** Each migration is an event, and a new gateway begins with a dozen of them. The last of a series stands for all. */
+function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
+  const isReset = (change: Change | undefined) => change?.event.operation === 'reset'
+  return changes.filter((change, i) => !isReset(change) || !isReset(changes[i - 1]))
 }
 
 /** One request searches a part of the log, which may have no match. */
@@ -194,9 +209,14 @@ function RowChange({ event, hasHead }: { readonly event: ShownEvent; readonly ha
   const kind = kindOfTable(event.entity)
   const link = kind && event.new && href(pathOf(kind, event.new))
   const isUpdate = event.operation === 'update'
+  const defaults = useLoad(() => readDefaultLabels(event), [event.position])
+  if (!defaults.data && !defaults.error) return null
+  const differences = differencesOf(event.old, event.new, event.changed).filter(
+    ({ label }) => !defaults.data?.includes(label),
+  )
   const fields = (
     <>
-      <DiffTable differences={differencesOf(event.old, event.new, event.changed)} />
+      <DiffTable differences={differences} />
       {link && (
         <p class="acts">
           <a class="button" href={link}>
@@ -219,6 +239,16 @@ function RowChange({ event, hasHead }: { readonly event: ShownEvent; readonly ha
       {fields}
     </details>
   )
+}
+
+/** Returns the labels of the fields in which a new row has its default. They would bury what its author has set. */
+async function readDefaultLabels({ entity, old, new: row }: ShownEvent): Promise<readonly string[]> {
+  const kind = kindOfTable(entity)
+  if (old || !row || !kind) return []
+  const fields = await readFields(kind, kind === plugins ? String(row.name) : undefined)
+  return fields
+    .filter((field) => field.default !== undefined && isSame(valueAt(row, field.path), field.default))
+    .map(({ path }) => labelOf(path))
 }
 
 function reachOf(change: Change): string {
@@ -248,6 +278,7 @@ function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isCh
   const { subject, noun, detail } = summarize(change)
   const ms = untimedNodes(change).length > 0 ? undefined : slowestMs(change)
   const isLacked = nodes.value.some((node) => node.status === 'failed' && !hasChange(node, change))
+  const wasAway = untimedNodes(change).some((node) => gotAtStart(node, change))
   const wasLate =
     ms !== undefined && Object.entries(change.nodes).some(([node, ms]) => isLate(node, ms, changes))
   return (
@@ -269,7 +300,7 @@ function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isCh
       </td>
       <td class={`n wide ${ms === undefined ? 'soft' : wasLate ? 'warn' : ''}`}>
         {wasLate && '! '}
-        {ms === undefined ? 'unknown' : duration(ms)}
+        {ms === undefined ? (wasAway ? 'its start' : 'unknown') : duration(ms)}
       </td>
     </tr>
   )

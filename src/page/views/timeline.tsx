@@ -67,7 +67,7 @@ export function Timeline({ changes, isKnown }: TimelineProps) {
       </table>
       <p class="under">
         {rest}A line breaks at a write and goes on when the node has it. The dot is the node that took the
-        write.
+        write. A dashed line is a node that started later, and fetched the change then.
       </p>
     </Section>
   )

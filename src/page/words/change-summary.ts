@@ -56,12 +56,18 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
   const fields = differencesOf(old, next, changed).map(({ label }) => label.toLowerCase())
   const verb = verbs[operation] as string
   const detail = operation === 'update' ? fields.join(', ') || 'saved as it was' : verb
-  return { subject, noun, detail, sentence: `${authorOf(event) ?? 'Someone'} ${verb} ${subject}` }
+  return { subject, noun, detail, sentence: `${actorOf(event)} ${verb} ${subject}` }
 }
 
 /** Without a named token, the author is the address of the client. */
 export function authorOf({ actor }: ShownEvent): string | undefined {
   return actor?.replace(/^admin-api (::ffff:)?/, '')
+}
+
+/** An address as the subject of a sentence would read like a target. */
+function actorOf(event: ShownEvent): string {
+  const author = authorOf(event) ?? 'Someone'
+  return /^(\d+(\.\d+){3}|[\da-f]*:[\da-f:]+)$/.test(author) ? `Someone at ${author}` : author
 }
 
 /** Returns what a plugin is for, such as `orders and bob`; empty if it is for all requests. */
