@@ -6,6 +6,8 @@ export interface Kind {
   readonly entity: string
   /** Of its list; behind the path of the owner, if it has one. */
   readonly path: string
+  /** Of the list that has the credentials of all consumers. */
+  readonly commonPath?: string
   readonly noun: string
   /** The field that refers to its owner. */
   readonly owner?: 'upstream' | 'consumer'
@@ -39,7 +41,7 @@ export const routes: Kind = {
 export const services: Kind = {
   ...{ entity: 'services', path: 'services', noun: 'service', key: 'name', nameOf: named('name', 'host') },
   mainFields: ['name', 'protocol', 'host', 'port', 'path', 'enabled', 'tags'],
-  deletion: 'Its plugins go with it. A service with routes cannot be deleted.',
+  deletion: 'Its plugins go with it.',
 }
 
 export const consumers: Kind = {
@@ -64,12 +66,12 @@ export const upstreams: Kind = {
   ...{ entity: 'upstreams', path: 'upstreams', noun: 'upstream', key: 'name', nameOf: named('name') },
   mainFields: [
     ...['name', 'algorithm'],
-    ...['http_path', 'healthy.interval', 'unhealthy.interval', 'healthy.successes']
+    ...['type', 'http_path', 'healthy.interval', 'unhealthy.interval', 'healthy.successes']
       .concat(['unhealthy.tcp_failures', 'unhealthy.timeouts', 'unhealthy.http_failures'])
       .map((name) => `healthchecks.active.${name}`),
     'tags',
   ],
-  deletion: 'Its targets go with it, and services with this host look the name up in DNS.',
+  deletion: 'Its targets go with it.',
 }
 
 export const targets: Kind = {
@@ -77,19 +79,28 @@ export const targets: Kind = {
   deletion: 'It gets no more requests.',
 }
 
-const credential = (entity: string, path: string, noun: string, nameOf: Kind['nameOf']): Kind => ({
-  ...{ entity, path, noun, nameOf, owner: 'consumer' },
+const credential = (
+  entity: string,
+  [path, commonPath]: readonly [string, string],
+  noun: string,
+  nameOf: Kind['nameOf'],
+): Kind => ({
+  ...{ entity, path, commonPath, noun, nameOf, owner: 'consumer' },
   deletion: 'Requests that need it are refused from then on.',
 })
 
-export const groups = credential('acls', 'acls', 'group', named('group'))
+export const groups = credential('acls', ['acls', 'acls'], 'group', named('group'))
+
+export const keys = credential('keyauth_credentials', ['key-auth', 'key-auths'], 'key', ({ key }) =>
+  keyName(String(key)),
+)
 
 export const credentials: readonly Kind[] = [
-  credential('keyauth_credentials', 'key-auth', 'key', ({ key }) => keyName(String(key))),
-  credential('basicauth_credentials', 'basic-auth', 'basic-auth login', named('username')),
-  credential('jwt_secrets', 'jwt', 'JWT secret', ({ key }) => `issuer ${key}`),
-  credential('hmacauth_credentials', 'hmac-auth', 'HMAC secret', named('username')),
-  credential('oauth2_credentials', 'oauth2', 'OAuth application', named('name')),
+  keys,
+  credential('basicauth_credentials', ['basic-auth', 'basic-auths'], 'basic-auth login', named('username')),
+  credential('jwt_secrets', ['jwt', 'jwts'], 'JWT secret', ({ key }) => `issuer ${key}`),
+  credential('hmacauth_credentials', ['hmac-auth', 'hmac-auths'], 'HMAC secret', named('username')),
+  credential('oauth2_credentials', ['oauth2', 'oauth2'], 'OAuth application', named('name')),
   groups,
 ]
 

@@ -115,8 +115,8 @@ function describe(entry: Entry): RefusedRequest {
   }
 }
 
-function consumerName({ username, custom_id }: Row): string {
-  return String(username ?? custom_id).slice(0, textMax)
+function consumerName({ username }: Row): string | null {
+  return typeof username === 'string' && username.length <= textMax ? username : null
 }
 
 /** @param bytes  one character for each byte */

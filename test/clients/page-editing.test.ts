@@ -41,7 +41,7 @@ describe('forms of the page', () => {
     await page.getByText('Line 2: should start with: /').waitFor()
     await field(page, 'Headers').fill('x-channel: app\nx-channel: web')
     await page.getByText('1. rate-limiting').click()
-    await field(page, 'Minute').fill('900')
+    await field(page, 'Per minute').fill('900')
     await page.getByText('3 changes.').waitFor()
     expect(await page.locator('.was :is(ins, del)').allInnerTexts()).to.deep.equal([
       'v2/orders',
@@ -61,7 +61,7 @@ describe('forms of the page', () => {
     expect(
       await page.getByRole('table', { name: 'When each node had it' }).getByRole('row').count(),
     ).to.equal(3)
-    await row(page, 'rate-limiting, minute').getByText('900').waitFor()
+    await row(page, 'rate-limiting, per minute').getByText('900').waitFor()
     await inspect(page, 'route-saved')
     const { headers } = await cluster.nodes[2].call('/v2/orders', { headers: { 'x-channel': 'web' } })
     expect(headers.get('ratelimit-limit')).to.equal('900')
@@ -98,7 +98,7 @@ describe('forms of the page', () => {
     const page = await cluster.open('/routes/orders')
     await field(page, 'Hosts').fill('orders.test')
     await page.getByText('1. rate-limiting').click()
-    await field(page, 'Minute').fill('1')
+    await field(page, 'Per minute').fill('1')
     await cluster.ask('PATCH /routes/orders', { tags: ['other'] })
     await button(page, 'Save on 3 nodes').click()
     await page.getByRole('heading', { name: /Not saved/ }).waitFor()
@@ -163,6 +163,7 @@ describe('forms of the page', () => {
     await field(page, 'Service').fill('stock')
     await page.keyboard.press('Enter')
     await reads(page, /^On 3 of 3 nodes/)
+    await row(page, 'Service').getByText('stock').waitFor()
     expect((await cluster.nodes[1].call('/stock')).status).to.equal(200)
   })
 
@@ -181,13 +182,98 @@ describe('forms of the page', () => {
     await save(page)
     await link(page, 'Open it').click()
     await link(page, 'Add a key').click()
-    await reads(page, 'New key')
+    await page.getByText('A new key.').waitFor()
     await save(page)
     const key = await row(page, 'Key').locator('ins').innerText()
     expect((await cluster.nodes[2].call(`/doomed?apikey=${key}`)).status).to.equal(200)
+    await page.getByText(`curl -i -H 'apikey: ${key}'`).waitFor()
+    await inspect(page, 'key-saved')
     await link(page, 'Open the consumer').click()
     await page.getByText(`key ending ${key.slice(-4)}`).waitFor()
     await inspect(page, 'consumer')
+    const offered = await field(page, 'Plugin to add').locator('option').allInnerTexts()
+    expect(offered).to.include('rate-limiting').and.not.include('key-auth')
+  })
+
+  it('save a plugin that is chosen but not added, and stop at one that lacks a setting', async () => {
+    await cluster.ask('POST /services/orders/routes', { name: 'chosen', paths: ['/chosen'] })
+    const page = await cluster.open('/routes/chosen')
+    await field(page, 'Paths').fill('/chosen\n/chosen-too')
+    await field(page, 'Plugin to add').selectOption('acl')
+    await page.getByText('2 changes.').waitFor()
+    await button(page, 'Save on 3 nodes').click()
+    await button(page, /acl has an error/).waitFor()
+    expect((await stored('/routes/chosen')).paths).to.deep.equal(['/chosen'])
+    await button(page, 'Leave acl out').click()
+    await field(page, 'Plugin to add').selectOption('key-auth')
+    await save(page)
+    expect((await cluster.nodes[1].call('/chosen-too')).status).to.equal(401)
+  })
+
+  it('never leave a new route open, even if the write of its plugin fails', async () => {
+    const page = await cluster.open('/routes/new?service=orders')
+    await button(page, 'Save on 3 nodes').click()
+    await page.getByText('A route needs a path, a host or another condition').waitFor()
+    expect(await field(page, 'tcp').count()).to.equal(0)
+    await field(page, 'Paths').fill('/guarded')
+    await field(page, 'Plugin to add').selectOption('key-auth')
+    await page.route(`${cluster.nodes[0].gatewayAdmin}/plugins`, (route) => route.abort(), { times: 1 })
+    await button(page, 'Save on 3 nodes').click()
+    await page.getByText('The route takes no requests until the rest is saved').waitFor()
+    expect((await cluster.nodes[1].call('/guarded')).status).to.equal(404)
+    await inspect(page, 'route-unfinished')
+
+    const statuses: number[] = []
+    await page.route('**/*', async (route) => {
+      if (route.request().method() !== 'GET') statuses.push((await cluster.nodes[1].call('/guarded')).status)
+      await route.continue()
+    })
+    await save(page)
+    expect(new Set(statuses)).to.deep.equal(new Set([404]))
+    expect((await cluster.nodes[1].call('/guarded')).status).to.equal(401)
+    expect(await page.locator('.diff th').allInnerTexts()).to.deep.equal(['Paths', 'Service', 'Plugins'])
+  })
+
+  it('split a URL into the fields of a new service, and save its plugin with it', async () => {
+    const page = await cluster.open('/services/new?name=pasted')
+    await field(page, 'Host').fill('https://pasted.test/v1')
+    await page.keyboard.press('Tab')
+    await field(page, 'Plugin to add').selectOption('rate-limiting')
+    await button(page, 'Add the plugin').click()
+    await field(page, 'Per minute').fill('5')
+    expect(await page.locator('.plugin .input').count()).to.equal(4)
+    await inspect(page, 'service-new')
+    await save(page)
+    expect(await stored('/services/pasted')).to.include({
+      protocol: 'https',
+      host: 'pasted.test',
+      port: 443,
+      path: '/v1',
+    })
+    expect((await stored('/services/pasted/plugins')).data[0].config.minute).to.equal(5)
+  })
+
+  it('name the services that lose their targets with an upstream', async () => {
+    await cluster.ask('POST /upstreams', { name: 'used' })
+    await cluster.ask('POST /services', { name: 'user', host: 'used' })
+    const page = await cluster.open('/upstreams/used/edit?remove=true')
+    await link(page.getByRole('alert'), 'user').waitFor()
+    await field(page, 'Name').fill('renamed')
+    await link(page.locator('.save'), 'user').waitFor()
+  })
+
+  it('show the warnings of a write beside its result', async () => {
+    const page = await cluster.open('/consumers/new?username=warned')
+    await page.route('**/consumers', async (route) => {
+      const response = await route.fetch()
+      await route.fulfill({
+        response,
+        headers: { ...response.headers(), 'x-troop-warning': 'username: is odd' },
+      })
+    })
+    await save(page)
+    await page.getByRole('alert').getByText('username: is odd').waitFor()
+    await inspect(page, 'saved-warning')
   })
 
   it('take a certificate, and show its key on request alone', async () => {
@@ -215,7 +301,7 @@ describe('forms of the page', () => {
       await link(page, name).click()
       await reads(page, `New ${name}`)
       await button(page, /more field/).click()
-      await page.getByText('No changes.').waitFor()
+      await page.getByText(new RegExp(`^${name} for all requests, \\d+ routes.$`)).waitFor()
       if (name === 'statsd') await inspect(page, 'plugin-new')
       await page.goBack()
     }
@@ -234,8 +320,8 @@ describe('forms of the page', () => {
 
   it('ask before they delete, and say why a row cannot be deleted', async () => {
     const page = await cluster.open('/services/orders?remove=true')
-    await button(page, /^Delete$/).click()
-    await page.getByRole('alert').getByText('references this').waitFor()
+    await link(page.getByRole('region', { name: 'Delete' }), 'doomed').waitFor()
+    expect(await button(page, /^Delete/).count()).to.equal(0)
     await page.goto(`${cluster.nodes[0].gatewayAdmin}/#/routes/doomed`)
     await button(page, 'Delete this route').click()
     await page.keyboard.press('Enter')

@@ -192,14 +192,13 @@ export class Draft {
   }
 
   /**
-   * Resolves with the headers of the response and what has changed; with undefined after a conflict or errors of fields.
+   * Resolves to undefined after a conflict or errors of fields.
+   * @param given  values that take the place of those in the form
    * @throws {RequestFailed} for other failures
    */
-  async save(): Promise<
-    { readonly headers: Headers; readonly differences: readonly Difference[] } | undefined
-  > {
+  async save(given: Row = {}): Promise<Reply<Row> | undefined> {
     const before = this.stored.peek()
-    const body = rowOf([...this.#parsed.value.changed])
+    const body = { ...rowOf([...this.#parsed.value.changed]), ...given }
     try {
       const reply = before
         ? await request<Row>('PATCH', this.path, { body, headers: { 'If-Match': before.tag } })
@@ -208,7 +207,7 @@ export class Draft {
           })
       this.discard()
       this.stored.value = versionOf(reply)
-      return { headers: reply.headers, differences: this.compare(before?.row ?? null, reply.body) }
+      return reply
     } catch (error) {
       if (asFailure(error).status === 412) this.conflict.value = versionOf(await request('GET', this.path))
       else this.#refused.value = this.#errorsOf(error)

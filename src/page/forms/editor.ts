@@ -1,24 +1,39 @@
 // The drafts of one form: a row, and the plugins that are edited with it.
 import { signal } from '@preact/signals'
+import type { Row } from '../../base/json.ts'
+import { plugins, routes } from '../kinds.ts'
 import { type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import type { Difference } from '../words/differences.ts'
-import type { Draft } from './draft.ts'
+import { parseWarnings } from '../words/warnings.ts'
+import { Draft } from './draft.ts'
 
 export interface Saved {
-  /** Of the last write: a node that has it has the ones before, too. */
+  /** Of the last write: a node that has it has the ones before, too. Its warnings are those of all writes. */
   readonly delivery: Delivery
-  readonly differences: readonly Difference[]
+  /** Called while the page renders, so names that are read later appear. */
+  readonly differences: () => readonly Difference[]
+}
+
+interface Write {
+  /** Null for a new row. */
+  readonly before: Row | null
+  readonly after: Row
+  readonly headers: Headers
 }
 
 /** By URL. They outlast a visit to another view, so that no typing is lost. */
 const unsaved = new Map<string, Editor>()
 
+const unfinishedDomain = '.unfinished.invalid'
+
 export class Editor {
   readonly main: Draft
   /** By the name of the plugin. */
   readonly plugins = signal<ReadonlyMap<string, Draft>>(new Map())
-  /** Each row is a write of its own. These were saved before another one was refused. */
-  readonly savedSoFar = signal<readonly Difference[]>([])
+  /** The plugin that is chosen in the list, but has no draft yet. A save adds it, since the form shows it. */
+  readonly chosenPlugin = signal('')
+  /** Each row is a write of its own, and they stay here if a later one is refused. The newest comes first. */
+  readonly #writes = signal<ReadonlyMap<Draft, Write>>(new Map())
 
   constructor(main: Draft) {
     this.main = main
@@ -45,7 +60,19 @@ export class Editor {
 
   /** A new plugin is a change, even with its defaults. */
   get isChanged(): boolean {
-    return this.pending.some((draft) => draft !== this.main || draft.isChanged)
+    return (
+      this.chosenPlugin.value !== '' || this.pending.some((draft) => draft !== this.main || draft.isChanged)
+    )
+  }
+
+  /** What was saved before another row was refused. */
+  get savedSoFar(): readonly Difference[] {
+    return this.#differencesIn(this.#writes.value)
+  }
+
+  /** True for a new route that is stored, but waits for its plugins. */
+  get isUnfinished(): boolean {
+    return String(this.main.stored.value?.row.hosts).endsWith(unfinishedDomain)
   }
 
   setPlugin(name: string, draft: Draft | undefined): void {
@@ -53,36 +80,95 @@ export class Editor {
     this.plugins.value = new Map(draft ? [...others, [name, draft]] : others)
   }
 
+  /** @throws {RequestFailed} */
+  async addChosenPlugin(): Promise<void> {
+    const name = this.chosenPlugin.value
+    if (name === '') return
+    const draft = await Draft.open(plugins, '/plugins', undefined, name)
+    // Meanwhile it may have been added by another call, or discarded.
+    if (this.chosenPlugin.value !== name) return
+    this.setPlugin(name, draft)
+    this.chosenPlugin.value = ''
+  }
+
   discard(): void {
     for (const [name, draft] of this.plugins.value) if (!draft.stored.value) this.setPlugin(name, undefined)
     for (const draft of this.drafts) draft.discard()
-    this.savedSoFar.value = []
+    this.chosenPlugin.value = ''
+    this.#writes.value = new Map()
   }
 
   /** Checks all drafts before it writes one. Resolves to undefined if one has errors or a conflict. @throws {RequestFailed} */
   async save(): Promise<Saved | undefined> {
+    await this.addChosenPlugin()
+    if (!(await this.#check())) return undefined
+    if (!this.main.stored.peek() && this.pending.length > 1 && !(await this.#createOwner())) return undefined
     // Plugins first: a route that takes more requests has its new authentication by then.
-    const drafts = this.pending.toReversed()
-    if ((await Promise.all(drafts.map((draft) => draft.check(true)))).includes(false)) return undefined
-    if (drafts.length > 1 && (await Promise.all(drafts.map((draft) => draft.isOutdated()))).includes(true))
-      return undefined
-    let headers: Headers | undefined
-    for (const draft of drafts) {
-      const isNew = !draft.stored.peek()
-      const saved = await draft.save()
-      if (!saved) return undefined
-      headers = saved.headers
-      this.savedSoFar.value = [...this.#named(draft, saved.differences, isNew), ...this.savedSoFar.value]
-    }
-    if (!headers) return undefined
-    const saved = { delivery: await deliveryOf(headers), differences: this.savedSoFar.value }
-    this.savedSoFar.value = []
-    return saved
+    for (const draft of this.pending.toReversed()) if (!(await this.#write(draft))) return undefined
+    const writes = this.#writes.value
+    const [last] = writes.values()
+    if (!last) return undefined
+    const delivery = { ...(await deliveryOf(last.headers)), warnings: this.#warningsIn(writes) }
+    this.#writes.value = new Map()
+    return { delivery, differences: () => this.#differencesIn(writes) }
   }
 
   /** Returns what a save would change in one of the drafts. */
   differencesOf(draft: Draft): readonly Difference[] {
     return this.#named(draft, [...draft.differences.value.values()], !draft.stored.value)
+  }
+
+  async #check(): Promise<boolean> {
+    const drafts = this.pending
+    if ((await Promise.all(drafts.map((draft) => draft.check(true)))).includes(false)) return false
+    return (
+      drafts.length === 1 || !(await Promise.all(drafts.map((draft) => draft.isOutdated()))).includes(true)
+    )
+  }
+
+  /**
+   * Stores a new row, so that its plugins can refer to it. A route would be open until they are stored too, so it begins with a
+   * host that no client can guess, and its own hosts remain to be saved. No request reaches a new service or consumer.
+   */
+  async #createOwner(): Promise<boolean> {
+    const { main } = this
+    if (main.kind !== routes) return this.#write(main)
+    const { hosts = { text: '' } } = main.entries.peek()
+    const label = crypto.getRandomValues(new Uint32Array(4)).join('-')
+    const isCreated = await this.#write(main, { hosts: [label + unfinishedDomain] })
+    if (isCreated) main.set('hosts', hosts)
+    return isCreated
+  }
+
+  /** @param given  values that take the place of those in the form */
+  async #write(draft: Draft, given: Row = {}): Promise<boolean> {
+    const { main } = this
+    const before = draft.stored.peek()?.row ?? null
+    const owner = draft !== main &&
+      !before && { [main.kind.noun]: { id: String(main.stored.peek()?.row.id) } }
+    const reply = await draft.save({ ...owner, ...given })
+    if (!reply) return false
+    const earlier = this.#writes.value.get(draft)
+    const write = { before: earlier ? earlier.before : before, after: reply.body, headers: reply.headers }
+    const others = [...this.#writes.value].filter(([other]) => other !== draft)
+    this.#writes.value = new Map([[draft, write], ...others])
+    return true
+  }
+
+  #differencesIn(writes: ReadonlyMap<Draft, Write>): readonly Difference[] {
+    return [...writes].flatMap(([draft, { before, after }]) => {
+      // It goes without saying that a new plugin refers to the row of the form.
+      const shown = draft === this.main || before ? after : { ...after, [this.main.kind.noun]: null }
+      return this.#named(draft, draft.compare(before, shown), before === null)
+    })
+  }
+
+  #warningsIn(writes: ReadonlyMap<Draft, Write>): readonly string[] {
+    return [...writes].flatMap(([draft, { headers }]) =>
+      parseWarnings(headers).map((warning) =>
+        draft === this.main ? warning : `${draft.plugin}, ${warning}`,
+      ),
+    )
   }
 
   #named(draft: Draft, differences: readonly Difference[], isNew: boolean): readonly Difference[] {

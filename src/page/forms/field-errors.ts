@@ -25,11 +25,18 @@ export function fieldErrorsOf({ body, message }: RequestFailed, paths: readonly 
     else if (isObject(value))
       for (const [name, inner] of Object.entries(value)) visit(path ? `${path}.${name}` : name, inner)
     else if (path.endsWith('@entity') || path === 'config')
-      for (const text of [value].flat()) add('', String(text))
+      for (const text of [value].flat()) add('', plainly(String(text)))
     else add('', `${path}: ${valueErrors[String(body.name)] ?? textOf(value)}`)
   }
   visit('', body.fields ?? null)
   return Object.keys(errors).length > 0 ? errors : { '': `${message}.` }
+}
+
+/** A route without conditions is the most common mistake, and the schema words it by protocol. */
+function plainly(text: string): string {
+  return /^must set one of .*'paths'/.test(text)
+    ? 'a route needs a path, a host or another condition to take requests'
+    : text
 }
 
 function textOf(value: Json): string {

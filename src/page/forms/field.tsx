@@ -1,7 +1,7 @@
 // One field of a form: the control that fits its schema, its help text, and its error.
 import { useId, useState } from 'preact/hooks'
 import type { Json } from '../../base/json.ts'
-import { kindOfEntity } from '../kinds.ts'
+import { kindOfEntity, routes, services } from '../kinds.ts'
 import { DiffLines } from '../parts/diff.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { useLoad } from '../state/loading.ts'
@@ -25,6 +25,9 @@ interface ControlProps extends FieldProps {
 }
 
 const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
+
+/** Routes with other protocols are stored, but take no requests. */
+const servedProtocols = ['http', 'https', 'grpc', 'grpcs']
 
 const hints: Readonly<Record<string, string>> = {
   list: 'One a line.',
@@ -80,8 +83,9 @@ export function Field({ draft, field, isInner, repeatsHelp }: RowProps) {
 
 /** Returns undefined unless several of some known values can be picked. */
 function choicesOf(draft: Draft, field: FormField): readonly Json[] | undefined {
-  if (draft.kind.entity !== 'routes' || field.path !== 'methods') return field.elements?.one_of
-  return [...new Set([...usualMethods, ...((draft.stored.value?.row.methods ?? []) as string[])])]
+  const usual = draft.kind === routes && { methods: usualMethods, protocols: servedProtocols }[field.path]
+  if (!usual) return field.elements?.one_of
+  return [...new Set([...usual, ...((draft.stored.value?.row[field.path] ?? []) as string[])])]
 }
 
 function Picks({ draft, field, common, choices }: ControlProps & { readonly choices: readonly Json[] }) {
@@ -170,11 +174,26 @@ function Text({ draft, field, common }: ControlProps) {
     placeholder: field.required && !field.auto && field.default === undefined ? 'required' : '',
     onInput: (event: { currentTarget: { value: string } }) =>
       draft.set(field.path, { text: event.currentTarget.value }),
+    ...(draft.kind === services &&
+      field.path === 'host' && { onChange: () => splitUrl(draft, draft.textOf(field)) }),
   }
   // A field of one line would drop the line breaks of a stored text.
   if (notation === 'line' && !text.includes('\n'))
     return <input {...attributes} inputMode={field.type === 'integer' ? 'numeric' : undefined} />
   return <textarea {...attributes} rows={notation === 'block' ? 6 : Math.min(12, text.split('\n').length)} />
+}
+
+/** Spreads a URL that was given as the host of a service over the fields for its parts. */
+function splitUrl(draft: Draft, text: string): void {
+  if (!/^\s*\w+:\/\//.test(text) || !URL.canParse(text)) return
+  const { protocol, hostname, port, pathname } = new URL(text)
+  const parts = {
+    protocol: protocol.slice(0, -1),
+    host: hostname,
+    port: port || (['https:', 'grpcs:'].includes(protocol) ? '443' : '80'),
+    path: pathname === '/' ? '' : pathname,
+  }
+  for (const [path, part] of Object.entries(parts)) draft.set(path, { text: part })
 }
 
 /** Takes a name or an id, and suggests rows while one types. */

@@ -43,9 +43,20 @@ export function Fields({ draft, isInner = false }: { readonly draft: Draft; read
   )
 }
 
+/** The settings that most people want, for plugins that have many. */
+const usualSettings: Readonly<Record<string, readonly string[]>> = {
+  'rate-limiting': ['config.minute', 'config.hour', 'config.limit_by', 'config.policy'],
+}
+
 /** The records within a plugin's configuration are for experts, unless it has little else. */
-function mainFieldsOf({ kind, fields }: Draft): readonly FormField[] {
-  const isExpert = ({ path }: FormField) => /^config\.(redis|queue|memory)\./.test(path)
+function mainFieldsOf({ kind, fields, plugin = '', stored }: Draft): readonly FormField[] {
+  const row = stored.value?.row
+  const isConfigured = (field: FormField) => row && !isSame(valueAt(row, field.path), field.default)
+  const isRare = (field: FormField) =>
+    field.path.startsWith('config.') &&
+    usualSettings[plugin]?.includes(field.path) === false &&
+    !isConfigured(field)
+  const isExpert = (field: FormField) => /^config\.(redis|queue|memory)\./.test(field.path) || isRare(field)
   const named = (name: string) =>
     fields.filter((field) => `${field.path}.`.startsWith(`${name}.`) && !isExpert(field))
   return kind.mainFields?.flatMap(named) ?? fields

@@ -11,6 +11,7 @@ import { useLoad } from '../state/loading.ts'
 import { authorOf } from '../words/change-summary.ts'
 import { labelOf } from '../words/differences.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
+import { ChangeNote } from './change-note.tsx'
 import type { Draft } from './draft.ts'
 import type { Editor, Saved } from './editor.ts'
 import { Fields } from './fields.tsx'
@@ -39,12 +40,14 @@ export function Form({ editor, onSaved, children }: FormProps) {
     event.preventDefault()
     void save()
   }
-  const changes = editor.drafts.reduce((sum, draft) => sum + editor.differencesOf(draft).length, 0)
   const wrong = editor.drafts.flatMap(wrongFields)
   const conflicting = editor.drafts.find((draft) => draft.conflict.value)
-  const savedSoFar = editor.savedSoFar.value.map(({ label }) => label)
+  const savedSoFar = editor.savedSoFar.map(({ label }) => label)
   const savedNote = !isBusy && savedSoFar.length > 0 && (
-    <p class="warn">! Saved already: {listed(savedSoFar)}.</p>
+    <p class="warn">
+      ! Saved already: {listed(savedSoFar)}.
+      {editor.isUnfinished && ' The route takes no requests until the rest is saved.'}
+    </p>
   )
   return (
     <form ref={form} data-saves noValidate onSubmit={submit}>
@@ -62,7 +65,7 @@ export function Form({ editor, onSaved, children }: FormProps) {
           <>
             <div role="status">
               {savedNote}
-              <b>{changes === 0 ? 'No changes' : counted(changes, 'change')}.</b>{' '}
+              <ChangeNote editor={editor} />{' '}
               {wrong.length > 0 && (
                 <button type="button" class="plain fail" onClick={focusError}>
                   × {listed(wrong)} {wrong.length === 1 ? 'has an error' : 'have errors'}
@@ -77,7 +80,9 @@ export function Form({ editor, onSaved, children }: FormProps) {
               type="submit"
               class="first"
               aria-busy={isBusy || undefined}
-              aria-disabled={wrong.length > 0 || editor.pending.length === 0 || undefined}
+              aria-disabled={
+                wrong.length > 0 || (editor.pending.length === 0 && !editor.isChanged) || undefined
+              }
             >
               Save on {counted(nodes.value.length, 'node')}
             </button>

@@ -1,6 +1,8 @@
 // The plugins of a route, a service or a consumer, within its form.
+import type { Signal } from '@preact/signals'
+import { useRef } from 'preact/hooks'
 import type { Row } from '../../base/json.ts'
-import { type Kind, pathOf, plugins } from '../kinds.ts'
+import { consumers, type Kind, pathOf, plugins } from '../kinds.ts'
 import { useAction } from '../parts/buttons.tsx'
 import { DiffLines } from '../parts/diff.tsx'
 import { Failure } from '../parts/reading.tsx'
@@ -10,7 +12,7 @@ import { isSame } from '../words/differences.ts'
 import { Draft } from './draft.ts'
 import type { Editor } from './editor.ts'
 import { Fields } from './fields.tsx'
-import { inRunOrder, readFields, readPlugins, valueAt } from './schema.ts'
+import { inRunOrder, readFields, readPluginNames, valueAt } from './schema.ts'
 
 export interface PluginChoices {
   /** In the order in which they run. */
@@ -20,13 +22,15 @@ export interface PluginChoices {
   readonly names: readonly string[]
 }
 
-export async function readPluginChoices(kind: Kind, row: Row): Promise<PluginChoices> {
+/** @param row  undefined for a new one */
+export async function readPluginChoices(kind: Kind, row: Row | undefined): Promise<PluginChoices> {
+  const nothing: RowList = { data: [], total: 0 }
   const none = { search: '', route: 'null', service: 'null', consumer: 'null' }
-  const service = valueAt(row, 'service.id')
+  const service = valueAt(row ?? null, 'service.id')
   const [names, mine, naming, ...inherited] = await Promise.all([
-    readPlugins(),
-    read<RowList>('/plugins', { ...none, [kind.noun]: String(row.id) }),
-    read<RowList>(`${pathOf(kind, row)}/plugins`, { search: '' }),
+    readPluginNames(kind === consumers),
+    row ? read<RowList>('/plugins', { ...none, [kind.noun]: String(row.id) }) : nothing,
+    row ? read<RowList>(`${pathOf(kind, row)}/plugins`, { search: '' }) : nothing,
     read<RowList>('/plugins', none),
     ...(service ? [read<RowList>('/plugins', { ...none, service: String(service) })] : []),
   ])
@@ -36,7 +40,7 @@ export async function readPluginChoices(kind: Kind, row: Row): Promise<PluginCho
   }))
   const isOwn = ({ id }: Row) => mine.data.some((plugin) => plugin.id === id)
   const others = [...naming.data.filter((plugin) => !isOwn(plugin)), ...inherited.flatMap(({ data }) => data)]
-  return { own: await Promise.all(own), others: await inRunOrder(others), names: Object.keys(names).sort() }
+  return { own: await Promise.all(own), others: await inRunOrder(others), names }
 }
 
 /** Lists the settings that differ from their defaults, without secrets. */
@@ -67,10 +71,8 @@ export function PluginFields({
   const added = [...drafts].filter(
     ([name, draft]) => !stored.includes(name) && (draft.isChanged || !draft.stored.value),
   )
-  const open = async (name: string, row?: Row) => {
-    const list = row ? '/plugins' : `${editor.main.path}/plugins`
-    editor.setPlugin(name, await Draft.open(plugins, list, row && String(row.id), name))
-  }
+  const open = async (row: Row) =>
+    editor.setPlugin(String(row.name), await Draft.open(plugins, '/plugins', String(row.id)))
   const addable = choices.names.filter(
     (name) => !stored.includes(name) && !added.some(([other]) => other === name),
   )
@@ -80,7 +82,7 @@ export function PluginFields({
       <div>
         {choices.own.map(({ row, summary }, i) => {
           const draft = drafts.get(String(row.name))
-          const onToggle = () => draft ?? run(() => open(String(row.name), row))
+          const onToggle = () => draft ?? run(() => open(row))
           return (
             <details key={row.id} class="plugin" open={hasErrors(draft) || undefined} onToggle={onToggle}>
               <summary>
@@ -112,7 +114,11 @@ export function PluginFields({
             </div>
           </details>
         ))}
-        <AddPlugin names={addable} onAdd={(name) => run(() => open(name))} />
+        <AddPlugin
+          names={addable}
+          chosen={editor.chosenPlugin}
+          onAdd={() => run(() => editor.addChosenPlugin())}
+        />
         <Failure error={error} />
         <OtherPlugins rows={choices.others} />
       </div>
@@ -125,6 +131,11 @@ export function PluginFields({
             </div>
           )),
         )}
+        {editor.chosenPlugin.value && (
+          <div>
+            Plugins<ins>{editor.chosenPlugin.value}</ins>
+          </div>
+        )}
       </div>
     </div>
   )
@@ -134,29 +145,27 @@ function hasErrors(draft: Draft | undefined): boolean {
   return Object.keys(draft?.errors.value ?? {}).length > 0
 }
 
-/** The list alone adds nothing, since arrow keys change its value. */
-function AddPlugin({
-  names,
-  onAdd,
-}: {
+interface AddPluginProps {
   readonly names: readonly string[]
-  readonly onAdd: (name: string) => void
-}) {
-  const add = (event: { currentTarget: HTMLElement }) => {
-    const list = event.currentTarget.previousElementSibling as HTMLSelectElement
-    if (list.value === '') list.focus()
-    else onAdd(list.value)
-    list.value = ''
+  readonly chosen: Signal<string>
+  readonly onAdd: () => void
+}
+
+/** The list alone opens no fields, since arrow keys change its value. */
+function AddPlugin({ names, chosen, onAdd }: AddPluginProps) {
+  const list = useRef<HTMLSelectElement>(null)
+  const choose = () => {
+    chosen.value = list.current?.value ?? ''
   }
   return (
     <p class="add">
-      <select class="input" aria-label="Plugin to add">
+      <select ref={list} class="input" aria-label="Plugin to add" value={chosen.value} onChange={choose}>
         <option value="">Choose a plugin</option>
         {names.map((name) => (
           <option key={name}>{name}</option>
         ))}
       </select>
-      <button type="button" onClick={add}>
+      <button type="button" onClick={() => (chosen.value === '' ? list.current?.focus() : onAdd())}>
         Add the plugin
       </button>
     </p>

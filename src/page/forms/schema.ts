@@ -1,7 +1,7 @@
 // The fields of a form, from the schema documents of the Admin API.
 import { isObject, type Json, type Row } from '../../base/json.ts'
-import type { Kind } from '../kinds.ts'
-import { read } from '../state/admin-client.ts'
+import { type Kind, plugins } from '../kinds.ts'
+import { asFailure, read } from '../state/admin-client.ts'
 
 export interface FieldSchema {
   readonly type: string
@@ -43,6 +43,14 @@ export async function readPlugins(): Promise<Readonly<Record<string, PluginInfo>
     .available_on_server
 }
 
+/** Returns the names of the plugins in alphabetical order. Those that find out the consumer can't be for one. */
+export async function readPluginNames(isForConsumer: boolean): Promise<readonly string[]> {
+  const names = Object.keys(await readPlugins()).sort()
+  if (!isForConsumer) return names
+  const fields = await Promise.all(names.map((name) => readFields(plugins, name)))
+  return names.filter((_, i) => fields[i]?.some(({ path }) => path === 'consumer'))
+}
+
 /** Returns plugin configurations in the order in which they run. */
 export async function inRunOrder(rows: readonly Row[]): Promise<readonly Row[]> {
   const known = await readPlugins()
@@ -55,15 +63,25 @@ export async function inRunOrder(rows: readonly Row[]): Promise<readonly Row[]> 
  * @param plugin  its name, for a plugin configuration
  */
 export async function readFields({ entity, owner }: Kind, plugin?: string): Promise<readonly FormField[]> {
-  const paths = [`/schemas/${entity}`, ...(plugin ? [`/schemas/plugins/${encodeURIComponent(plugin)}`] : [])]
+  const parts = [readOnce<FieldSchema>(`/schemas/${entity}`), ...(plugin ? [readPluginSchema(plugin)] : [])]
   const fields = new Map<string, FieldSchema>()
-  for (const document of await Promise.all(paths.map((path) => readOnce<FieldSchema>(path))))
+  for (const document of await Promise.all(parts))
     for (const [name, field] of membersOf(document)) fields.set(name, { ...fields.get(name), ...field })
   const fixed = ['id', 'created_at', 'updated_at', owner, plugin && 'name']
   const all = [...fields]
     .filter(([name]) => !fixed.includes(name))
     .flatMap(([name, field]) => flatten(name, field))
   return [...all.filter(({ path }) => path !== 'tags'), ...all.filter(({ path }) => path === 'tags')]
+}
+
+/** A plugin that this node lacks has no settings here, but its row can be disabled or deleted. */
+async function readPluginSchema(name: string): Promise<FieldSchema> {
+  try {
+    return await readOnce(`/schemas/plugins/${encodeURIComponent(name)}`)
+  } catch (error) {
+    if (asFailure(error).status === 404) return { type: 'record' }
+    throw error
+  }
 }
 
 function flatten(path: string, field: FieldSchema, help?: string): FormField[] {

@@ -14,13 +14,17 @@ import {
 } from '../state/cluster.ts'
 import { focusRow } from '../state/keyboard.ts'
 import { go, href, hrefWith, place } from '../state/place.ts'
-import { rememberHeaders } from '../state/typed-headers.ts'
-import { parseRequest } from '../words/curl.ts'
+import { rememberRequest } from '../state/typed-request.ts'
+import { parseRequest, withoutSecrets } from '../words/curl.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, capitalized, secondOf } from '../words/numbers.ts'
 import { Time } from './reading.tsx'
 
 const views = ['cluster', 'routes', 'upstreams', 'explain', 'history']
+
+const curlCommand = /^\s*(explain\s+|\$ )?curl\s+(-|\S*[:/])/i
+/** A URL with a query or a login. */
+const urlWithSecrets = /\?[^\s=]+=|:\/\/[^/\s]*@/
 
 export function Bar() {
   const [, first = ''] = place.value.path.split('/')
@@ -61,20 +65,20 @@ function SearchField() {
   const list = path.slice(1)
   const scope = list === 'history' ? 'Changes' : kindOfPath(list) && capitalized(list)
   const isSearching = path === '/search'
-  /** A curl command has credentials, so the URL gets `q` in its place. */
+  /** A curl command or a URL can have credentials, so the URL gets `q` in its place. */
   const [command, setCommand] = useState<{ readonly text: string; readonly q: string }>()
   const shown = command && command.q === query.q ? command.text : query.q
   const search = (text: string) => {
     setCommand(undefined)
-    if (/^\s*(explain\s+|\$ )?curl\s+(-|\S*[:/])/i.test(text)) searchCommand(text)
+    if (curlCommand.test(text) || urlWithSecrets.test(text)) searchCommand(text)
     else if (scope) go(hrefWith({ q: text || null, before: null, change: null }), 'replace')
     else if (isSearching) go(href('/search', { q: text }), 'replace')
     else widen(text)
   }
   const searchCommand = (text: string) => {
     const pasted = parseRequest(text.replace(/^\s*explain\s+/i, ''))
-    const q = pasted ? `${pasted.method} ${pasted.url}` : 'curl'
-    if (pasted) rememberHeaders(pasted)
+    const rest = curlCommand.test(text) ? 'curl' : withoutSecrets(text)
+    const q = pasted ? `${pasted.method} ${rememberRequest(pasted)}` : rest
     setCommand({ text, q })
     if (isSearching) go(href('/search', { q }), 'replace')
     else widen(q)

@@ -6,6 +6,7 @@ import { reloadViews } from '../state/cluster.ts'
 import { href } from '../state/place.ts'
 import { nodeName } from '../words/node-name.ts'
 import { counted, duration, listed } from '../words/numbers.ts'
+import { parseWarnings } from '../words/warnings.ts'
 import { Arrivals, slowestMs } from './arrivals.tsx'
 import { Reading } from './reading.tsx'
 
@@ -14,6 +15,7 @@ export interface Delivery {
   readonly applied: number
   readonly of: number
   readonly lagging: readonly string[]
+  readonly warnings: readonly string[]
   /** Undefined if it could not be read. */
   readonly change: Change | undefined
 }
@@ -25,7 +27,7 @@ export async function deliveryOf(headers: Headers): Promise<Delivery> {
   const lagging = headers.get('X-Troop-Lagging')?.split(', ') ?? []
   const change = await readChange(position).catch(() => undefined)
   reloadViews()
-  return { position, applied, of, lagging, change }
+  return { position, applied, of, lagging, warnings: parseWarnings(headers), change }
 }
 
 /** Returns the transaction that contains `position`; undefined if the log does not have it. */
@@ -42,7 +44,7 @@ export function Delivered({
   readonly delivery: Delivery
   readonly children: ComponentChildren
 }) {
-  const { position, applied, of, lagging, change } = delivery
+  const { position, applied, of, lagging, warnings, change } = delivery
   const ms = change && slowestMs(change)
   const reach = `On ${applied} of ${counted(of, 'node')}${ms === undefined ? '' : ` in ${duration(ms)}`}`
   const names = listed(lagging.map(nodeName))
@@ -63,6 +65,14 @@ export function Delivered({
           `${names} ${isOne ? 'gets it as soon as it answers' : 'get it as soon as they answer'}.`}
         {applied === of && 'It holds for every request from now on.'}
       </Reading>
+      {warnings.length > 0 && (
+        <div class="notice" role="alert">
+          <h2 class="warn">! Saved with {counted(warnings.length, 'warning')}</h2>
+          {warnings.map((warning) => (
+            <p key={warning}>{warning}</p>
+          ))}
+        </div>
+      )}
       {change && (
         <section aria-label="When each node had it">
           <Arrivals change={change} isLarge />

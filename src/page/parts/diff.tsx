@@ -23,8 +23,8 @@ export function DiffTable({ differences }: { readonly differences: readonly Diff
   return (
     <table class="diff">
       <tbody>
-        {differences.map((difference) => (
-          <tr key={difference.label}>
+        {differences.map((difference, i) => (
+          <tr key={i}>
             <th scope="row">{difference.label}</th>
             <td>
               <DiffLines difference={difference} />

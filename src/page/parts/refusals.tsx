@@ -1,72 +1,111 @@
-// The requests that the nodes have refused last. Each leads to its explanation.
+// The requests that were refused or have failed last, a row for each kind. Each leads to its explanation.
 import type { RefusalList, RefusedRequest } from '../../base/cluster-activity.ts'
 import { read } from '../state/admin-client.ts'
 import { live, useHeld, useLoad } from '../state/loading.ts'
 import { href } from '../state/place.ts'
 import { nodeName } from '../words/node-name.ts'
-import { listed } from '../words/numbers.ts'
+import { counted, listed, whole } from '../words/numbers.ts'
+import { causeOf } from '../words/request-failure.ts'
 import { Failure, Section, Time } from './reading.tsx'
 
-const rowsMax = 100
+type Refusal = RefusalList['data'][number]
 
-export function explainLink({ method, scheme, host, path, status, plugin }: RefusedRequest): string {
-  return href('/explain', { method, url: `${scheme}://${host}${path}`, got: status, by: plugin })
+const rowsMax = 20
+
+export function readRefusals(): Promise<RefusalList> {
+  return read<RefusalList>('/cluster/refusals', { service_errors: true })
 }
 
-/** @param route  its id; undefined for all requests */
-export function Refusals({ route }: { readonly route?: string }) {
-  const { data, error } = useLoad(() => read<RefusalList>('/cluster/refusals'), [], live)
-  const all = (data?.data ?? []).filter((refusal) => route === undefined || refusal.route?.id === route)
-  const { shown, events } = useHeld(all.slice(0, route ? 10 : rowsMax), data === undefined)
+/** The link has what became of the real request, since the nodes will forget it. */
+export function explainLink(refusal: RefusedRequest): string {
+  const { at, method, scheme, host, path, status, plugin, reason, address, route, consumer } = refusal
+  return href('/explain', {
+    ...{ method, url: `${scheme}://${host}${path}`, consumer: consumer?.name ?? consumer?.id },
+    ...{ at, got: status, by: plugin, reason, address, route: route?.id },
+  })
+}
+
+/** @param routes  their ids; undefined for all requests */
+export function Refusals({ routes }: { readonly routes?: readonly string[] }) {
+  const { data, error } = useLoad(readRefusals, [], live)
+  const all = (data?.data ?? []).filter(({ route }) => !routes || routes.includes(route?.id ?? ''))
+  const kinds = [...Map.groupBy(all, (one) => `${one.route?.id} ${causeOf(one)}`)]
+  const { shown, events } = useHeld(kinds, data === undefined)
+  // An order by time would change with each request.
+  const rows = shown.slice(0, rowsMax).sort(([one, [a]], [other, [b]]) => {
+    return (b?.status ?? 0) - (a?.status ?? 0) || one.localeCompare(other)
+  })
   const unanswered = listed(data?.unanswered.map(nodeName) ?? [])
   return (
     <Section
-      title="Refused recently"
+      title="Refused or failed recently"
       note={`of the last 100 on each node${unanswered && `, without ${unanswered}`}`}
     >
       <Failure error={error} />
-      {data && shown.length === 0 && <p class="soft">None.</p>}
-      {shown.length > 0 && (
+      {data && rows.length === 0 && <p class="soft">None.</p>}
+      {rows.length > 0 && (
         <table class="list fixed refusals" {...events}>
-          <thead>
-            <tr>
-              <th scope="col" class="c-time">
-                Time
-              </th>
-              <th scope="col">Request</th>
-              <th scope="col" class="c-status">
-                Status
-              </th>
-              {['By', 'Route', 'Node'].map((title) => (
-                <th key={title} scope="col" class="wide c-node">
-                  {title}
-                </th>
-              ))}
-            </tr>
-          </thead>
+          <RefusalHead />
           <tbody>
-            {shown.map((refusal, i) => (
-              <tr key={refusal.id ?? i}>
-                <td class="soft">
-                  <Time at={refusal.at} />
-                </td>
-                <th scope="row">
-                  <a data-row href={explainLink(refusal)}>
-                    {refusal.method} {refusal.host}
-                    {refusal.path}
-                  </a>
-                </th>
-                <td>{refusal.status}</td>
-                <td class="wide">{refusal.plugin ?? 'Troop'}</td>
-                <td class="wide">
-                  {refusal.route ? (refusal.route.name ?? refusal.route.id) : <span class="soft">none</span>}
-                </td>
-                <td class="wide soft">{nodeName(refusal.node)}</td>
-              </tr>
+            {rows.map(([kind, alike]) => (
+              <RefusalRow key={kind} alike={alike} />
             ))}
           </tbody>
         </table>
       )}
+      {shown.length > rowsMax && <p class="under">And {counted(shown.length - rowsMax, 'older kind')}.</p>}
     </Section>
+  )
+}
+
+const heads = {
+  Last: 'c-time',
+  Request: '',
+  Why: 'wide',
+  Route: 'wide c-short',
+  Node: 'wide old c-node',
+  Times: 'n c-status',
+}
+
+function RefusalHead() {
+  return (
+    <thead>
+      <tr>
+        {Object.entries(heads).map(([title, classes]) => (
+          <th key={title} scope="col" class={classes}>
+            {title}
+          </th>
+        ))}
+      </tr>
+    </thead>
+  )
+}
+
+/** @param alike  newest first */
+function RefusalRow({ alike }: { readonly alike: readonly Refusal[] }) {
+  const last = alike[0] as Refusal
+  const { route, status } = last
+  const nodes = new Set(alike.map(({ node }) => node))
+  const cause = route || status !== 404 ? causeOf(last) : 'no route took it: 404'
+  const why = status >= 500 ? <span class="fail">× {cause}</span> : cause
+  return (
+    <tr>
+      <td class="soft">
+        <Time at={last.at} />
+      </td>
+      <th scope="row">
+        <a data-row href={explainLink(last)}>
+          {last.method} {last.host}
+          {last.path}
+        </a>
+        <small class="phone">{why}</small>
+      </th>
+      <td class="wide" title={cause}>
+        {why}
+      </td>
+      <td class="wide">{route ? (route.name ?? route.id) : <span class="soft">none</span>}</td>
+      <td class="wide old soft">{nodes.size > 1 ? counted(nodes.size, 'node') : nodeName(last.node)}</td>
+      <td class="n">{whole(alike.length)}</td>
+    </tr>
   )
 }

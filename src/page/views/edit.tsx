@@ -1,15 +1,16 @@
 // One row: its form, and after a write the nodes that have it.
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { type Change, hasManyErrors } from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
 import { Draft } from '../forms/draft.ts'
 import { Editor, type Saved } from '../forms/editor.ts'
 import { Form, readLastChange } from '../forms/form.tsx'
 import { PluginFields, readPluginChoices } from '../forms/plugin-fields.tsx'
-import { readPlugins } from '../forms/schema.ts'
+import { readPluginNames } from '../forms/schema.ts'
 import {
   consumers,
-  idOf,
   type Kind,
+  keys,
   pathOf,
   plugins,
   referencedKinds,
@@ -20,16 +21,20 @@ import {
 import { EndButton } from '../parts/buttons.tsx'
 import { Delivered, deliveryOf } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
+import { RowProblems } from '../parts/problems.tsx'
 import { Pending, Reading, Section, Time } from '../parts/reading.tsx'
+import { Refusals } from '../parts/refusals.tsx'
+import { RowLinks, ServicesLosingTargets } from '../parts/row-links.tsx'
 import { revision } from '../state/cluster.ts'
-import { useLoad } from '../state/loading.ts'
+import { live, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
 import { href, hrefWith, place } from '../state/place.ts'
+import { type RelatedRows, readRelatedRows } from '../state/related-rows.ts'
 import { authorOf } from '../words/change-summary.ts'
-import { filterTerm } from '../words/filter.ts'
 import { momentOf } from '../words/numbers.ts'
 import { explainLinkOf } from './columns.tsx'
-import { Credentials, RouteTraffic } from './row-details.tsx'
+import { Credentials, KeyToTry, RouteTraffic } from './row-details.tsx'
+import { RowReading, readRowTraffic } from './row-reading.tsx'
 
 interface EditProps {
   readonly kind: Kind
@@ -46,21 +51,19 @@ export function EditView(props: EditProps) {
 }
 
 function PluginChoice() {
-  const { data, error } = useLoad(readPlugins, [])
+  const { data, error } = useLoad(() => readPluginNames('consumer' in place.peek().query), [])
   if (!data) return <Pending error={error} what="The list of plugins" />
   return (
     <>
       <Reading sentence="Which plugin should run?" />
       <ul class="choices">
-        {Object.keys(data)
-          .sort()
-          .map((name) => (
-            <li key={name}>
-              <a data-row href={hrefWith({ name })}>
-                {name}
-              </a>
-            </li>
-          ))}
+        {data.map((name) => (
+          <li key={name}>
+            <a data-row href={hrefWith({ name })}>
+              {name}
+            </a>
+          </li>
+        ))}
       </ul>
     </>
   )
@@ -92,9 +95,16 @@ function RowView(props: EditProps) {
     const row = editor.main.stored.peek()?.row
     // Begins to read the names that the view needs.
     for (const [field, other] of Object.entries(referencedKinds)) nameOf(other, row?.[field])
-    const hasPlugins = row && [routes, services, consumers].includes(kind)
-    return { editor, choices: hasPlugins ? await readPluginChoices(kind, row) : undefined }
+    const [choices, related] = await Promise.all([
+      [routes, services, consumers].includes(kind) ? readPluginChoices(kind, row) : undefined,
+      readRelatedRows(kind, row),
+    ])
+    return { editor, choices, related }
   }, [revision.value])
+  const routeIds = data?.related.routes.map(({ id }) => String(id))
+  const traffic = useLoad(async () => routeIds && readRowTraffic(routeIds), [routeIds?.join()], live)
+  /** Decided once, so that the form does not move while someone types. */
+  const beginsWithErrors = useRef<boolean | undefined>(undefined)
   // This searches the log, so the form does not wait for it.
   const version = opened?.main.stored.value
   const change = useLoad(async () => version && readLastChange(version.row), [version?.tag]).data
@@ -104,73 +114,89 @@ function RowView(props: EditProps) {
     scrollTo(0, 0)
     document.querySelector('main')?.focus({ preventScroll: true })
   }, [saved])
-  if (!data) return <Pending error={error} what={`The ${kind.noun}`} />
+  if (!data || !routeIds || (traffic.data === undefined && !traffic.error))
+    return <Pending error={error} what={`The ${kind.noun}`} />
 
-  const { editor, choices } = data
+  beginsWithErrors.current ??= traffic.data ? hasManyErrors(traffic.data) : false
+  const refusals = routeIds.length > 0 && <Refusals routes={routeIds} />
+  const { editor, choices, related } = data
   const row = editor.main.stored.value?.row
   if (saved && row) return <SavedView {...{ kind, row, saved }} onEdit={() => setSaved(undefined)} />
   const remove = async () =>
-    setSaved({ delivery: await deliveryOf(await editor.main.remove()), differences: [], isDeleted: true })
+    setSaved({
+      delivery: await deliveryOf(await editor.main.remove()),
+      differences: () => [],
+      isDeleted: true,
+    })
   return (
     <>
-      <Reading sentence={row ? kind.nameOf(row) : `New ${editor.main.plugin ?? kind.noun}`}>
-        {row ? <Relations kind={kind} row={row} /> : 'Nothing changes until it is saved.'}{' '}
-        {error?.status === 404 && <b class="fail">× It has been deleted meanwhile. </b>}
-        <span class="line" hidden={!row}>
-          {change && (
-            <>
-              Last changed{' '}
-              <a href={href('/history', { q: String(row?.id) })}>
-                <Time at={change.event.at} format={momentOf} />
-              </a>{' '}
-              by {authorOf(change.event) ?? 'someone'}.
-            </>
-          )}
-        </span>
-      </Reading>
+      {row ? (
+        <RowReading {...{ kind, row, related }} traffic={traffic.data}>
+          {error?.status === 404 && <b class="fail">× It has been deleted meanwhile. </b>}
+          <LastChange row={row} change={change} />
+        </RowReading>
+      ) : (
+        <Reading sentence={`New ${editor.main.plugin ?? kind.noun}`}>
+          Nothing changes until it is saved.
+        </Reading>
+      )}
+      {row && (
+        <RowProblems ids={[row, ...(choices?.own.map((own) => own.row) ?? [])].map(({ id }) => String(id))} />
+      )}
+      {beginsWithErrors.current && refusals}
       <Form editor={editor} onSaved={setSaved}>
         {choices && <PluginFields editor={editor} choices={choices} />}
       </Form>
       {row && kind === consumers && <Credentials consumer={row} />}
-      {row && (
-        <section aria-label="Delete">
-          <EndButton
-            label={`Delete this ${kind.noun}`}
-            verb="Delete"
-            startsAsking={query.remove === 'true'}
-            act={remove}
-          >
-            <b class="fail">Delete {kind.nameOf(row)} for good?</b> {kind.deletion}
-          </EndButton>
-        </section>
-      )}
+      {row && <Deletion {...{ kind, row, related, remove }} startsAsking={query.remove === 'true'} />}
       {row && kind === routes && <RouteTraffic route={String(row.id)} />}
+      {!beginsWithErrors.current && refusals}
     </>
   )
 }
 
-/** Says what the row is, with links to the rows that it belongs to. */
-function Relations({ kind, row }: { readonly kind: Kind; readonly row: Row }) {
-  const links = Object.entries(referencedKinds).flatMap(([field, other]) =>
-    row[field] ? [{ other, id: idOf(row[field]), name: nameOf(other, row[field]) }] : [],
-  )
+/** Keeps its line while the change is searched for. */
+function LastChange({ row, change }: { readonly row: Row; readonly change: Change | undefined }) {
   return (
-    <>
-      {/^[aeiouO]/.test(kind.noun) ? 'An' : 'A'} {kind.noun}
-      {links.map(({ other, id, name }, i) => (
-        <span key={id}>
-          {i === 0 ? (kind.owner ? ' of' : ' for') : ' and'} the {other.noun}{' '}
-          <a href={href(`/${other.path}/${id}`)}>{name || id?.slice(0, 8)}</a>
-        </span>
-      ))}
-      {kind === plugins && links.length === 0 && ' for all requests'}.{' '}
-      {kind === services && (
-        <a href={href('/routes', { q: filterTerm('service', String(row.name ?? row.id)) })}>
-          See its routes.
-        </a>
+    <span class="line">
+      {change && (
+        <>
+          Last changed{' '}
+          <a href={href('/history', { q: String(row.id) })}>
+            <Time at={change.event.at} format={momentOf} />
+          </a>{' '}
+          by {authorOf(change.event) ?? 'someone'}.
+        </>
       )}
-      {kind === upstreams && <a href={href(pathOf(kind, row))}>See its targets.</a>}
-    </>
+    </span>
+  )
+}
+
+interface DeletionProps {
+  readonly kind: Kind
+  readonly row: Row
+  readonly related: RelatedRows
+  readonly startsAsking: boolean
+  readonly remove: () => Promise<void>
+}
+
+function Deletion({ kind, row, related, startsAsking, remove }: DeletionProps) {
+  if (kind === services && related.routes.length > 0)
+    return (
+      <section aria-label="Delete">
+        <p class={startsAsking ? 'fail' : 'soft'}>
+          This service can be deleted once no route leads to it. Delete or move{' '}
+          <RowLinks kind={routes} rows={related.routes} /> first.
+        </p>
+      </section>
+    )
+  return (
+    <section aria-label="Delete">
+      <EndButton label={`Delete this ${kind.noun}`} verb="Delete" startsAsking={startsAsking} act={remove}>
+        <b class="fail">Delete {kind.nameOf(row)} for good?</b> {kind.deletion}{' '}
+        {related.services.length > 0 && <ServicesLosingTargets rows={related.services} />}
+      </EndButton>
+    </section>
   )
 }
 
@@ -197,11 +223,12 @@ function SavedView({ kind, row, saved: { delivery, differences, isDeleted }, onE
       <Delivered delivery={delivery}>
         <b>{kind.nameOf(row)}</b> is {isDeleted ? 'deleted' : 'saved'}
       </Delivered>
+      {kind === keys && !isDeleted && <KeyToTry text={String(row.key)} />}
       {isDeleted ? (
         <p class="acts">{back}</p>
       ) : (
         <Section title="What changed">
-          <DiffTable differences={differences} />
+          <DiffTable differences={differences()} />
           <p class="acts">
             {place.value.path.endsWith('/new') ? (
               link(kind === upstreams ? 'Add its targets' : 'Open it', href(path))

@@ -7,15 +7,17 @@ import { RequestFailed, request } from '../state/admin-client.ts'
 import { ownNode, revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { go, href, place } from '../state/place.ts'
-import { headersFor, rememberHeaders } from '../state/typed-headers.ts'
+import { recallRequest, rememberRequest } from '../state/typed-request.ts'
 import { parseRequest, withScheme } from '../words/curl.ts'
-import { Explanation } from './explanation.tsx'
+import { Explanation, RealReading } from './explanation.tsx'
+import { realRequestOf } from './real-request.ts'
 
 const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
 
 export function ExplainView() {
   const { method = 'GET', url = '', consumer = '', from = '' } = place.value.query
-  const question = { method, url, headers: headersFor(url), consumer, from }
+  const question = { method, ...recallRequest(url), consumer, from }
+  const real = realRequestOf(place.value.query)
   const key = JSON.stringify(question)
   const { data: last, error } = useLoad(
     async () => (url === '' ? undefined : { key, method, told: await ask(question) }),
@@ -28,11 +30,17 @@ export function ExplainView() {
       <Failure error={error} />
       {url === '' && (
         <Reading title="Explain" sentence="What happens to a request?">
-          Type its URL, paste a curl command, or pick one that was refused. Nothing is sent.
+          Type its URL, paste a curl command, or pick one that was refused or has failed. Nothing is sent.
         </Reading>
       )}
-      {error && !data && <Reading title="Explain" sentence="This request cannot be explained" />}
-      {data && url !== '' && <Explanation told={data.told} method={data.method} />}
+      {error &&
+        !data &&
+        (real ? (
+          <RealReading real={real} />
+        ) : (
+          <Reading title="Explain" sentence="This request cannot be explained" />
+        ))}
+      {data && url !== '' && <Explanation told={data.told} method={data.method} real={real} />}
       {(url === '' || data || error) && <Refusals />}
     </>
   )
@@ -78,9 +86,9 @@ function Question({ given }: { readonly given: Fields }) {
     const own = `${location.hostname}:${ownNode.value?.proxy_port ?? 8000}`
     const pasted = /^https?:/i.test(typed) ? undefined : parseRequest(typed)
     const asked = { ...fields, url: withScheme(/^(\/|$)/.test(typed) ? own + typed : typed), ...pasted }
-    const { method, url, consumer, from } = asked
+    const { method, consumer, from } = asked
     setFields(asked)
-    rememberHeaders(asked)
+    const url = rememberRequest(asked)
     go(href('/explain', { method, url, consumer: consumer.trim() || null, from: from.trim() || null }))
   }
   return (

@@ -7,56 +7,100 @@ import type {
   Reference,
   RequestExplanation,
 } from '../../base/request-explanation.ts'
-import { Reading, Section } from '../parts/reading.tsx'
+import { Reading, Section, Time } from '../parts/reading.tsx'
 import { href, place } from '../state/place.ts'
-import { capitalized, listed } from '../words/numbers.ts'
+import { ago, capitalized, listed } from '../words/numbers.ts'
+import { adviceFor, causeOf } from '../words/request-failure.ts'
+import { endAsReal, type RealRequest, tookSameWay } from './real-request.ts'
 
 interface Told {
   readonly told: RequestExplanation
 }
 
-export function Explanation({ told, method }: Told & { readonly method: string }) {
-  const { outcome, status, message, route, api, service, target } = told
-  const stopper = stopperOf(told)
-  const who = stopper?.name ?? 'Troop'
+interface ExplanationProps extends Told {
+  readonly method: string
+  /** Set if the request was really made. */
+  readonly real: RealRequest | undefined
+}
+
+export function Explanation({ told, method, real }: ExplanationProps) {
+  const ended = real && tookSameWay(told, real) ? real : undefined
+  const shown = ended ? endAsReal(told, ended) : told
+  const isStillUnmatched = real?.status === 404 && !real.route && told.outcome === 'unmatched'
+  return (
+    <>
+      {real && !isStillUnmatched ? (
+        <RealReading real={real}>
+          {!ended && `Now, and without its headers and query: ${sentenceOf(told)}. `}
+          {ended && shown.message && `The client read “${shown.message}”. `}
+          {ended && <Advice told={shown} />}
+        </RealReading>
+      ) : (
+        <SimulatedReading told={told} />
+      )}
+      {(told.route ?? told.api) && (
+        <section aria-label="What happens to the request, in order">
+          <Flow told={shown} method={method} cause={ended?.reason ? causeOf(ended) : undefined} />
+        </section>
+      )}
+      {(told.route || told.close.length > 0) && <Comparison told={told} />}
+    </>
+  )
+}
+
+interface RealReadingProps {
+  readonly real: RealRequest
+  readonly children?: ComponentChildren
+}
+
+export function RealReading({ real, children }: RealReadingProps) {
+  const cause = causeOf(real)
+  // Names keep their spelling.
+  const sentence = /^(the|no|a) /.test(cause) ? capitalized(cause) : cause
+  return (
+    <Reading title="Explain" sentence={<span class="fail">{sentence}</span>}>
+      {real.at !== undefined && (
+        <>
+          This request came at <Time at={real.at} />, <b>{ago(real.at)}</b>.{' '}
+        </>
+      )}
+      {adviceFor(real)} {children}
+    </Reading>
+  )
+}
+
+function SimulatedReading({ told }: Told) {
+  const { status, message, route, api, url } = told
+  const sentence = <span class={(status ?? 0) >= 400 ? 'fail' : undefined}>{sentenceOf(told)}</span>
+  return (
+    <Reading title="Explain" sentence={sentence}>
+      {route && (
+        <>
+          The route <a href={href(`/routes/${route.id}`)}>{nameIn(route)}</a> takes it.{' '}
+        </>
+      )}
+      {api && `The API ${nameIn(api)} of Kong 0.8 takes it. `}
+      {url ? (
+        <>
+          It goes to <b>{url}</b>.{' '}
+        </>
+      ) : (
+        `The client reads “${message}”. `
+      )}
+      <Advice told={told} />
+    </Reading>
+  )
+}
+
+function sentenceOf(told: RequestExplanation): string {
+  const { outcome, status, service, target } = told
+  const who = stopperOf(told)?.name ?? 'Troop'
   const sentence = {
     served: `${service ? nameIn(service) : target} gets it`,
     answered: `${who} responds with ${status}`,
     unmatched: `No route takes it: ${status}`,
   }[outcome]
-  return (
-    <>
-      <Reading
-        title="Explain"
-        sentence={
-          <span class={(status ?? 0) >= 400 ? 'fail' : undefined}>
-            {sentence ?? `${who} refuses it with ${status}`}
-          </span>
-        }
-      >
-        {route && (
-          <>
-            The route <a href={href(`/routes/${route.id}`)}>{nameIn(route)}</a> takes it.{' '}
-          </>
-        )}
-        {api && `The API ${nameIn(api)} of Kong 0.8 takes it. `}
-        {told.url ? (
-          <>
-            It goes to <b>{told.url}</b>.{' '}
-          </>
-        ) : (
-          `The client reads “${message}”. `
-        )}
-        <Advice told={told} />
-      </Reading>
-      {(route ?? api) && (
-        <section aria-label="What happens to the request, in order">
-          <Flow told={told} method={method} />
-        </section>
-      )}
-      {(route || told.close.length > 0) && <Comparison told={told} />}
-    </>
-  )
+  return sentence ?? `${who} refuses it with ${status}`
 }
 
 function nameIn({ id, name }: Reference): string {
@@ -68,14 +112,12 @@ function stopperOf({ plugins }: RequestExplanation): ExplainedPlugin | undefined
 }
 
 function Advice({ told }: Told) {
-  const { got, by, url = '' } = place.value.query
+  const { url = '' } = place.value.query
   const stopper = stopperOf(told)
   const [group] = (stopper?.name === 'acl' ? (stopper.config.allow ?? []) : []) as string[]
   const { hostname, pathname } = URL.canParse(url) ? new URL(url) : { hostname: '', pathname: '/' }
   return (
     <>
-      {got &&
-        `The real request got ${got} from ${by ?? 'Troop'}. Its headers and query were not kept, so the reason may differ. `}
       {group && told.consumer && (
         <a href={href(`/consumers/${told.consumer.id}/acls/new`, { group })}>
           Add {nameIn(told.consumer)} to {group}
@@ -94,12 +136,18 @@ const pluginTexts: Readonly<Record<string, string>> = {
   skipped: 'would run next',
 }
 
-function Flow({ told, method }: Told & { readonly method: string }) {
+interface FlowProps extends Told {
+  readonly method: string
+  /** Why the real request has failed. */
+  readonly cause: string | undefined
+}
+
+function Flow({ told, method, cause }: FlowProps) {
   const { route, api, service, plugins, target, targets, status, message, url } = told
   const stopper = stopperOf(told)
   const stopsAt = stopper ? plugins.indexOf(stopper) : plugins.length
   const out = targets.filter(({ isHealthy }) => !isHealthy).map(({ address }) => address)
-  const response = `${status} “${message}”`
+  const response = cause ?? (message === null ? `refused it with ${status}` : `${status} “${message}”`)
   const link = (path: string, { id, name }: Reference) =>
     route ? <a href={href(`/${path}/${id}`)}>{nameIn({ id, name })}</a> : name
   const step = (state: string | undefined, name: ComponentChildren, text: string) => (

@@ -1,14 +1,15 @@
-// What the views of a route and of a consumer show below their forms.
+// What the views of a route, a consumer and a key show besides their forms.
 import type { Traffic } from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
 import { consumers, credentials, pathOf } from '../kinds.ts'
+import { Code } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'
 import { Failure, Section, Time } from '../parts/reading.tsx'
-import { Refusals } from '../parts/refusals.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
-import { revision } from '../state/cluster.ts'
+import { ownNode, revision } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
 import { href } from '../state/place.ts'
+import { shellWord } from '../words/curl.ts'
 import { counted, momentOf, whole } from '../words/numbers.ts'
 
 export function RouteTraffic({ route }: { readonly route: string }) {
@@ -17,12 +18,20 @@ export function RouteTraffic({ route }: { readonly route: string }) {
     data?.minutes.reduce((sum, minute) => sum + minute[of], 0) ?? 0
   const note = `${counted(sum('requests'), 'request')}: ${whole(sum('client_errors'))} got 4xx, ${whole(sum('errors'))} got 5xx`
   return (
-    <>
-      <Section title="Traffic, last hour" note={data && note}>
-        <Charts traffic={data} />
-      </Section>
-      <Refusals route={route} />
-    </>
+    <Section title="Traffic, last hour" note={data && note}>
+      <Charts traffic={data} />
+    </Section>
+  )
+}
+
+/** @param text  of a key that was just saved */
+export function KeyToTry({ text }: { readonly text: string }) {
+  const proxy = `http://${location.hostname}:${ownNode.value?.proxy_port ?? 8000}/`
+  return (
+    <Section title="The key" note="and a request with it; add the path of a route that has key-auth">
+      <Code text={text} />
+      <Code text={`curl -i -H ${shellWord(`apikey: ${text}`)} ${proxy}`} />
+    </Section>
   )
 }
 

@@ -61,6 +61,11 @@ export function withScheme(url: string): string {
   return /^[a-z]+:\/\//i.test(url.trim()) ? url.trim() : `http://${url.trim()}`
 }
 
+/** Returns a URL without its login, query and fragment. */
+export function withoutSecrets(url: string): string {
+  return url.replace(/[?#].*/s, '').replace(/(?<=:\/\/)[^/]*@/, '')
+}
+
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

@@ -23,8 +23,27 @@ const spellings: Readonly<Record<string, string>> = {
   passive: 'passive check',
 }
 
+/** By path, for fields whose names say too little. */
+const labels: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    ['second', 'minute', 'hour', 'day', 'month', 'year'].map((period) => [
+      `config.${period}`,
+      `Per ${period}`,
+    ]),
+  ),
+  'config.limit_by': 'Counted by',
+  'config.policy': 'Counted on',
+  'healthchecks.active.healthy.interval': 'Seconds between checks',
+  'healthchecks.active.unhealthy.interval': 'Seconds between checks while out',
+  'healthchecks.active.healthy.successes': 'Back after good checks',
+  'healthchecks.active.unhealthy.tcp_failures': 'Out after failed connections',
+  'healthchecks.active.unhealthy.timeouts': 'Out after timeouts',
+  'healthchecks.active.unhealthy.http_failures': 'Out after errors',
+}
+
 /** @param path  with dots between records */
 export function labelOf(path: string): string {
+  if (Object.hasOwn(labels, path)) return labels[path] as string
   const names = path.replace(/^(config|healthchecks)\./, '').split('.')
   const text = names
     .map((name) => spellings[name] ?? name.replaceAll('_', ' ').replace('uris', 'URIs'))
@@ -65,7 +84,9 @@ export function differencesOf(
 
 function compare(path: string, before: Json, after: Json): Difference[] {
   if (isSame(before, after)) return []
-  if (path in referencedKinds || ![before, after].every((value) => value === null || isObject(value)))
+  // The names within `headers` are a part of its value, and no fields.
+  const isOneValue = path in referencedKinds || path === 'headers'
+  if (isOneValue || ![before, after].every((value) => value === null || isObject(value)))
     return [differenceOf(path, before, after)]
   const [old, next] = [before, after].map((value) => (value ?? {}) as Row) as [Row, Row]
   const names = new Set([...Object.keys(old), ...Object.keys(next)])

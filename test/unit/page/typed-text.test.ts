@@ -1,6 +1,6 @@
 // What people type into the search field of the page.
 import { expect } from 'chai'
-import { parseRequest, shellWord } from '../../../src/page/words/curl.ts'
+import { parseRequest, shellWord, withoutSecrets } from '../../../src/page/words/curl.ts'
 import { filterTerm, parseFilter } from '../../../src/page/words/filter.ts'
 
 describe('pasted request', () => {
@@ -25,6 +25,10 @@ describe('pasted request', () => {
   ] as const) {
     it(`is read from ${text}`, () => expect(parseRequest(text)).to.deep.equal({ method, url, headers }))
   }
+
+  it('stands in links without its login and query', () => {
+    expect(withoutSecrets('http://mira:p@ss@a.test/x@y?apikey=secret')).to.equal('http://a.test/x@y')
+  })
 
   it('is none for names and addresses', () => {
     for (const text of ['', 'orders', 'curl', '192.0.2.1:80', 'http'])

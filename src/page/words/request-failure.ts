@@ -1,0 +1,47 @@
+// Why a request was refused or has failed, in words.
+import { type RefusedRequest, serviceError } from '../../base/cluster-activity.ts'
+
+export type RequestFailure = Pick<RefusedRequest, 'status' | 'plugin' | 'reason' | 'address'>
+
+/** By reason: what an address did, and what that usually means. */
+const addressFailures: Readonly<Record<string, readonly [deed: string, advice: string]>> = {
+  refused: ['refused the connection', 'Nothing listens on that port, or the network does not lead there.'],
+  unresolved: ['was not found in DNS', 'The name has no address, or the name server does not answer.'],
+  tls: ['failed the TLS handshake', 'Its certificate is not trusted, or that port does not speak TLS.'],
+  broken: ['closed the connection', 'It did so before its response was complete.'],
+  protocol: ['sent no valid HTTP', 'That port may speak another protocol than the service names.'],
+  unchangeable: ['sent what a plugin cannot change', 'The response is too large, or its encoding unknown.'],
+  'connect-timeout': ['did not connect in time', 'The limit is the connect timeout of the service.'],
+  'send-timeout': ['did not read the request in time', 'The limit is the write timeout of the service.'],
+  'read-timeout': ['did not answer in time', 'The limit is the read timeout of the service.'],
+  busy: ['had no free connection', 'All connections that a node may open to it were in use.'],
+}
+
+const ownFailures: Readonly<Record<string, string>> = {
+  'no-target': 'no target was available',
+  'no-service': 'the route has no service',
+  exhausted: 'the node had no file descriptor or port left',
+  unknown: 'the datastore did not answer',
+  'write-failed': 'the datastore took no write',
+  'not-fresh': 'the node may have lacked changes',
+  'position-not-reached': 'the node lacked the change that the client asked for',
+  'path-ambiguous': 'the path can be read in two ways',
+  'row-unusable': 'a stored route or plugin cannot run',
+}
+
+/** Returns a clause such as `192.0.2.1:80 refused the connection: 502`. */
+export function causeOf({ status, plugin, reason, address }: RequestFailure): string {
+  const who = plugin ?? 'Troop'
+  if (reason === null) return `${who} refused it with ${status}`
+  if (reason === serviceError) return `${address ?? 'the service'} answered with ${status}`
+  const [deed] = addressFailures[reason] ?? []
+  if (deed) return `${address ?? 'the service'} ${deed}: ${status}`
+  return `${ownFailures[reason] ?? `${who} failed (${reason.replaceAll('-', ' ')})`}: ${status}`
+}
+
+/** Returns a sentence about the likely cause; it is empty if there is nothing to add. */
+export function adviceFor({ reason }: RequestFailure): string {
+  if (reason === null || reason in ownFailures) return ''
+  if (reason === serviceError) return 'The error is the service’s own, and Troop has passed it on.'
+  return addressFailures[reason]?.[1] ?? 'The log of the node has the error.'
+}
