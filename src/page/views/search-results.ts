@@ -1,9 +1,11 @@
 // What the search field finds, and the commands that it offers. A command only opens a form.
-import type { Change, ChangeList, RefusalList } from '../../base/cluster-activity.ts'
+import type { Change, ChangeList } from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
+import { readPluginNames } from '../forms/schema.ts'
 import {
   certificates,
   consumers,
+  credentials,
   type Kind,
   listedKinds,
   pathOf,
@@ -14,9 +16,9 @@ import {
   upstreams,
 } from '../kinds.ts'
 import { readChange } from '../parts/delivery.tsx'
-import { explainLink } from '../parts/refusals.tsx'
+import { explainLink, readRefusals } from '../parts/refusals.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
-import { nodes } from '../state/cluster.ts'
+import { failedNodes, nodes } from '../state/cluster.ts'
 import { href } from '../state/place.ts'
 import { authorOf, summarize } from '../words/change-summary.ts'
 import { parseRequest } from '../words/curl.ts'
@@ -45,6 +47,7 @@ interface FoundRow {
 }
 
 const rowsOfKind = 5
+const commandsMax = 8
 /** The views that understand a filter, by its name. */
 const filteredViews: Readonly<Record<string, readonly string[]>> = {
   tag: listedKinds.map(({ path }) => path),
@@ -64,8 +67,8 @@ export async function findResults(text: string): Promise<Results> {
       commands: [result('explain', href('/explain', { method, url }), `${method} ${url}`)],
     }
   }
-  const { named } = parseFilter(text, Object.keys(filteredViews))
-  const [views] = Object.keys(named).map((name) => filteredViews[name])
+  const { named: filters } = parseFilter(text, Object.keys(filteredViews))
+  const [views] = Object.keys(filters).map((name) => filteredViews[name])
   if (views)
     return {
       words: [],
@@ -78,6 +81,8 @@ export async function findResults(text: string): Promise<Results> {
     .filter((word) => word !== '')
   const verb = verbs.find((one) => one === typed[0])
   const rest = typed.slice(verb ? 1 : 0)
+  const named = verb === 'add' ? await findNamedAdditions(rest) : []
+  if (named.length > 0) return { words: rest, found: [], commands: named.slice(0, commandsMax) }
   const noun = verb && [...listedKinds, targets].find((kind) => kind.noun === rest[0])
   const words = rest.slice(noun ? 1 : 0)
   const [rows, others] = await Promise.all([findRows(words), findOthers(verb ? '' : words.join(' '))])
@@ -85,16 +90,67 @@ export async function findResults(text: string): Promise<Results> {
     words.length > 0 && !noun
       ? []
       : listedKinds.filter((kind) => !noun || kind === noun).map((kind) => addition(kind, words))
-  const commands = [...rows.flatMap((found) => commandsFor(found, verb, noun || undefined)), ...additions]
+  const removals = verb === 'remove' ? nodeRemovals(rest) : []
+  const commands = [
+    ...removals,
+    ...rows.flatMap((found) => commandsFor(found, verb, noun || undefined)),
+    ...additions,
+  ]
   return {
     words,
     found: verb ? [] : [...others.exact, ...rows.map(rowResult), ...others.changes],
-    commands: commands.filter(({ kind }) => !verb || kind === verb).slice(0, 8),
+    commands: commands.filter(({ kind }) => !verb || kind === verb).slice(0, commandsMax),
   }
 }
 
 function result(kind: string, link: string, text: string, detail = ''): Result {
   return { kind, link, describe: () => [text, detail] }
+}
+
+/** Finds the commands for `add key-auth`, `add acl to orders` and `add key mira`. */
+async function findNamedAdditions([first = '', ...others]: readonly string[]): Promise<readonly Result[]> {
+  const plugin = (await readPluginNames(false)).find((name) => name === first)
+  const credential = credentials.find(({ noun, path }) =>
+    [noun.toLowerCase().split(' ')[0], path].includes(first),
+  )
+  if (!plugin && !credential) return []
+  const words = others.filter((word, i) => i > 0 || !['to', 'for'].includes(word))
+  if (plugin && words.length === 0)
+    return [result('add', href('/plugins/new', { name: plugin }), `${plugin} for all requests`)]
+  const rows = await findRows(words)
+  return rows.flatMap(({ kind, row }) => {
+    const name = kind.nameOf(row)
+    if (credential && kind === consumers)
+      return result(
+        'add',
+        href(`${pathOf(kind, row)}/${credential.path}/new`),
+        `a new ${credential.noun} to ${name}`,
+      )
+    if (!plugin || ![routes, services, consumers].includes(kind)) return []
+    const link = href('/plugins/new', { name: plugin, [kind.noun]: keyOf({ kind, row }) })
+    return result('add', link, `${plugin} to the ${kind.noun} ${name}`)
+  })
+}
+
+/** Only a node that has failed can be removed. */
+function nodeRemovals(typed: readonly string[]): readonly Result[] {
+  const text = typed.filter((word) => word !== 'node').join(' ')
+  return failedNodes
+    .peek()
+    .filter(({ name }) => isNodeNamed(name, text))
+    .map(({ name }) => result('remove', href('/cluster', { remove: name }), `the node ${nodeName(name)}`))
+}
+
+function isNodeNamed(name: string, text: string): boolean {
+  return (
+    name.toLowerCase() === text ||
+    [name.replace(/_[^_]*$/, ''), nodeName(name)].join().toLowerCase().includes(text)
+  )
+}
+
+/** Returns what the field of a form takes to refer to the row. */
+function keyOf({ kind, row }: FoundRow): string {
+  return String(row[kind.key ?? 'id'] ?? row.id)
 }
 
 async function findRows(words: readonly string[]): Promise<readonly FoundRow[]> {
@@ -130,14 +186,12 @@ async function findOthers(text: string): Promise<Record<'exact' | 'changes', rea
   if (text === '') return { exact: [], changes: [] }
   const isNumber = /^\d{1,15}$/.test(text)
   const [refusals, changes] = await Promise.all([
-    /^[\da-f]{8,32}$/.test(text) ? read<RefusalList>('/cluster/refusals') : undefined,
+    /^[\da-f]{8,32}$/.test(text) ? readRefusals() : undefined,
     isNumber
       ? readChange(Number(text)).then((change) => (change ? [change] : []))
       : read<ChangeList>('/cluster/changes', { search: text, size: 3 }).then(({ data }) => data),
   ])
-  const members = nodes
-    .peek()
-    .filter(({ name }) => [name.replace(/_[^_]*$/, ''), nodeName(name)].join().toLowerCase().includes(text))
+  const members = nodes.peek().filter(({ name }) => isNodeNamed(name, text))
   const exact = [
     ...(refusals?.data ?? [])
       .filter(({ id }) => id?.startsWith(text))
@@ -174,7 +228,7 @@ function changeResult(change: Change): Result {
 /** @param noun  the kind that follows the verb */
 function commandsFor({ kind, row }: FoundRow, verb: string | undefined, noun: Kind | undefined): Result[] {
   const [name, path] = [kind.nameOf(row), pathOf(kind, row)]
-  const key = String(row[kind.key ?? 'id'] ?? row.id)
+  const key = keyOf({ kind, row })
   const add = (added: Kind, link: string) =>
     (noun ?? (added === plugins ? undefined : added)) === added &&
     result('add', link, `a ${added.noun} to ${name}`, `add ${added.noun} ${name}`)
