@@ -112,7 +112,10 @@ describe('page of a cluster', () => {
     await lineOf(page, killed).getByText('Has none of these 2 changes').waitFor()
     await inspect(page, 'cluster-failed')
 
-    await button(page, /^Remove /).click()
+    await button(page, /^Remove /).waitFor()
+    await page.getByRole('searchbox').fill(`remove ${portOf(killed)}`)
+    await page.keyboard.press('Enter')
+    await page.getByText('If it runs again, it joins again').waitFor()
     await inspect(page, 'cluster-removing')
     await button(page, /^Remove$/).click()
     await reads(page, '2 of 2 nodes agree')
@@ -127,10 +130,14 @@ describe('page of a cluster', () => {
     await reads(page, 'has failed')
     const { headers } = await cluster.ask('POST /consumers', { username: 'missed' })
     await page.unrouteAll()
-    await page.getByText('It fetches the 1 change by itself').waitFor()
+    await page.getByText('It fetches the change by itself').waitFor()
     await cluster.group.revive()
     await page.goto(page.url().replace(/#.*/, `#/history?change=${headers.get('x-troop-position')}`))
     await page.getByRole('heading', { name: /^On 3 of 3 nodes, 2 of them in \d/ }).waitFor()
+    await lineOf(page, cluster.nodes[2]).getByText('at start').waitFor()
+    await link(page, 'Cluster').click()
+    await lineOf(page, cluster.nodes[2]).getByText('at start').first().waitFor()
+    await inspect(page, 'cluster-returned')
   })
 
   it('turns a hung node red, and back when it continues', async () => {

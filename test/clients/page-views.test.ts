@@ -47,9 +47,9 @@ describe('views of the page', () => {
               tags: ['shop'],
             },
             { name: 'fallback', paths: ['/v1'], tags: ['shop'] },
-            { name: 'invoices', paths: ['/invoices'] },
           ],
         },
+        { name: 'invoices', url: upstream.url, routes: [{ name: 'invoices', paths: ['/invoices'] }] },
       ],
       routes: tenants,
       consumers: [{ username: 'acme', keyauth_credentials: [{ key: 'key-of-acme' }] }],
@@ -110,10 +110,14 @@ describe('views of the page', () => {
     await page.locator('[aria-rowindex="2"]', { hasText: /invoices.*50.%/s }).waitFor()
     await page.locator('[aria-rowindex="3"]', { hasText: 'fallback' }).waitFor()
     await inspect(page, 'routes')
-    await find(page).fill('errors:>1 service:orders')
+    await find(page).fill('errors:>1 service:invoices')
     await page.getByText(/^1 of 10.004 routes matches/).waitFor()
     await link(page, 'invoices').click()
     await page.getByText('6 requests: 0 got 4xx, 3 got 5xx').waitFor()
+    await reads(page, /^invoices answers 50.% with errors$/)
+    await row(page, /127.0.0.1:\d+ answered with 500/)
+      .first()
+      .waitFor()
     await link(page, 'Cluster').click()
     await page
       .getByRole('figure')
@@ -126,7 +130,7 @@ describe('views of the page', () => {
     const page = await signedIn('/explain', 'What happens to a request?')
     await cluster.nodes[2].call('/v1/orders/7?secret=1')
     await link(page, /^GET 127.0.0.1:\d+\/v1\/orders\/7$/).click()
-    await reads(page, 'key-auth refuses it with 401')
+    await reads(page, 'key-auth refused it with 401')
     await field(page, 'Headers, one a line').fill('apikey: key-of-acme')
     await button(page, 'Explain').click()
     await reads(page, 'acl refuses it with 403')
@@ -187,12 +191,16 @@ describe('views of the page', () => {
   it('show the health of targets as it changes, and drain one by a command', async () => {
     const page = await signedIn('/upstreams', '1 upstream')
     await link(page, 'pool').click()
-    await reads(page, /^pool: 2 of 2 targets take requests$/)
+    await reads(page, /^pool: 2 of 2 targets take requests/)
     const { answer } = spare
     spare.answer = (_, response) => response.writeHead(503).end()
     const address = new URL(spare.url).host
     await reads(page, new RegExp(`1 of 2 targets.*${address} is out`))
-    await page.getByText(/It responded with errors at .*All 3 nodes see it. After 1 good check/).waitFor()
+    await page
+      .getByText(
+        /It responded with errors \(status 503\). It went out at .*All 3 nodes see it. After 1 good check/,
+      )
+      .waitFor()
     await inspect(page, 'upstream')
     await link(page, 'Upstreams').click()
     await reads(page, '1 upstream has targets that are out')
@@ -228,11 +236,16 @@ describe('views of the page', () => {
     const written = await cluster.ask('POST /consumers', { username: 'numbered' })
     for (const [text, sentence] of [
       ['acme', /^acme$/],
-      [headers.get('x-kong-request-id'), 'key-auth refuses it with 401'],
+      [headers.get('x-kong-request-id'), 'key-auth refused it with 401'],
       [written.headers.get('x-troop-position'), 'deploy created numbered'],
       ['curl http://a.test/v1/orders -H "apikey: key-of-acme"', 'orders gets it'],
       [cluster.nodes[2].clusterAddress, '3 of 3 nodes agree'],
+      ['curl http://a.test/v1/orders?apikey=key-of-acme', 'orders gets it'],
+      ['http://a.test/v1/orders?apikey=key-of-acme', 'orders gets it'],
       ['add service billing', 'New service'],
+      ['add key-auth', 'New key-auth'],
+      ['add cors to fallback', 'New cors'],
+      ['add key acme', /^New key$/],
       ['by:editor', /^editor /],
       ['tag:shop', /route/],
       ['no such thing', 'Nothing matches'],
@@ -243,6 +256,7 @@ describe('views of the page', () => {
       expect(page.url()).to.not.include('key-of-acme')
       await page.keyboard.press('Enter')
       await reads(page, sentence)
+      expect(page.url()).to.not.include('key-of-acme')
     }
   })
 

@@ -1,4 +1,4 @@
-// Whether the nodes agree, and what to do if not.
+// Whether the nodes agree, and what to do if not; and what else is wrong.
 import type { ChangeList, MemberDetails, Traffic } from '../../base/cluster-activity.ts'
 import { isOnItsWay, lagOf } from '../parts/arrivals.tsx'
 import { EndButton } from '../parts/buttons.tsx'
@@ -17,9 +17,11 @@ import {
   revision,
 } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
+import { place } from '../state/place.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
 import { Timeline } from './timeline.tsx'
+import { readTroubles, summarizeTroubles, TroubleList, type Troubles, toneOf } from './troubles.tsx'
 
 export function ClusterView() {
   const changes = useLoad(
@@ -28,9 +30,11 @@ export function ClusterView() {
     ({ data }) => (isOnItsWay(data[0]) ? 200 : pollMs),
   )
   const traffic = useLoad(() => read<Traffic>('/cluster/traffic'), [], live)
-  if (!cluster.value || !(changes.data ?? changes.error ?? isDatastoreAway.value))
-    return <Bones what="The cluster" />
+  const troubles = useLoad(readTroubles, [revision.value], live)
+  const hasChanges = changes.data ?? changes.error ?? isDatastoreAway.value
+  if (!cluster.value || !hasChanges || !(troubles.data ?? troubles.error)) return <Bones what="The cluster" />
   const failed = failedNodes.value
+  const remedied = failed.find(({ name }) => name === place.value.query.remove) ?? failed[0]
   const missing = listed(traffic.data?.unanswered.map(nodeName) ?? [])
   const notes = [
     failed.length > 0 && `dashed: ${namesOf(failed)} failed`,
@@ -38,11 +42,12 @@ export function ClusterView() {
   ]
   return (
     <>
-      <Agreement />
-      {failed[0] && (
-        <Remedy key={failed[0].name} node={failed[0]} lag={lagOf(failed[0], changes.data?.data ?? [])} />
+      <Agreement troubles={troubles.data} />
+      {remedied && (
+        <Remedy key={remedied.name} node={remedied} lag={lagOf(remedied, changes.data?.data ?? [])} />
       )}
-      <Failure error={changes.error} />
+      <Failure error={changes.error ?? troubles.error} />
+      {troubles.data && <TroubleList troubles={troubles.data} />}
       <Timeline changes={changes.data?.data ?? []} isKnown={changes.data !== undefined} />
       <Section title="Traffic, last hour" note={notes.filter((note) => note).join('; ')}>
         <Charts traffic={traffic.data} marks={failed.map(({ since }) => since)} />
@@ -51,7 +56,8 @@ export function ClusterView() {
   )
 }
 
-function Agreement() {
+/** @param troubles  what is wrong besides nodes. Those that have failed or are late come first. */
+function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
   const all = nodes.value.length
   const count = all === 1 ? '1 of 1 node agrees' : `${agreeing.value} of ${all} nodes agree`
   const [failed, late] = [failedNodes.value, lateNodes.value]
@@ -80,8 +86,9 @@ function Agreement() {
         for it for up to <code>cluster.ack_timeout</code>, and then name it.
       </Reading>
     )
+  const summary = troubles && summarizeTroubles(troubles)
   return (
-    <Reading title="Cluster" sentence={count}>
+    <Reading title="Cluster" sentence={summary ? trouble(toneOf(troubles), summary) : count}>
       {all === 1 ? 'It serves' : 'All serve'} change <b>{cluster.value?.head}</b>.
     </Reading>
   )
@@ -119,13 +126,19 @@ function Remedy({
             </>
           )}
           <br />
-          It fetches {lag ? `the ${counted(lag, 'change')}` : 'all changes'} by itself.
+          It fetches {lag === 1 ? 'the change' : lag ? `the ${counted(lag, 'change')}` : 'all changes'} by
+          itself.
         </p>
       </li>
       <li>
         <b>3. Or remove it</b>
         <p>Then it no longer counts.</p>
-        <EndButton label={`Remove ${nodeName(name)}`} verb="Remove" act={remove}>
+        <EndButton
+          label={`Remove ${nodeName(name)}`}
+          verb="Remove"
+          startsAsking={place.value.query.remove === name}
+          act={remove}
+        >
           <b class="fail">Remove {nodeName(name)}?</b> If it runs again, it joins again.
         </EndButton>
       </li>

@@ -1,0 +1,137 @@
+// The page says why a route fails.
+import { expect } from 'chai'
+import { makeSelfSigned } from '../../src/node/self-signed.ts'
+import { freePort } from '../support/free-port.ts'
+import { button, inspect, link, PageCluster, reads, row } from '../support/page.ts'
+import { requireProgram } from '../support/program.ts'
+
+// biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
+declare const document: any, window: any
+
+describe('page while requests fail', () => {
+  let cluster: PageCluster
+  /** Nothing listens there. */
+  let closed: string
+
+  before(async function () {
+    cluster = await PageCluster.start(requireProgram(this, 'chromium'))
+    closed = `127.0.0.1:${await freePort()}`
+    const { url } = cluster.group.upstream
+    const routeOf = (name: string) => ({ name, paths: [`/${name}`] })
+    await cluster.apply({
+      upstreams: [{ name: 'pool', targets: [{ target: new URL(url).host }, { target: closed }] }],
+      services: [
+        { name: 'invoices', url: `http://${closed}`, routes: [routeOf('invoices')] },
+        { name: 'stock', host: 'pool', routes: [routeOf('stock')] },
+        { name: 'shop', url, routes: [routeOf('orders'), routeOf('search')] },
+      ],
+      consumers: [{ username: 'acme', keyauth_credentials: [{ key: 'key-of-acme' }] }],
+      plugins: [
+        { name: 'correlation-id' },
+        { name: 'key-auth', route: 'orders' },
+        { name: 'acl', route: 'orders', config: { allow: ['partners'] } },
+        { name: 'rate-limiting', route: 'search', config: { year: 1 } },
+      ],
+    })
+    for (const node of cluster.nodes)
+      for (const path of ['/invoices', '/stock', '/orders?apikey=key-of-acme', '/search'])
+        await Promise.all([node.call(path), node.call(path)])
+  })
+  afterEach(() => cluster.closeTabs())
+  after(() => cluster?.stop())
+
+  it('leads from the first view to the route, its reason and the address', async () => {
+    const cause = `${closed} refused the connection: 502`
+    const page = await cluster.open('/')
+    await reads(page, '3 of 3 nodes agree. 1 route answers with errors; 1 target fails.')
+    await page.locator('figcaption.fail', { hasText: 'Errors' }).waitFor()
+    await inspect(page, 'cluster-troubles')
+    await link(page, new RegExp(`invoices.*${cause}`)).click()
+    await reads(page, /^invoices answers 100.% with errors$/)
+    expect(await page.locator('main section').first().getAttribute('aria-label')).to.include('failed')
+    await row(page, cause).getByRole('cell', { name: '6', exact: true }).waitFor()
+    await inspect(page, 'route-failing')
+    await row(page, cause).getByRole('link').click()
+    await reads(page, cause)
+    expect(await page.locator('.flow .stop').innerText()).to.include(cause)
+    await inspect(page, 'explain-failed')
+  })
+
+  it('lists each kind of refusal once, and opens it with the plugin that has refused it', async () => {
+    const page = await cluster.open('/explain')
+    await row(page, '429').waitFor()
+    expect(await page.locator('.refusals tbody tr').count()).to.equal(3)
+    await inspect(page, 'refusals')
+    for (const [plugin, status] of [
+      ['rate-limiting', 429],
+      ['acl', 403],
+    ]) {
+      await row(page, `with ${status}`).getByRole('link').click()
+      await reads(page, `${plugin} refused it with ${status}`)
+      await page.locator('.flow .stop b', { hasText: String(plugin) }).waitFor()
+    }
+    await link(page, 'Add acme to partners').waitFor()
+    await inspect(page, 'explain-refused')
+  })
+
+  it('shows a dead target without health checks, and turns them on', async () => {
+    const page = await cluster.open('/services/stock')
+    await page.getByText(/It takes [\d.]+ requests per s/).waitFor()
+    await link(page, 'pool').click()
+    await reads(page, `${closed} fails them`)
+    await row(page, closed)
+      .getByRole('cell', { name: /^100.%$/ })
+      .waitFor()
+    await row(page, new URL(cluster.group.upstream.url).host)
+      .getByRole('cell', { name: /\d.ms$/ })
+      .waitFor()
+    await page.getByText(`Nothing listens on its port ${closed.split(':')[1]}.`).waitFor()
+    await inspect(page, 'upstream-failing')
+    await link(page, 'Turn health checks on').click()
+    await button(page, 'Save on 3 nodes').waitFor()
+    await inspect(page, 'upstream-checks')
+    await button(page, 'Save on 3 nodes').click()
+    await reads(page, /^On 3 of 3 nodes/)
+    await page.goBack()
+    await reads(page, `${closed} is out`)
+  })
+
+  it('names the plugins for all requests once, outside the rows of routes', async () => {
+    const page = await cluster.open('/routes')
+    await page.getByText('For all requests: correlation-id.').waitFor()
+    await row(page, 'orders').getByText('key-auth, acl', { exact: true }).waitFor()
+    await inspect(page, 'routes-failing')
+    expect(await page.evaluate(() => document.documentElement.scrollHeight - window.innerHeight)).to.equal(0)
+  })
+
+  it('shows a new route in the history without its defaults, and the migrations as one change', async () => {
+    await cluster.ask('POST /services/shop/routes', { name: 'beta', headers: { b: ['on'] } })
+    const page = await cluster.open('/history')
+    await reads(page, 'deploy created beta')
+    await page.locator('.diff').getByText('b: on').waitFor()
+    expect(await page.locator('.diff th').allInnerTexts()).to.have.members(['Name', 'Headers', 'Service'])
+    expect(await row(page, 'was migrated or restored').count()).to.equal(1)
+  })
+
+  it('names rows that cannot run and certificates that end, on the first view and on their own', async () => {
+    const [now, dayMs] = [Date.now(), 86_400_000]
+    const { certificate, key } = makeSelfSigned({
+      validFrom: now - 88 * dayMs,
+      validTo: now + 2 * dayMs,
+      serial: '01',
+    })
+    await cluster.ask('POST /certificates', { cert: certificate, key })
+    await cluster.group.database.query("update gateway_plugins set name = 'porter' where name = 'acl'")
+    const page = await cluster.open('/')
+    await reads(page, /1 stored row cannot run.*1 warning/)
+    await link(page, /^certificate .*ends in/).waitFor()
+    await inspect(page, 'cluster-problems')
+    await link(page, /^plugin porter/).click()
+    await page.getByRole('alert').getByText('The plugin porter cannot run').waitFor()
+    await button(page, 'Delete this plugin').waitFor()
+    await link(page, 'orders').click()
+    await reads(page, 'orders')
+    await page.getByRole('alert').getByText('The plugin porter cannot run').waitFor()
+    await inspect(page, 'route-closed')
+  })
+})
