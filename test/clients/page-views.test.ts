@@ -315,6 +315,7 @@ describe('views of the page', () => {
   })
 
   it('load without layout jumps', async () => {
+    await cluster.nodes[0].call('/v1')
     const page = await signedIn('/cluster', '3 of 3 nodes agree')
     for (const [view, last] of [
       ['/cluster', 'ms of it in Troop'],

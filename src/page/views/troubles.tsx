@@ -66,15 +66,16 @@ export function summarizeTroubles({ problems, routes, upstreams }: Troubles): st
   const clause = (count: number, noun: string, one: string, many: string) =>
     count > 0 ? `${counted(count, noun)} ${count === 1 ? one : many}` : []
   const closed = new Set(problems.filter(({ closes }) => closes).map(({ id }) => id))
-  return [
+  const faults = [
     clause(closed.size, 'stored row', 'cannot run', 'cannot run'),
     clause(routes.length, 'route', 'answers with errors', 'answer with errors'),
     clause(upstreams.flatMap(({ unhealthy }) => unhealthy).length, 'target', 'is out', 'are out'),
     clause(upstreams.flatMap(({ failing }) => failing).length, 'target', 'fails', 'fail'),
-    clause(problems.filter(({ closes }) => !closes).length, 'warning', 'is open', 'are open'),
-  ]
-    .flat()
-    .join('; ')
+  ].flat()
+  // Beside faults, warnings would only make the sentence long.
+  return (
+    faults.length > 0 ? faults : [clause(problems.length, 'warning', 'is open', 'are open')].flat()
+  ).join('; ')
 }
 
 interface Line {
@@ -129,7 +130,14 @@ function TroubleLine({ line: { noun, name, link, text, isWarning } }: { readonly
 
 function problemLine(problem: Troubles['problems'][number]): Line {
   const { id, name, link, closes } = problem
-  return { noun: nounOf(problem), name: name ?? id, link, text: describeProblem(problem), isWarning: !closes }
+  const shortId = link ? id.slice(0, 8) : id
+  return {
+    noun: nounOf(problem),
+    name: name ?? shortId,
+    link,
+    text: describeProblem(problem),
+    isWarning: !closes,
+  }
 }
 
 function routeLine({ id, errors, requests, last }: Troubles['routes'][number]): Line {
