@@ -128,10 +128,16 @@ async function readChanges(text: string, before: string | undefined): Promise<Ch
   return page
 }
 
-async function readEvents({ first, position, event }: Change, from: number): Promise<readonly ShownEvent[]> {
-  if (first === position) return [event]
-  const size = Math.min(pageEvents, position - from + 1)
-  return (await read<{ data: readonly ShownEvent[] }>('/cluster/events', { since: from - 1, size })).data
+/** `defaults` has the labels of the fields that are not shown. */
+type RowEvent = ShownEvent & { readonly defaults: readonly string[] }
+
+async function readEvents({ first, position, event }: Change, from: number): Promise<readonly RowEvent[]> {
+  const query = { since: from - 1, size: Math.min(pageEvents, position - from + 1) }
+  const events =
+    first === position
+      ? [event]
+      : (await read<{ data: readonly ShownEvent[] }>('/cluster/events', query)).data
+  return Promise.all(events.map(async (one) => ({ ...one, defaults: await readDefaultLabels(one) })))
 }
 
 interface ChangeProps {
@@ -140,7 +146,7 @@ interface ChangeProps {
   readonly changes: readonly Change[]
 }
 
-function ChangeDetail({ change, changes, events }: ChangeProps & { readonly events: readonly ShownEvent[] }) {
+function ChangeDetail({ change, changes, events }: ChangeProps & { readonly events: readonly RowEvent[] }) {
   const { position, first, event, writer } = change
   const [from, setFrom] = useState<number>()
   const later = useLoad(async () => (from === undefined ? undefined : readEvents(change, from)), [from])
@@ -204,15 +210,13 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
   )
 }
 
-function RowChange({ event, hasHead }: { readonly event: ShownEvent; readonly hasHead: boolean }) {
+function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasHead: boolean }) {
   const { subject, noun, detail } = summarizeEvent(event)
   const kind = kindOfTable(event.entity)
   const link = kind && event.new && href(pathOf(kind, event.new))
   const isUpdate = event.operation === 'update'
-  const defaults = useLoad(() => readDefaultLabels(event), [event.position])
-  if (!defaults.data && !defaults.error) return null
   const differences = differencesOf(event.old, event.new, event.changed).filter(
-    ({ label }) => !defaults.data?.includes(label),
+    ({ label }) => !event.defaults.includes(label),
   )
   const fields = (
     <>
