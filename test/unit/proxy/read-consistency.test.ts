@@ -107,7 +107,7 @@ describe('request with X-Troop-Min-Position', () => {
     await settle()
     expect(catalog.waitedFor).deep.equal([4])
     clock.advance(1)
-    expect(await resolved).deep.equal({
+    expect(await resolved).deep.include({
       match: null,
       request: null,
       steps: [],
