@@ -116,10 +116,14 @@ function pathOf({ route, rank }: Candidate): string | undefined {
   return route.paths?.[rank]
 }
 
-/** True if `found` would win if it matched, and not by its id alone, and if its path has more in common with the request. */
+/**
+ * True if `found` would win if it matched, and not by its id alone, and if its path has more in common with the request. Also for
+ * the twin of the winner that takes other methods.
+ */
 function isCloser(found: Found, { candidate: winner }: Found): boolean {
-  const { candidate, sharedLength } = found
-  const wouldWin = compareCandidates(candidate, winner) < 0 && decisiveCriterion(candidate, winner) !== 'id'
+  const { candidate, unmet, sharedLength } = found
+  if (decisiveCriterion(candidate, winner) === 'id') return unmet === 'methods'
+  const wouldWin = compareCandidates(candidate, winner) < 0
   return wouldWin && sharedLength > winner.path.length
 }
 

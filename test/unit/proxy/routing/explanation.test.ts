@@ -65,6 +65,14 @@ describe('Explanation', () => {
     ])
   })
 
+  it('lists a route that differs from the winner in its methods alone', () => {
+    const { nearMisses } = explain([
+      { methods: ['POST'], paths: ['/shop'] },
+      { methods: ['GET'], paths: ['/shop'] },
+    ])
+    expect(nearMisses.map(({ route }) => route.methods)).deep.equal([['POST']])
+  })
+
   it('names routes that are not more exact than the rival', () => {
     const { nearMisses } = explain([{ paths: ['~/shop'] }], { rival: { host: 0, pathLength: 2 } })
     expect(nearMisses.map(({ unmet }) => unmet)).deep.equal(['exactness'])
