@@ -1,5 +1,6 @@
 // Merges query string and body into one nested object.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { isStorable } from '../base/text.ts'
 import { ValidationError } from '../entities/errors.ts'
 import { badRequest } from './errors.ts'
 import { type NameSegment, type Parameter, parseName } from './form.ts'
@@ -86,11 +87,6 @@ function checkText(path: string, name: string, text = name): void {
   throw new ValidationError({
     [path]: `${name} holds a character that cannot be stored: NUL or half a surrogate pair`,
   })
-}
-
-/** Postgres stores neither NUL nor, in UTF-8, unpaired surrogates. */
-export function isStorable(text: string): boolean {
-  return !text.includes('\0') && text.isWellFormed()
 }
 
 /** Each word adds a condition to a query. */

@@ -1,5 +1,4 @@
 // Makes the gateway what files say, in one transaction, and writes it as a file.
-import { isStorable } from '../admin-server/parameters.ts'
 import type {
   ConfigurationReport,
   ConfigurationRequest,
@@ -9,8 +8,10 @@ import { codeOf } from '../base/errors.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import type { Position } from '../base/stamp.ts'
+import { isStorable } from '../base/text.ts'
 import type { Entity as StoredEntity } from '../entities/define.ts'
-import { configuredTables } from '../gateway/stored.ts'
+import type { ModelContext } from '../gateway/gateway.ts'
+import { configuredTables, tableOf } from '../gateway/stored.ts'
 import { reportChange } from '../gateway-file/change-report.ts'
 import { labelOf } from '../gateway-file/entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported } from '../gateway-file/errors.ts'
@@ -24,7 +25,6 @@ import { hashSecrets } from '../gateway-file/secrets.ts'
 import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../store/errors.ts'
 import type { RowChange, Store, StoreTransaction, WriteResult } from '../store/store.ts'
 import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
-import { type ModelContext, tableOf } from './entity-reader.ts'
 
 export interface ConfigurationOptions extends ModelContext {
   readonly store: Store

@@ -1,14 +1,12 @@
-// Reads the rows of Kong 3's entities, in a transaction or outside, and answers what the model asks about other rows.
-import type { Clock } from '../base/clock.ts'
 import { isObject, type Json, type Row } from '../base/json.ts'
 import type { Entity as StoredEntity } from '../entities/define.ts'
 import { isUuid } from '../entities/uuid.ts'
 import { checkConstraints } from '../gateway/constraints.ts'
 import { invalidPrimaryKey, invalidUniqueField } from '../gateway/errors.ts'
-import type { GatewayModel } from '../gateway/gateway.ts'
+import type { ModelContext } from '../gateway/gateway.ts'
 import type { References } from '../gateway/references.ts'
 import type { Entity, Field } from '../gateway/schema.ts'
-import { fromStored, gatewayTables } from '../gateway/stored.ts'
+import { fromStored, gatewayTables, tableOf } from '../gateway/stored.ts'
 import type { Filter, RowReader } from '../store/store.ts'
 import { refuse } from './refusal.ts'
 
@@ -19,21 +17,11 @@ export interface Place {
   readonly parent?: { readonly field: string; readonly id: string }
 }
 
-export interface ModelContext {
-  readonly model: GatewayModel
-  readonly clock: Clock
-}
-
 /** A plugin that is given protocols for a service is compared with this many of its routes. */
 const comparedRoutesMax = 1000
 
 /** More names than any certificate has. */
 const namesMax = 100_000
-
-/** @param entity  its name in the model */
-export function tableOf(entity: string): StoredEntity {
-  return gatewayTables[entity as keyof typeof gatewayTables]
-}
 
 export class EntityReader implements References {
   readonly #rows: RowReader

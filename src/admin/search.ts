@@ -1,15 +1,16 @@
 // Lists with `search` or `sort`, which Kong does not have. They take further filters, count their rows, and their `offset` is the
 // number of rows to skip.
 import type { Context } from 'koa'
-import { isStorable, parseWords } from '../admin-server/parameters.ts'
+import { parseWords } from '../admin-server/parameters.ts'
 import { count, type Parameter, queryParameter, text } from '../admin-server/route.ts'
 import type { ActivityView } from '../admin-server/routes/activity.ts'
 import type { Json, JsonObject } from '../base/json.ts'
+import { isStorable } from '../base/text.ts'
 import { isUuid } from '../entities/uuid.ts'
 import { invalidOption } from '../gateway/errors.ts'
 import type { Entity } from '../gateway/schema.ts'
+import { tableOf } from '../gateway/stored.ts'
 import type { SearchRequest } from '../store/store.ts'
-import { tableOf } from './entity-reader.ts'
 import { queryOf } from './listing.ts'
 import { refuse } from './refusal.ts'
 

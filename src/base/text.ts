@@ -59,3 +59,8 @@ function editDistance(a: string, b: string): number {
   }
   return row[b.length] as number
 }
+
+/** Postgres stores neither NUL nor, in UTF-8, unpaired surrogates. */
+export function isStorable(text: string): boolean {
+  return !text.includes('\0') && text.isWellFormed()
+}

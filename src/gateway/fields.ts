@@ -123,3 +123,6 @@ export function when(
 ): EntityCheck {
   return { conditional: { if_field, if_match, then_field, then_match } }
 }
+
+/** Of plugins that run before the consumer is known. */
+export const notForConsumers = { consumer: to('consumers', { eq: null }) }

@@ -152,3 +152,8 @@ export function chooseShape(entity: Entity, input: JsonObject, old: Row | undefi
   const shape = value === null ? new Fault('required') : variants.shapeOf(value)
   return shape instanceof Fault ? RecordFaults.of({ [by]: shape }) : shape
 }
+
+export interface ModelContext {
+  readonly model: GatewayModel
+  readonly clock: Clock
+}

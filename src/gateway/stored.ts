@@ -35,7 +35,7 @@ export const storedEntities: readonly StoredEntity[] = Object.values(gatewayTabl
 
 export function storedEntity(entity: Entity): StoredEntity {
   const { key, lookups = [], whole, uniqueTogether, expires, isLogged } = entity
-  const name = tableOf(entity.name)
+  const name = tableNameOf(entity.name)
   const columns = columnsOf(entity).map(
     ([column, field]) => [column, columnOf(entity, column, field)] as const,
   )
@@ -75,7 +75,7 @@ export function fromStored(entity: Entity, stored: Row, nowMs: number): Row {
   return row
 }
 
-function tableOf(entity: string): string {
+function tableNameOf(entity: string): string {
   return `gateway_${entity}`
 }
 
@@ -89,7 +89,7 @@ function columnOf({ secrets }: Entity, name: string, field: Field): Column {
     type: uuid ? 'id' : columnTypes[type],
     ...(unique && { unique }),
     ...(reference !== undefined && {
-      references: tableOf(reference),
+      references: tableNameOf(reference),
       // Rows that cannot be without the other one go with it.
       restricts: !required && on_delete !== 'cascade',
     }),
@@ -97,4 +97,9 @@ function columnOf({ secrets }: Entity, name: string, field: Field): Column {
     // Its values may be secrets, so events show their names alone.
     ...(abstract && { fields: {} }),
   }
+}
+
+/** @param entity  its name in the model */
+export function tableOf(entity: string): StoredEntity {
+  return gatewayTables[entity as keyof typeof gatewayTables]
 }

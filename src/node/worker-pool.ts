@@ -19,6 +19,7 @@ import { type Counter, counterCount, ProxyCounters } from '../proxy/proxy-counte
 import type { ExplainedRequest } from '../proxy/request-explainer.ts'
 import {
   forEachKind,
+  type SubjectCounts,
   type SubjectKind,
   SubjectSlots,
   subjectCountersLength,
@@ -26,7 +27,6 @@ import {
 import { localCountersBuffer, releaseLocks } from './counters/local-counters.ts'
 import type { SystemServices } from './datastore.ts'
 import { WorkerFailed } from './errors.ts'
-import type { MetricsSnapshot } from './metrics-snapshot.ts'
 import type { RowWriter } from './row-writer.ts'
 import { SubjectSeries } from './subject-series.ts'
 import { type Stall, Watchdog } from './watchdog.ts'
@@ -189,7 +189,7 @@ export class WorkerPool {
   }
 
   /** By name; see subject-series.ts. */
-  subjectCounts(): MetricsSnapshot['subjects'] {
+  subjectCounts(): Readonly<Record<SubjectKind, ReadonlyMap<string, SubjectCounts>>> {
     return forEachKind((kind) => this.#series[kind].read())
   }
 

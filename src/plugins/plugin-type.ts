@@ -7,10 +7,9 @@ import { ValidationError } from '../entities/errors.ts'
 import { validate } from '../entities/validate.ts'
 import type { PluginType } from '../gateway/entities/plugins.ts'
 import { Fault, RecordFaults } from '../gateway/fault.ts'
-import { list, record, required, text } from '../gateway/fields.ts'
+import { list, notForConsumers, record, required, text } from '../gateway/fields.ts'
 import type { Field as SchemaField, Fields as SchemaFields } from '../gateway/schema.ts'
 import type { Plugin } from './plugin.ts'
-import { notForConsumers } from './schema-fields.ts'
 
 export function pluginTypeOf(plugin: Plugin): PluginType {
   const { name, priority, schema, checkFiles } = plugin

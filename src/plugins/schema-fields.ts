@@ -1,7 +1,7 @@
 // What the schemas of plugins share besides `config`.
 import type { Json } from '../base/json.ts'
 import { Fault } from '../gateway/fault.ts'
-import { httpProtocols, integer, protocols, required, set, text, to } from '../gateway/fields.ts'
+import { httpProtocols, integer, protocols, required, set, text } from '../gateway/fields.ts'
 import type { Format } from '../gateway/schema.ts'
 import { isFieldName } from './header-field.ts'
 
@@ -11,9 +11,6 @@ const usual = { ...required, default: httpProtocols } as const
 export const forHttp = { protocols: set(text({ one_of: httpProtocols }), usual) }
 
 export const forAllProtocols = { protocols: set(text({ one_of: protocols }), usual) }
-
-/** Of plugins that run before the consumer is known. */
-export const notForConsumers = { consumer: to('consumers', { eq: null }) }
 
 /** The status of a response that a plugin gives. */
 export function responseStatus(usual: number) {

@@ -9,7 +9,6 @@ import type { CompletedRequest } from './log-record.ts'
 import type { Chain } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 import type { GatewayResponse, IncomingRequest } from './request.ts'
-import type { Exactness } from './routing/exactness.ts'
 import type { Upstream } from './upstream.ts'
 import type { Target } from './url.ts'
 
@@ -123,4 +122,11 @@ export interface ResponseContext {
   readonly proxyMs: number
   /** From then until the upstream responded, else until now. */
   readonly upstreamMs: number
+}
+
+export interface Exactness {
+  /** Of the value that matched. 2: exact name, 1: wildcard, 0: any host. */
+  readonly host: 0 | 1 | 2
+  /** In characters of the normalized path; 0 for `/`, for any path, and for a regular expression. */
+  readonly pathLength: number
 }

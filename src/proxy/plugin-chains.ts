@@ -1,10 +1,9 @@
 // The open plugins of one worker, and the order in which they run (docs/plugins.md). Each phase gets the `config` of
 // the row that applies: routing/plugin-scopes.ts selects it for a route, kong08/routing/api-plugins.ts for an API.
 import type { JsonObject, Row } from '../base/json.ts'
-import type { Phases, Plugin, PluginHost } from '../plugins/plugin.ts'
+import type { Phases, Plugin, PluginHost, VaultValues } from '../plugins/plugin.ts'
 import { PluginFailed, RowUnusable } from './errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
-import type { Vaults } from './routing/vaults.ts'
 import { completeConfig, fillConfig, findConfigFault, notInstalled } from './stored-config.ts'
 
 /** An open plugin. Plugins with a lower `order` run earlier. */
@@ -22,7 +21,7 @@ export interface PluginStep extends OpenedPlugin {
   readonly row: Row
   readonly config: JsonObject
   /** Undefined for APIs. */
-  readonly vaults: Vaults | undefined
+  readonly vaults: VaultValues | undefined
 }
 
 /** The steps of a list of rows, in order. */
@@ -96,7 +95,7 @@ export class PluginChains {
    * @param rows    one for each plugin
    * @param vaults  to which their configurations can refer
    */
-  makeChain(rows: Iterable<Row>, vaults?: Vaults): Chain {
+  makeChain(rows: Iterable<Row>, vaults?: VaultValues): Chain {
     const steps: PluginStep[] = []
     let unusable: RowUnusable | undefined
     for (const row of rows) {
@@ -108,7 +107,7 @@ export class PluginChains {
     return { steps: steps.sort((a, b) => a.order - b.order), unusable }
   }
 
-  #makeStep(row: Row, vaults: Vaults | undefined): PluginStep | RowUnusable {
+  #makeStep(row: Row, vaults: VaultValues | undefined): PluginStep | RowUnusable {
     const installed = this.#installed.get(row.name as string)
     if (!installed) return new RowUnusable('plugin', row, notInstalled)
     const { plugin, phases } = installed

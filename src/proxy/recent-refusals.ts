@@ -3,11 +3,11 @@ import { formatAddress } from '../base/address.ts'
 import type { RefusedRequest } from '../base/cluster-activity.ts'
 import { TroopError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
+import { referenceTo } from '../base/reference.ts'
 import { Refusal } from '../plugins/plugin.ts'
 import { UpstreamFailed } from './errors.ts'
-import type { AttemptRecord } from './outbound/outbound.ts'
 import type { IncomingRequest } from './request.ts'
-import { referenceTo } from './routing/route-comparison.ts'
+import type { AttemptRecord } from './upstream.ts'
 import { parseTarget } from './url.ts'
 
 const refusalsMax = 100

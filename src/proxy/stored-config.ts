@@ -4,8 +4,7 @@ import type { JsonObject, Row } from '../base/json.ts'
 import { trimTable } from '../entities/trimming.ts'
 import { fillRow } from '../gateway/row.ts'
 import { findUnusableSetting } from '../gateway/unusable-secrets.ts'
-import type { Plugin } from '../plugins/plugin.ts'
-import type { Vaults } from './routing/vaults.ts'
+import type { Plugin, VaultValues } from '../plugins/plugin.ts'
 
 export interface ConfigFault {
   readonly reason: string
@@ -30,7 +29,7 @@ export function fillConfig(
   plugin: Plugin,
   complete: JsonObject,
   row: Row,
-  vaults: Vaults | undefined,
+  vaults: VaultValues | undefined,
 ): JsonObject {
   const fields = plugin.schema?.fields.config?.fields
   return fields && vaults ? vaults.fill(complete, fields, row) : complete

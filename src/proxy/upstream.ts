@@ -1,5 +1,6 @@
 import type { TargetAddress } from '../balancing/target-address.ts'
 import type { UpstreamUrl } from '../entities/upstream-url.ts'
+import type { UpstreamFailed } from './errors.ts'
 
 /** Where requests go. Upstreams are compared by identity: the same object finds its connections. */
 export interface Upstream extends UpstreamUrl {
@@ -33,4 +34,12 @@ export interface ClientCertificate {
   readonly id?: string
   readonly certificate: string
   readonly key: string
+}
+
+export interface AttemptRecord {
+  /** The host of the upstream if its address is not known. */
+  readonly address: string
+  readonly port: number
+  /** Undefined for an attempt that did not fail. */
+  readonly failure?: { readonly error: UpstreamFailed; readonly at: number }
 }

@@ -2,8 +2,8 @@
 import type { RouterContext } from '@koa/router'
 import { describeError } from '../../base/errors.ts'
 import type { ClusterPositions } from '../../base/node-reports.ts'
+import { isStorable } from '../../base/text.ts'
 import { badRequest, notFound } from '../errors.ts'
-import { isStorable } from '../parameters.ts'
 import { send, sendNothing } from '../reply.ts'
 import { parametersOf } from '../request.ts'
 import {

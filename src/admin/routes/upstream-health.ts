@@ -10,9 +10,10 @@ import {
   text,
 } from '../../admin-server/route.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
+import type { ModelContext } from '../../gateway/gateway.ts'
 import type { Entity } from '../../gateway/schema.ts'
 import type { Store } from '../../store/store.ts'
-import { EntityReader, type ModelContext } from '../entity-reader.ts'
+import { EntityReader } from '../entity-reader.ts'
 import { queryOf } from '../listing.ts'
 import { nothingFound, refuse } from '../refusal.ts'
 

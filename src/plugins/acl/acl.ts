@@ -1,9 +1,9 @@
 // Allows or refuses callers by their groups.
 import type { Lookup } from '../../catalog/catalog.ts'
-import { flag, list, record, text } from '../../gateway/fields.ts'
+import { flag, list, notForConsumers, record, text } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { andThen, definePlugin, Refusal } from '../plugin.ts'
-import { forHttp, notForConsumers } from '../schema-fields.ts'
+import { forHttp } from '../schema-fields.ts'
 import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'
 
 const lists = ['config.allow', 'config.deny']

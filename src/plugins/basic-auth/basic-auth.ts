@@ -1,11 +1,11 @@
 // Authenticates a consumer by user name and password.
 import { hashDigest } from '../../entities/password-hash.ts'
-import { record, required, text } from '../../gateway/fields.ts'
+import { notForConsumers, record, required, text } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { findCredential } from '../authorization.ts'
 import { andThen, definePlugin } from '../plugin.ts'
-import { forHttp, notForConsumers } from '../schema-fields.ts'
+import { forHttp } from '../schema-fields.ts'
 import { findLogin } from './login.ts'
 import { PasswordVerifier } from './password-verifier.ts'
 

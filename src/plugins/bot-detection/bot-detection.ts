@@ -1,11 +1,11 @@
 // Refuses known bots, client libraries and configured clients by their `User-Agent`.
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../gateway/fault.ts'
-import { list, record, text } from '../../gateway/fields.ts'
+import { list, notForConsumers, record, text } from '../../gateway/fields.ts'
 import { compilePattern } from '../pattern.ts'
 import { definePlugin } from '../plugin.ts'
 import { faultOfPreparation } from '../preparation.ts'
-import { forHttp, notForConsumers } from '../schema-fields.ts'
+import { forHttp } from '../schema-fields.ts'
 import { agentRule, checkAgent, isKnownBot } from './agents.ts'
 import { clientLibraries } from './known-bots.ts'
 

@@ -1,11 +1,11 @@
 // Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
 import { memoize } from '../../base/memoize.ts'
-import { flag, list, record, text } from '../../gateway/fields.ts'
+import { flag, list, notForConsumers, record, text } from '../../gateway/fields.ts'
 import type { Format } from '../../gateway/schema.ts'
 import { isFieldName } from '../header-field.ts'
-import { PerRequest } from '../per-request.ts'
+import { decideOrigin } from '../origin-decision.ts'
 import { definePlugin, type PluginHeaders, type PluginRequest } from '../plugin.ts'
-import { fieldName, forHttp, notForConsumers } from '../schema-fields.ts'
+import { fieldName, forHttp } from '../schema-fields.ts'
 import { chooseOrigin, faultOfOrigin, warnOfOrigin } from './origins.ts'
 
 const methods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'] as const
@@ -34,7 +34,7 @@ export const cors = definePlugin({
   phases: {
     access(request, config) {
       if (!isPreflight(request) || config.preflight_continue) return undefined
-      decided.set(request, true)
+      decideOrigin(request)
       const isPrivate = request.headers.get('access-control-request-private-network') === 'true'
       return {
         status: 200,
@@ -48,7 +48,7 @@ export const cors = definePlugin({
     },
     headers({ headers }, config, request) {
       if (isPreflight(request)) return
-      decided.set(request, true)
+      decideOrigin(request)
       const { Vary: vary, ...others } = originHeaders(request, config)
       headers.remove('Access-Control-Allow-Origin')
       for (const [name, value] of Object.entries(others)) headers.set(name, value)
@@ -57,13 +57,6 @@ export const cors = definePlugin({
     },
   },
 })
-
-const decided = new PerRequest<true>()
-
-/** True if cors has allowed or refused the origin of this request. Later plugins must leave it at that. */
-export function isOriginDecided(request: PluginRequest): boolean {
-  return decided.get(request) === true
-}
 
 function isPreflight({ incoming: { method, headers } }: PluginRequest): boolean {
   return method === 'OPTIONS' && headers.has('origin') && headers.has('access-control-request-method')

@@ -1,11 +1,11 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
 import { hash } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
-import { flag, list, record, text } from '../../gateway/fields.ts'
+import { flag, list, notForConsumers, record, text } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
-import { forHttp, notForConsumers } from '../schema-fields.ts'
+import { forHttp } from '../schema-fields.ts'
 import { algorithmNames } from './signature.ts'
 import { mismatch, type SignatureRules, SignatureVerifier } from './signature-verifier.ts'
 

@@ -3,11 +3,11 @@
 import { memoize } from '../../base/memoize.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
 import { isMeantAsReference } from '../../entities/reference-text.ts'
-import { flag, header, list, record, required } from '../../gateway/fields.ts'
+import { flag, header, list, notForConsumers, record, required } from '../../gateway/fields.ts'
 import { gatewayTables } from '../../gateway/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../plugin.ts'
-import { forHttp, notForConsumers } from '../schema-fields.ts'
+import { forHttp } from '../schema-fields.ts'
 import { bodyReader, type NamedValues } from '../transforming/named-values.ts'
 import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
 

@@ -1,8 +1,8 @@
 // Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication plugins that
 // follow need `anonymous`.
-import { record } from '../../gateway/fields.ts'
+import { notForConsumers, record } from '../../gateway/fields.ts'
 import { definePlugin } from '../plugin.ts'
-import { forAllProtocols, notForConsumers } from '../schema-fields.ts'
+import { forAllProtocols } from '../schema-fields.ts'
 import { warnOfCookies } from './cookie-warning.ts'
 import { formerSessionFields, sessionFields } from './session-fields.ts'
 import { Sessions } from './sessions.ts'

@@ -2,11 +2,11 @@
 import { createSecretKey } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../gateway/fault.ts'
-import { record, required, text } from '../../gateway/fields.ts'
+import { notForConsumers, record, required, text } from '../../gateway/fields.ts'
 import { withoutPartialReference } from '../../gateway/formats.ts'
 import { hmacVerifier } from '../mac.ts'
 import { definePlugin, Refusal } from '../plugin.ts'
-import { forHttp, notForConsumers } from '../schema-fields.ts'
+import { forHttp } from '../schema-fields.ts'
 
 const prefix = 'whsec_'
 

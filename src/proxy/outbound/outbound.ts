@@ -5,7 +5,7 @@ import type { HashedRequest } from '../../balancing/hash-value.ts'
 import type { UpstreamFailed } from '../errors.ts'
 import type { Headers } from '../headers.ts'
 import type { RequestStream } from '../request.ts'
-import type { Upstream } from '../upstream.ts'
+import type { AttemptRecord, Upstream } from '../upstream.ts'
 
 export interface OutboundRequest {
   /**
@@ -56,14 +56,6 @@ export interface ResponseReceiver {
   onRetry(error: UpstreamFailed, upstream: Upstream): void
   /** Before `onHead`, there is no response; after it, the response is incomplete. */
   onFailure(error: UpstreamFailed): void
-}
-
-export interface AttemptRecord {
-  /** The host of the upstream if its address is not known. */
-  readonly address: string
-  readonly port: number
-  /** Undefined for an attempt that did not fail. */
-  readonly failure?: { readonly error: UpstreamFailed; readonly at: number }
 }
 
 export interface Exchange {

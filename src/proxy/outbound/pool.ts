@@ -4,9 +4,9 @@
 // A connection carries one request at a time, so it is never idle and in use at once.
 import { BlockList, isIP } from 'node:net'
 import type { ProxyCounters } from '../proxy-counters.ts'
+import type { AttemptRecord } from '../upstream.ts'
 import type { LoginOwner } from './connection-login.ts'
 import { avoidAddresses, type Endpoint } from './endpoint.ts'
-import type { AttemptRecord } from './outbound.ts'
 import { sweepMsMax } from './timeouts.ts'
 import { type ConnectionOwner, UpstreamConnection } from './upstream-connection.ts'
 import type { UpstreamTraits } from './upstream-traits.ts'

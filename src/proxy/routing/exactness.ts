@@ -1,15 +1,10 @@
 // Decides between two routers on one listener. The match of the other one, the rival, keeps a request unless a route is more
 // exact, so that a new route can't take requests past the plugins that they ran before.
+
+import type { Exactness } from '../match.ts'
 import type { Candidate } from './candidate.ts'
 import { matchedHost } from './conditions.ts'
 import type { RequestAttributes } from './request-attributes.ts'
-
-export interface Exactness {
-  /** Of the value that matched. 2: exact name, 1: wildcard, 0: any host. */
-  readonly host: 0 | 1 | 2
-  /** In characters of the normalized path; 0 for `/`, for any path, and for a regular expression. */
-  readonly pathLength: number
-}
 
 export function exactnessOf({ route, path, further }: Candidate, request: RequestAttributes): Exactness {
   const host = matchedHost(route, request)

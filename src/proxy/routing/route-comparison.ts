@@ -1,6 +1,6 @@
 // Why a route takes a request, which others almost did, and what they lacked, in words.
 import type { Clock } from '../../base/clock.ts'
-import type { Row } from '../../base/json.ts'
+import { referenceTo } from '../../base/reference.ts'
 import type { CloseMatch, Reference } from '../../base/request-explanation.ts'
 import type { RivalMatch } from '../match.ts'
 import { matchedHost } from './conditions.ts'
@@ -66,10 +66,6 @@ function reasonOf(route: Route, path: string | undefined, request: RequestAttrib
     route.snis?.length && request.serverName && `TLS server name ${request.serverName}`,
   ]
   return parts.filter((part) => part).join(', ')
-}
-
-export function referenceTo({ id, name }: Row): Reference {
-  return { id: String(id), name: typeof name === 'string' ? name : null }
 }
 
 function lackOf({ route, unmet }: NearMiss, request: RequestAttributes, api: Reference | null): string {

@@ -6,9 +6,9 @@
 //
 // The tables only narrow the choice. The search compares priorities and checks the conditions (route-search.ts).
 import type { Captures } from '../../gateway/path-regex.ts'
+import type { Exactness } from '../match.ts'
 import { type Candidate, candidatesOf } from './candidate.ts'
 import { matchedHost } from './conditions.ts'
-import type { Exactness } from './exactness.ts'
 import { HostTable } from './host-table.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 import type { Route } from './route.ts'

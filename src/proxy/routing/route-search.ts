@@ -1,7 +1,9 @@
 // The search for the route of one request. The tables offer it candidates in any order.
+
+import type { Exactness } from '../match.ts'
 import { type Candidate, compareCandidates } from './candidate.ts'
 import { isMet } from './conditions.ts'
-import { type Exactness, exactnessOf, isMoreExact } from './exactness.ts'
+import { exactnessOf, isMoreExact } from './exactness.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 import type { Route } from './route.ts'
 import type { CachedPlan } from './route-plan.ts'

@@ -1,0 +1,7 @@
+// How reports name a row. Workers use this file, so it must not load the schemas of the reports.
+import type { Row } from './json.ts'
+import type { Reference } from './request-explanation.ts'
+
+export function referenceTo({ id, name }: Row): Reference {
+  return { id: String(id), name: typeof name === 'string' ? name : null }
+}
