@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { type LoadedConfig, loadConfig } from '../src/config/config.ts'
-import { readFiles } from '../src/gateway-file/input-files.ts'
+import { readFiles } from '../src/declarative/input-files.ts'
 import { startTimeoutMs } from '../src/node/background-launch.ts'
 import { NodeClient, quitTimeoutMs, stopTimeoutMs } from '../src/node/node-client.ts'
 import { printErrors, withRemedy } from './config/error-list.ts'

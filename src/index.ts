@@ -5,15 +5,6 @@ export type { Clock } from './base/clock.ts'
 export type { Json, JsonObject, Row } from './base/json.ts'
 export type { Logger } from './base/logger.ts'
 export type { View } from './catalog/catalog.ts'
-export {
-  commonFields,
-  consumerField,
-  defineEntity,
-  type Entity,
-  type Field,
-  type Fields,
-  type Lookup,
-} from './entities/define.ts'
 export type { ConfigOf } from './plugins/config-type.ts'
 export { type CounterTable, counterTable } from './plugins/counter-table.ts'
 export { identifyOwner } from './plugins/identity.ts'
@@ -44,3 +35,12 @@ export {
   type Writer,
 } from './plugins/plugin.ts'
 export { queryValues } from './plugins/query.ts'
+export {
+  commonFields,
+  consumerField,
+  defineEntity,
+  type Entity,
+  type Field,
+  type Fields,
+  type Lookup,
+} from './tables/define.ts'

@@ -1,6 +1,6 @@
 // Prints what is wrong in files, for people, editors and CI systems.
 import type { ReportedError } from '../../src/base/configuration-change.ts'
-import { describeFault } from '../../src/gateway-file/errors.ts'
+import { describeFault } from '../../src/declarative/errors.ts'
 import type { Printer } from '../printer.ts'
 
 /** @param outcome  begins the last line, for example `Nothing was changed: ` */

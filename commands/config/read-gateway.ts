@@ -1,8 +1,8 @@
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { LoadedConfig } from '../../src/config/config.ts'
-import type { GatewayFiles } from '../../src/gateway-file/gateway-file.ts'
-import type { NamedFile } from '../../src/gateway-file/input-files.ts'
+import type { GatewayFiles } from '../../src/declarative/declarative.ts'
+import type { NamedFile } from '../../src/declarative/input-files.ts'
 
 /**
  * Reads files without a node. Imports the model and the plugins, which takes most of the time.
@@ -14,8 +14,8 @@ export async function readGateway(
   fillsAll: boolean,
 ): Promise<GatewayFiles> {
   const [file, { GatewayModel }, { loadPlugins, pluginTypes }] = await Promise.all([
-    import('../../src/gateway-file/gateway-file.ts'),
-    import('../../src/gateway/gateway.ts'),
+    import('../../src/declarative/declarative.ts'),
+    import('../../src/model/model.ts'),
     import('../../src/node/plugins.ts'),
   ])
   const types = pluginTypes(await loadPlugins(config.custom_plugins, path))

@@ -15,10 +15,10 @@ import {
   type FlightResult,
   type SingleFlight,
 } from '../cache/cache.ts'
-import type { Entity, Lookup } from '../entities/define.ts'
 import type { LogEvent, RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
 import type { StampedReader } from '../store/store.ts'
+import type { Entity, Lookup } from '../tables/define.ts'
 import {
   applyOperation,
   type CachedValue,

@@ -3,8 +3,8 @@
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Cache } from '../cache/cache.ts'
-import type { Entity, Lookup } from '../entities/define.ts'
 import type { RowChange } from '../event-log/event.ts'
+import type { Entity, Lookup } from '../tables/define.ts'
 import { isInAllLists, keyOfRow } from './keys.ts'
 
 /** A row, or the list of rows of a `many` lookup. */

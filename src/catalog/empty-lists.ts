@@ -1,7 +1,8 @@
 // Lists that need no read: no row can refer to another before that one exists. So the event that creates a row also
 // says what the lists of rows that refer to it hold: only the rows that are in every such list.
-import type { Entity } from '../entities/define.ts'
+
 import type { RowChange } from '../event-log/event.ts'
+import type { Entity } from '../tables/define.ts'
 import { idOf } from './apply.ts'
 import type { Query } from './keys.ts'
 

@@ -2,7 +2,7 @@
 
 import { detachText } from '../base/detach-text.ts'
 import type { Row } from '../base/json.ts'
-import type { Entity, Lookup } from '../entities/define.ts'
+import type { Entity, Lookup } from '../tables/define.ts'
 
 /** The values of the columns `lookup.by`, in that order. */
 export type KeyValues = readonly (string | null)[]

@@ -12,7 +12,7 @@ import {
   type FlightResult,
   type SingleFlight,
 } from '../cache/cache.ts'
-import type { Entity, Lookup } from '../entities/define.ts'
+import type { Entity, Lookup } from '../tables/define.ts'
 import { applyOperation, type CachedValue } from './apply.ts'
 import { CacheInspector } from './cache-inspector.ts'
 import type { Catalog, Projection, View } from './catalog.ts'

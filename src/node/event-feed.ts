@@ -1,5 +1,5 @@
 // The log for the Admin API: past events from the datastore, and new ones as this node applies them.
-import type { LogView, LogWatcher } from '../admin-server/log-view.ts'
+import type { LogView, LogWatcher } from '../admin/server/log-view.ts'
 import type { Stamp } from '../base/stamp.ts'
 import type { LogEvent } from '../event-log/event.ts'
 import { type History, type LogPage, type LogRequest, toLoggedChange } from '../event-log/history.ts'

@@ -1,12 +1,12 @@
 // Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of real requests.
 import type { Row } from '../base/json.ts'
 import type { RequestExplanation, RequestQuestion } from '../base/request-explanation.ts'
-import { consumer as apiConsumer } from '../entities/consumer.ts'
-import type { Entity } from '../entities/define.ts'
-import { isUuid } from '../entities/uuid.ts'
-import { gatewayTables } from '../gateway/stored.ts'
+import { gatewayTables } from '../model/stored.ts'
 import { DoesNotExist } from '../store/errors.ts'
 import type { Store } from '../store/store.ts'
+import { consumer as apiConsumer } from '../tables/consumer.ts'
+import type { Entity } from '../tables/define.ts'
+import { isUuid } from '../tables/uuid.ts'
 import type { WorkerPool } from './worker-pool.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */

@@ -1,8 +1,6 @@
 // Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files change.
 import { createHash } from 'node:crypto'
-import { readAppliedFile } from '../admin/applied-file.ts'
-import { charactersOf, createRun, type RunApart } from '../admin/configuration-service.ts'
-import type { LogView } from '../admin-server/log-view.ts'
+import type { LogView } from '../admin/server/log-view.ts'
 import {
   type ConfigurationRequest,
   configurationRequest,
@@ -11,10 +9,12 @@ import {
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logger.ts'
 import type { DeliveryReport } from '../cluster/delivery/acknowledgements.ts'
-import type { PluginType } from '../gateway/entities/plugins.ts'
-import { GatewayModel } from '../gateway/gateway.ts'
-import { describeFault } from '../gateway-file/errors.ts'
-import { contentsOf, type NamedFile } from '../gateway-file/input-files.ts'
+import { readAppliedFile } from '../declarative/applied-file.ts'
+import { charactersOf, createRun, type RunApart } from '../declarative/configuration-service.ts'
+import { describeFault } from '../declarative/errors.ts'
+import { contentsOf, type NamedFile } from '../declarative/input-files.ts'
+import type { PluginType } from '../model/entities/plugins.ts'
+import { GatewayModel } from '../model/model.ts'
 import type { Store, WriteResult } from '../store/store.ts'
 import type { SystemServices } from './datastore.ts'
 import { FilesRefused } from './errors.ts'

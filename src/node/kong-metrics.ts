@@ -1,5 +1,5 @@
 // Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at grafana.com.
-import { kongVersion } from '../admin/routes/information.ts'
+import { kongVersion } from '../admin/kong3/routes/information.ts'
 import type { Health } from '../balancing/monitored-upstream.ts'
 import { Histogram } from '../base/histogram.ts'
 import type { SeriesMetric } from '../plugins/plugin.ts'

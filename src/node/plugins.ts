@@ -1,11 +1,10 @@
 // Loads plugins for a node, and lists their entities.
 import { dirname } from 'node:path'
-import type { Entity } from '../entities/define.ts'
-import type { PluginType } from '../gateway/entities/plugins.ts'
-import { gatewayTables, storedEntities } from '../gateway/stored.ts'
 import { coreEntities } from '../kong08/entities/entities.ts'
 import { plugin } from '../kong08/entities/plugin.ts'
 import { shippedPlugins } from '../kong08/plugins/plugins.ts'
+import type { PluginType } from '../model/entities/plugins.ts'
+import { gatewayTables, storedEntities } from '../model/stored.ts'
 import type { Plugin } from '../plugins/plugin.ts'
 import { pluginTypeOf } from '../plugins/plugin-type.ts'
 import {
@@ -16,6 +15,7 @@ import {
   versionsOf,
 } from '../plugins/plugins.ts'
 import type { Store } from '../store/store.ts'
+import type { Entity } from '../tables/define.ts'
 
 /** Relative paths in `custom_plugins` start at the configuration file. */
 export function pluginDirOf(configPath: string | undefined): string {

@@ -1,9 +1,9 @@
 // Writes rows on behalf of plugins.
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logger.ts'
-import type { Entity } from '../entities/define.ts'
 import type { Where, Writer } from '../plugins/plugin.ts'
 import type { Store, WriteResult } from '../store/store.ts'
+import type { Entity } from '../tables/define.ts'
 
 /** `Writer` with entity names. */
 export interface RowWriter {

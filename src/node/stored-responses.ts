@@ -1,6 +1,6 @@
 // The responses that proxy-cache stores on the nodes. Each node has its own; they are dropped on all.
 import { z } from 'zod'
-import type { Purge, ResponseCache, StoredResponse } from '../admin/routes/response-cache.ts'
+import type { Purge, ResponseCache, StoredResponse } from '../admin/kong3/routes/response-cache.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import type { NodeReply } from '../base/node-reports.ts'
 import type { SharedCache } from '../base/shared-cache.ts'

@@ -4,8 +4,8 @@ import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { Database } from '../database/database.ts'
-import type { Entity } from '../entities/define.ts'
 import { isExpired } from '../store/expiry.ts'
+import type { Entity } from '../tables/define.ts'
 
 export interface SweeperDeps {
   readonly database: Database

@@ -1,6 +1,6 @@
 // Verdicts about targets that somebody sets by hand: they hold on all nodes, and nodes that start later take them over.
 import { z } from 'zod'
-import type { WriteDelivery } from '../admin-server/delivery.ts'
+import type { WriteDelivery } from '../admin/server/delivery.ts'
 import type { HealthMonitor } from '../balancing/health-monitor.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -1,6 +1,6 @@
 // The type of a configuration, derived from its field table.
 import type { JsonObject } from '../base/json.ts'
-import type { Field, Fields } from '../entities/define.ts'
+import type { Field, Fields } from '../tables/define.ts'
 
 /**
  * A validated configuration. Fields without `required` and `default` are optional. A table whose fields are not literal

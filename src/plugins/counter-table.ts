@@ -1,6 +1,6 @@
 // The table of a plugin's cluster-wide counters (`Counters.cluster`), with its SQL function.
 import type { Migration } from 'kysely/migration'
-import { defineEntity, type Entity } from '../entities/define.ts'
+import { defineEntity, type Entity } from '../tables/define.ts'
 import { sqlMigration } from './sql-migration.ts'
 
 export interface CounterTable {

@@ -1,6 +1,6 @@
 // Decodes credentials of requests: UTF-8, or else Latin-1, which many clients send (RFC 7617, B.3).
 import { isUtf8 } from 'node:buffer'
-import type { Field } from '../entities/define.ts'
+import type { Field } from '../tables/define.ts'
 
 export const hideCredentialsField = {
   type: 'boolean',

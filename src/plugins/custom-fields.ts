@@ -2,8 +2,8 @@
 // are constants and getters.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
-import { Fault } from '../gateway/fault.ts'
-import { text } from '../gateway/fields.ts'
+import { Fault } from '../model/fault.ts'
+import { text } from '../model/fields.ts'
 import type { LogRecord } from './plugin.ts'
 import { recordMember } from './record-member.ts'
 

@@ -1,7 +1,7 @@
 // Checks of header fields in configurations.
 
 import type { Json } from '../base/json.ts'
-import type { FieldVerdict } from '../entities/define.ts'
+import type { FieldVerdict } from '../tables/define.ts'
 
 /** Trims a secret that arrives in a header, which can't transport white space at its ends (RFC 9110, 5.5). */
 export function trimToken(value: Json): FieldVerdict {

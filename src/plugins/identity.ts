@@ -2,7 +2,7 @@
 import type { Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Lookup, View } from '../catalog/catalog.ts'
-import { consumer as consumerEntity } from '../entities/consumer.ts'
+import { consumer as consumerEntity } from '../tables/consumer.ts'
 import { andThen, type PluginHeaders, type PluginRequest, type Refusal } from './plugin.ts'
 
 const consumerById = consumerEntity.lookups[0] as Lookup

@@ -1,6 +1,6 @@
 // The fields of counting plugins that choose the subject of a limit, and their evaluation.
 import type { JsonObject } from '../base/json.ts'
-import type { Fields } from '../entities/define.ts'
+import type { Fields } from '../tables/define.ts'
 import type { Counters, PluginRequest } from './plugin.ts'
 
 const policies = ['local', 'cluster'] as const

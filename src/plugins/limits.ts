@@ -2,8 +2,8 @@
 import { type Period, periods } from '../base/calendar.ts'
 import type { JsonObject } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
-import type { Fields } from '../entities/define.ts'
-import { Fault } from '../gateway/fault.ts'
+import { Fault } from '../model/fault.ts'
+import type { Fields } from '../tables/define.ts'
 import type { Limits } from './plugin.ts'
 
 export const limitFields: Fields = Object.fromEntries(

@@ -2,13 +2,13 @@
 // checks and converts what the schema made from it has let pass.
 import type { JsonObject } from '../base/json.ts'
 import { systemRandom } from '../base/random.ts'
-import type { Field, Fields } from '../entities/define.ts'
-import { ValidationError } from '../entities/errors.ts'
-import { validate } from '../entities/validate.ts'
-import type { PluginType } from '../gateway/entities/plugins.ts'
-import { Fault, RecordFaults } from '../gateway/fault.ts'
-import { list, notForConsumers, record, required, text } from '../gateway/fields.ts'
-import type { Field as SchemaField, Fields as SchemaFields } from '../gateway/schema.ts'
+import type { PluginType } from '../model/entities/plugins.ts'
+import { Fault, RecordFaults } from '../model/fault.ts'
+import { list, notForConsumers, record, required, text } from '../model/fields.ts'
+import type { Field as SchemaField, Fields as SchemaFields } from '../model/schema.ts'
+import type { Field, Fields } from '../tables/define.ts'
+import { ValidationError } from '../tables/errors.ts'
+import { validate } from '../tables/validate.ts'
 import type { Plugin } from './plugin.ts'
 
 export function pluginTypeOf(plugin: Plugin): PluginType {

@@ -1,6 +1,6 @@
 // The field `queue` of plugins that send records, and the names that its members had before Kong 3.3.
-import { integer, number, record } from '../gateway/fields.ts'
-import type { ValuesOf } from '../gateway/values.ts'
+import { integer, number, record } from '../model/fields.ts'
+import type { ValuesOf } from '../model/values.ts'
 import { positive } from './receiver-fields.ts'
 import type { QueuePolicy } from './record-queue.ts'
 

@@ -1,8 +1,8 @@
 // Fields of plugins for routes that send records to a server.
 import { parseHost } from '../base/address.ts'
-import { Fault } from '../gateway/fault.ts'
-import { integer, text } from '../gateway/fields.ts'
-import type { Format } from '../gateway/schema.ts'
+import { Fault } from '../model/fault.ts'
+import { integer, text } from '../model/fields.ts'
+import type { Format } from '../model/schema.ts'
 import { connectionFields, timeoutField } from './record-queues.ts'
 
 const hostAlone: Format = (value) =>

@@ -3,7 +3,7 @@ import { isPort, parseHost } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
-import type { Field, Fields, FieldVerdict } from '../entities/define.ts'
+import type { Field, Fields, FieldVerdict } from '../tables/define.ts'
 import type { LogRecord, Phases, PluginHost } from './plugin.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 

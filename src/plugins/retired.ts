@@ -1,6 +1,6 @@
 // A plugin of Kong 0.8 whose service no longer exists. Its configurations stay valid; it sends nothing and logs a
 // warning.
-import type { Fields } from '../entities/define.ts'
+import type { Fields } from '../tables/define.ts'
 import { definePlugin, type Plugin } from './plugin.ts'
 
 export interface Retired {

@@ -1,8 +1,8 @@
 // What the schemas of plugins share besides `config`.
 import type { Json } from '../base/json.ts'
-import { Fault } from '../gateway/fault.ts'
-import { httpProtocols, integer, protocols, required, set, text } from '../gateway/fields.ts'
-import type { Format } from '../gateway/schema.ts'
+import { Fault } from '../model/fault.ts'
+import { httpProtocols, integer, protocols, required, set, text } from '../model/fields.ts'
+import type { Format } from '../model/schema.ts'
 import { isFieldName } from './header-field.ts'
 
 const usual = { ...required, default: httpProtocols } as const

@@ -1,7 +1,7 @@
 // The secrets with which consumers sign, for jwt and hmac-auth. They can come from a vault.
 import type { Row } from '../base/json.ts'
-import { isMeantAsReference } from '../entities/reference-text.ts'
-import { sharedSecret } from '../gateway/fields.ts'
+import { sharedSecret } from '../model/fields.ts'
+import { isMeantAsReference } from '../tables/reference-text.ts'
 import { type AccessTools, Refusal } from './plugin.ts'
 
 const fields = { secret: sharedSecret }

@@ -2,8 +2,8 @@
 import { hostname } from 'node:os'
 import type { Clock } from '../base/clock.ts'
 import { isObject, type JsonObject } from '../base/json.ts'
-import type { Field, Fields } from '../entities/define.ts'
-import { text } from '../gateway/fields.ts'
+import { text } from '../model/fields.ts'
+import type { Field, Fields } from '../tables/define.ts'
 
 /** The index is the number of the severity. */
 const severities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const

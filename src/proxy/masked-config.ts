@@ -1,7 +1,7 @@
 // The configuration of a plugin for people to read: without secrets.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
-import { mask, maskTable } from '../entities/masks.ts'
 import type { Plugin } from '../plugins/plugin.ts'
+import { mask, maskTable } from '../tables/masks.ts'
 
 type SchemaFields = NonNullable<Plugin['schema']>['fields']
 

@@ -1,10 +1,10 @@
 // Turns the stored configuration of a plugin into the one that its phases get, and finds out whether they can run it.
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../base/json.ts'
-import { trimTable } from '../entities/trimming.ts'
-import { fillRow } from '../gateway/row.ts'
-import { findUnusableSetting } from '../gateway/unusable-secrets.ts'
+import { fillRow } from '../model/row.ts'
+import { findUnusableSetting } from '../model/unusable-secrets.ts'
 import type { Plugin, VaultValues } from '../plugins/plugin.ts'
+import { trimTable } from '../tables/trimming.ts'
 
 export interface ConfigFault {
   readonly reason: string

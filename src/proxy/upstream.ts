@@ -1,5 +1,5 @@
 import type { TargetAddress } from '../balancing/target-address.ts'
-import type { UpstreamUrl } from '../entities/upstream-url.ts'
+import type { UpstreamUrl } from '../tables/upstream-url.ts'
 import type { UpstreamFailed } from './errors.ts'
 
 /** Where requests go. Upstreams are compared by identity: the same object finds its connections. */

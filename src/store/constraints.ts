@@ -2,8 +2,8 @@
 // <table>_<column>_key (unique), <table>_once (several columns) and <table>_<column>_fkey (foreign key). Entities define
 // messages for others.
 import type { Json, Row } from '../base/json.ts'
-import type { Entity } from '../entities/define.ts'
-import { ValidationError } from '../entities/errors.ts'
+import type { Entity } from '../tables/define.ts'
+import { ValidationError } from '../tables/errors.ts'
 import { AlreadyExists, DoesNotExist, NodesTooOld, StillReferenced } from './errors.ts'
 
 /** For constraints on several columns. */

@@ -1,5 +1,5 @@
 import { type RawBuilder, sql } from 'kysely'
-import type { Entity } from '../entities/define.ts'
+import type { Entity } from '../tables/define.ts'
 
 /**
  * Returns a condition for expired rows, by the server's clock; null if the entity does not expire. Logged entities

@@ -2,7 +2,7 @@
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Tables } from '../database/tables.ts'
-import type { Entity } from '../entities/define.ts'
+import type { Entity } from '../tables/define.ts'
 import type { Filter, IdPage, Listing, PageRequest, RowReader } from './store.ts'
 
 export interface Image {

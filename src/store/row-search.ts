@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Database } from '../database/database.ts'
-import type { Entity } from '../entities/define.ts'
+import type { Entity } from '../tables/define.ts'
 import { hasTags, hasValues } from './postgres-reader.ts'
 import type { Listing, RowSearch, SearchRequest, TagCounts } from './store.ts'
 

@@ -2,7 +2,7 @@
 import type { Row } from '../base/json.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import type { RegistrationRef } from '../database/database.ts'
-import type { Entity, Lookup } from '../entities/define.ts'
+import type { Entity, Lookup } from '../tables/define.ts'
 
 /** Equality on columns; null matches unset ones. Callers must validate ids. */
 export type Filter = { readonly [column: string]: string | number | boolean | null }

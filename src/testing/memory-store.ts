@@ -3,7 +3,6 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import { type Random, systemRandom } from '../base/random.ts'
 import type { Stamp, Stamped } from '../base/stamp.ts'
-import { type Entity, type Lookup, wholeFilter } from '../entities/define.ts'
 import { toViolation } from '../store/constraints.ts'
 import { writeEach } from '../store/row-changes.ts'
 import type {
@@ -20,6 +19,7 @@ import type {
   WriteResult,
   WrittenRow,
 } from '../store/store.ts'
+import { type Entity, type Lookup, wholeFilter } from '../tables/define.ts'
 
 export interface MemoryStoreOptions {
   /** All entities, for cascading deletes. Default: none. */

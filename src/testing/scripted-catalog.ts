@@ -7,7 +7,7 @@ import type { Catalog, Entity, Lookup, Projection, View } from '../catalog/catal
 import { LookupUnavailable } from '../catalog/errors.ts'
 import { cacheKey } from '../catalog/keys.ts'
 import { isProjected } from '../catalog/projected-tables.ts'
-import { storedEntities } from '../gateway/stored.ts'
+import { storedEntities } from '../model/stored.ts'
 
 export class ScriptedCatalog implements Catalog {
   /** Called before each lookup, which waits for the promise and fails if it throws. */

@@ -1,6 +1,6 @@
 // Admin API options without a node: a cluster without other members and an empty log.
-import type { GatewayAdminOptions } from '../admin/admin.ts'
-import type { LogView } from '../admin-server/log-view.ts'
+import type { GatewayAdminOptions } from '../admin/kong3/admin.ts'
+import type { LogView } from '../admin/server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
 import { silentLogger } from '../base/logger.ts'
 import { systemRandom } from '../base/random.ts'

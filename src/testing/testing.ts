@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { EventStreams } from '../admin-server/event-streams.ts'
+import { EventStreams } from '../admin/server/event-streams.ts'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
 import { http } from '../base/http.ts'

@@ -1,11 +1,11 @@
 // The Admin routes of credentials that are made like keys, kind by kind.
 import { generateKeyPairSync } from 'node:crypto'
 import { expect } from 'chai'
-import { Redaction } from '../../src/admin-server/redaction.ts'
+import { Redaction } from '../../src/admin/server/redaction.ts'
 import type { JsonObject } from '../../src/base/json.ts'
-import { isPassword } from '../../src/entities/password-hash.ts'
 import { PluginShapes } from '../../src/kong08/admin/plugin-shapes.ts'
 import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { isPassword } from '../../src/tables/password-hash.ts'
 import { encodings, sendAs, startAdminOnPostgres } from '../support/admin.ts'
 import { cheapHash, oldHash } from '../support/passwords.ts'
 

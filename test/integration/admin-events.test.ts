@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect } from 'chai'
-import { EventStreams, streamLimits } from '../../src/admin-server/event-streams.ts'
+import { EventStreams, streamLimits } from '../../src/admin/server/event-streams.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { DatastoreAway } from '../../src/database/errors.ts'

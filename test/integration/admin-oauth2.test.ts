@@ -1,6 +1,6 @@
 // The Admin routes of oauth2's applications and tokens, beyond what credentials of all kinds have in common.
 import { expect } from 'chai'
-import { Redaction } from '../../src/admin-server/redaction.ts'
+import { Redaction } from '../../src/admin/server/redaction.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { PluginShapes } from '../../src/kong08/admin/plugin-shapes.ts'
 import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { connect } from 'node:net'
 import { expect } from 'chai'
-import { bodyBytesMax } from '../../src/admin-server/body.ts'
+import { bodyBytesMax } from '../../src/admin/server/body.ts'
 import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import type { TestDatabase } from '../support/postgres.ts'
 

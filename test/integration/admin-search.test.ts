@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { figuresOf } from '../../src/base/traffic-counts.ts'
-import { record } from '../../src/gateway/fields.ts'
+import { record } from '../../src/model/fields.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'

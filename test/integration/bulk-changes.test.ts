@@ -1,7 +1,7 @@
 // Events of transactions that write many rows (migrations/bulk-changes.ts, bulk-speed.ts).
 import { expect } from 'chai'
 import pg from 'pg'
-import { gatewayTables } from '../../src/gateway/stored.ts'
+import { gatewayTables } from '../../src/model/stored.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
 const [first, second, third] = [1, 2, 3].map((n) => `'00000000-0000-4000-8000-00000000000${n}'`)

@@ -2,9 +2,9 @@
 import { expect } from 'chai'
 import type { ConfigurationReport } from '../../src/base/configuration-change.ts'
 import { OutcomeUnknown } from '../../src/database/errors.ts'
-import { isPassword } from '../../src/entities/password-hash.ts'
-import { record, text } from '../../src/gateway/fields.ts'
-import { gatewayTables } from '../../src/gateway/stored.ts'
+import { record, text } from '../../src/model/fields.ts'
+import { gatewayTables } from '../../src/model/stored.ts'
+import { isPassword } from '../../src/tables/password-hash.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { rootCertificate } from '../support/certificate.ts'
 import {

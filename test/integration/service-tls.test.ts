@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import { parseUpstreamUrl, type UpstreamUrl } from '../../src/entities/upstream-url.ts'
 import { Headers } from '../../src/proxy/headers.ts'
 import { HttpOutbound } from '../../src/proxy/outbound/http-outbound.ts'
 import type { ServiceConnection } from '../../src/proxy/upstream.ts'
+import { parseUpstreamUrl, type UpstreamUrl } from '../../src/tables/upstream-url.ts'
 import { certificate, certificateKey, chain, chainKey, rootCertificate } from '../support/certificate.ts'
 
 const defaults: ServiceConnection = {

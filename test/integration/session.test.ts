@@ -1,8 +1,8 @@
 // session on real sockets, with key-auth to log in.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { gatewayTables } from '../../src/gateway/stored.ts'
-import { describeWarning, findWarnings } from '../../src/gateway/warnings.ts'
+import { gatewayTables } from '../../src/model/stored.ts'
+import { describeWarning, findWarnings } from '../../src/model/warnings.ts'
 import { session } from '../../src/plugins/session/session.ts'
 import { heldBytesMaxDefault } from '../../src/proxy/buffered-body.ts'
 import { completeConfig, findConfigFault } from '../../src/proxy/stored-config.ts'

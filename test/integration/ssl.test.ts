@@ -2,7 +2,7 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { expect } from 'chai'
-import { Redaction } from '../../src/admin-server/redaction.ts'
+import { Redaction } from '../../src/admin/server/redaction.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { PluginShapes } from '../../src/kong08/admin/plugin-shapes.ts'
 import { coreEntities } from '../../src/kong08/entities/entities.ts'

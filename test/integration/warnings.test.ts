@@ -2,9 +2,9 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { list, record, text } from '../../src/gateway/fields.ts'
-import { GatewayModel } from '../../src/gateway/gateway.ts'
-import { readGateway } from '../../src/gateway-file/gateway-file.ts'
+import { readGateway } from '../../src/declarative/declarative.ts'
+import { list, record, text } from '../../src/model/fields.ts'
+import { GatewayModel } from '../../src/model/model.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 
 const word = text({ warn: (value: string) => (value.includes('!') ? `${value} is loud` : undefined) })

@@ -10,7 +10,6 @@ import type {
   RegistrationState,
   Registry,
 } from '../../src/cluster/membership/registry.ts'
-import { type Entity, type Lookup, wholeFilter } from '../../src/entities/define.ts'
 import type { AgentDatastore } from '../../src/node/agent-datastore.ts'
 import { writeEach } from '../../src/store/row-changes.ts'
 import type {
@@ -24,6 +23,7 @@ import type {
   WriteResult,
   WrittenRow,
 } from '../../src/store/store.ts'
+import { type Entity, type Lookup, wholeFilter } from '../../src/tables/define.ts'
 import type { Committed, Datastore, NodeRow } from './datastore.ts'
 import type { Session, Statement } from './session.ts'
 import { Changes, rowsOf, type Tables } from './tables.ts'

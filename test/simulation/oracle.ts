@@ -1,6 +1,6 @@
 // Knows every committed write, sees every node from outside, and says as soon as one of the claims does not hold.
 
-import type { LogWatcher } from '../../src/admin-server/log-view.ts'
+import type { LogWatcher } from '../../src/admin/server/log-view.ts'
 import type { Row } from '../../src/base/json.ts'
 import type { Position } from '../../src/base/stamp.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'

@@ -1,8 +1,8 @@
 // Services, routes and what belongs to them: how people change them meanwhile, and what a request must get at each state.
 import type { Json, Row } from '../../src/base/json.ts'
-import type { Entity } from '../../src/entities/define.ts'
-import { gatewayTables } from '../../src/gateway/stored.ts'
+import { gatewayTables } from '../../src/model/stored.ts'
 import type { StoreTransaction } from '../../src/store/store.ts'
+import type { Entity } from '../../src/tables/define.ts'
 import type { Question } from './request.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
 

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { EventStreams } from '../../src/admin-server/event-streams.ts'
+import { EventStreams } from '../../src/admin/server/event-streams.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { isObject, type Json, type JsonObject } from '../../src/base/json.ts'
 import { migrateUp, ownModules } from '../../src/database/migrate.ts'

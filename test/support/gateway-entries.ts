@@ -3,10 +3,10 @@ import fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { GatewayModel } from '../../src/gateway/gateway.ts'
-import { deriveId } from '../../src/gateway-file/entity-ids.ts'
-import type { Entry } from '../../src/gateway-file/entry.ts'
-import { uniqueKeys } from '../../src/gateway-file/matching.ts'
+import { deriveId } from '../../src/declarative/entity-ids.ts'
+import type { Entry } from '../../src/declarative/entry.ts'
+import { uniqueKeys } from '../../src/declarative/matching.ts'
+import { GatewayModel } from '../../src/model/model.ts'
 
 export const pluginNames = ['greeter', 'counter']
 

@@ -1,10 +1,10 @@
 // The parts of the pages about plugins that are made from the configuration of the plugins.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Help } from '../../src/admin/help/help.ts'
-import { pluginHelp, sharedHelp } from '../../src/admin/help/plugin-help.ts'
-import type { Field as SchemaField, Fields as SchemaFields } from '../../src/gateway/schema.ts'
+import type { Help } from '../../src/admin/kong3/help/help.ts'
+import { pluginHelp, sharedHelp } from '../../src/admin/kong3/help/plugin-help.ts'
 import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import type { Field as SchemaField, Fields as SchemaFields } from '../../src/model/schema.ts'
 import type { Plugin } from '../../src/plugins/plugin.ts'
 import { pluginTypeOf } from '../../src/plugins/plugin-type.ts'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'

@@ -1,7 +1,7 @@
 // The warnings that a write of a plugin for routes gets.
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
-import { describeWarning, findWarnings } from '../../src/gateway/warnings.ts'
+import { describeWarning, findWarnings } from '../../src/model/warnings.ts'
 import type { Plugin } from '../../src/plugins/plugin.ts'
 
 export function pluginWarnings({ schema }: Plugin, config: JsonObject): string[] {

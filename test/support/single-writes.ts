@@ -1,7 +1,7 @@
 // Transactions that write a single row.
 import type { Row } from '../../src/base/json.ts'
-import type { Entity } from '../../src/entities/define.ts'
 import type { Filter, Store, StoreTransaction, WriteResult, WrittenRow } from '../../src/store/store.ts'
+import type { Entity } from '../../src/tables/define.ts'
 
 export type SingleWrite = WrittenRow & Pick<WriteResult, 'stamp' | 'nodes'>
 

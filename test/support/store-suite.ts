@@ -2,11 +2,11 @@
 import { expect } from 'chai'
 import { codeOf } from '../../src/base/errors.ts'
 import type { Row } from '../../src/base/json.ts'
-import { consumer } from '../../src/entities/consumer.ts'
-import type { Entity } from '../../src/entities/define.ts'
-import { storedEntities } from '../../src/gateway/stored.ts'
 import { keyauthCredential as credential } from '../../src/kong08/plugins/key-auth-credential.ts'
+import { storedEntities } from '../../src/model/stored.ts'
 import type { IdPage, RowChange, Store, StoreTransaction } from '../../src/store/store.ts'
+import { consumer } from '../../src/tables/consumer.ts'
+import type { Entity } from '../../src/tables/define.ts'
 
 export interface OpenStore {
   readonly store: Store

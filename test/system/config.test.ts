@@ -2,7 +2,7 @@
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { refusal } from '../../src/admin/configuration.ts'
+import { refusal } from '../../src/declarative/configuration.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { CommandLine, type Ran } from '../support/command-line.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'

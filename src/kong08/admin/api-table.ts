@@ -1,8 +1,8 @@
 // The table of all APIs, which Kong 0.8 caches for its router.
-import type { NodeCache } from '../../admin-server/routes/cache.ts'
+import type { NodeCache } from '../../admin/server/routes/cache.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
-import { toReply } from '../../entities/reply.ts'
 import { api } from '../entities/api.ts'
+import { toReply } from './row-reply.ts'
 
 const allApisKey = 'ALL_APIS_BY_DIC'
 

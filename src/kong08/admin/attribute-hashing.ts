@@ -2,8 +2,8 @@
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
-import type { Entity } from '../../entities/define.ts'
-import { trimText } from '../../entities/trimming.ts'
+import type { Entity } from '../../tables/define.ts'
+import { trimText } from '../../tables/trimming.ts'
 
 /** Hashing occupies a thread of libuv's pool, which files and DNS lookups need, too. */
 const sealsAtOnce = 1

@@ -1,9 +1,9 @@
 // Nests the parameters of a write. Whether a repeated form field adds to a list or overrides a value depends on its type.
-import type { SentParameters } from '../../admin-server/body.ts'
-import { type Parameter, parseName } from '../../admin-server/form.ts'
-import { nest } from '../../admin-server/parameters.ts'
+import type { SentParameters } from '../../admin/server/body.ts'
+import { type Parameter, parseName } from '../../admin/server/form.ts'
+import { nest } from '../../admin/server/parameters.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { Field, Fields } from '../../entities/define.ts'
+import type { Field, Fields } from '../../tables/define.ts'
 
 /** @param fields  tell which attributes are lists */
 export function nestAttributes({ query, form, json }: SentParameters, fields: Fields): JsonObject {

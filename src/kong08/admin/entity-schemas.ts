@@ -1,10 +1,10 @@
 // OpenAPI schemas of the entities, by the names that routes refer to. For `apis`: `apis`, `apis-list`, `apis-new`,
 // `apis-change`, `apis-new-form` and `apis-change-form`.
 
-import { type Body, count, objectOf, type Schema, schemaRef, text } from '../../admin-server/route.ts'
-import type { Entity, Fields } from '../../entities/define.ts'
-import type { Shape } from '../../entities/validate.ts'
+import { type Body, count, objectOf, type Schema, schemaRef, text } from '../../admin/server/route.ts'
 import type { Plugin } from '../../plugins/plugin.ts'
+import type { Entity, Fields } from '../../tables/define.ts'
+import type { Shape } from '../../tables/validate.ts'
 import { plugin } from '../entities/plugin.ts'
 import { bodySchema, formSchema, type Purpose, rowSchema } from './field-schemas.ts'
 import { PluginShapes } from './plugin-shapes.ts'

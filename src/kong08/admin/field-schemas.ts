@@ -1,10 +1,10 @@
 // Converts field tables to JSON Schema, for rows in responses and for request bodies.
 
-import type { Schema } from '../../admin-server/route.ts'
+import type { Schema } from '../../admin/server/route.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { Field, Fields, FieldType } from '../../entities/define.ts'
-import { uuidPattern } from '../../entities/uuid.ts'
-import type { Shape } from '../../entities/validate.ts'
+import type { Field, Fields, FieldType } from '../../tables/define.ts'
+import { uuidPattern } from '../../tables/uuid.ts'
+import type { Shape } from '../../tables/validate.ts'
 
 /** `create` needs a whole row, `change` some attributes. */
 export type Purpose = 'create' | 'change'

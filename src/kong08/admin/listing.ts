@@ -1,10 +1,10 @@
 // Query parameters of lists: page and filters.
 import type { Json, JsonObject } from '../../base/json.ts'
-import { coerce } from '../../entities/coerce.ts'
-import type { Entity, Field } from '../../entities/define.ts'
-import { ValidationError } from '../../entities/errors.ts'
-import { notUuid } from '../../entities/uuid.ts'
 import type { Filter } from '../../store/store.ts'
+import { coerce } from '../../tables/coerce.ts'
+import type { Entity, Field } from '../../tables/define.ts'
+import { ValidationError } from '../../tables/errors.ts'
+import { notUuid } from '../../tables/uuid.ts'
 
 export interface ListingRequest {
   /** Rows per page; with 0, the response has only the total. */

@@ -1,6 +1,6 @@
 // Finds the values of a written row that are valid, but will not do what their author means.
 import { isObject, type Row } from '../../base/json.ts'
-import type { Fields } from '../../entities/define.ts'
+import type { Fields } from '../../tables/define.ts'
 
 /** Returns lines such as `config.host: expected …`. */
 export function findWarnings(fields: Fields, row: Row, prefix = ''): string[] {

@@ -1,8 +1,8 @@
 // Copies the OAuth tokens that applications have for APIs. Files have no tokens, as there can be very many.
 import type { Json, Row } from '../../base/json.ts'
-import type { Entity } from '../../entities/define.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import type { StoreTransaction } from '../../store/store.ts'
+import type { Entity } from '../../tables/define.ts'
 import { api } from '../entities/api.ts'
 import { oauth2Credential } from '../plugins/oauth2-credential.ts'
 import { oauth2Token } from '../plugins/oauth2-token.ts'

@@ -1,7 +1,7 @@
 import type { Json, Row } from '../../base/json.ts'
-import { coreFields, defineEntity, type FieldVerdict } from '../../entities/define.ts'
-import { maskUrl } from '../../entities/masks.ts'
-import { parseUpstreamUrl } from '../../entities/upstream-url.ts'
+import { coreFields, defineEntity, type FieldVerdict } from '../../tables/define.ts'
+import { maskUrl } from '../../tables/masks.ts'
+import { parseUpstreamUrl } from '../../tables/upstream-url.ts'
 
 /** Matches requests by host or path, and names their upstream. */
 export const api = defineEntity({

@@ -1,7 +1,7 @@
 // Core entities; plugins add their own.
 
-import { consumer } from '../../entities/consumer.ts'
-import type { Entity } from '../../entities/define.ts'
+import { consumer } from '../../tables/consumer.ts'
+import type { Entity } from '../../tables/define.ts'
 import { api } from './api.ts'
 import { plugin } from './plugin.ts'
 

@@ -1,5 +1,5 @@
 // Authenticates a consumer by user name and password (RFC 7617).
-import { hashPassword } from '../../entities/password-hash.ts'
+
 import { findCredential } from '../../plugins/authorization.ts'
 import { findLogin } from '../../plugins/basic-auth/login.ts'
 import { PasswordVerifier } from '../../plugins/basic-auth/password-verifier.ts'
@@ -8,6 +8,7 @@ import { consumerTable } from '../../plugins/consumer-table.ts'
 import { hideCredentialsField } from '../../plugins/credentials.ts'
 import { identifyOwner } from '../../plugins/identity.ts'
 import { andThen, definePlugin, Refusal } from '../../plugins/plugin.ts'
+import { hashPassword } from '../../tables/password-hash.ts'
 import { basicauthCredential } from './basic-auth-credential.ts'
 
 export const basicAuth = definePlugin({

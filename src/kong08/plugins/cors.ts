@@ -2,12 +2,12 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { parseOrigin } from '../../base/url.ts'
-import type { FieldVerdict } from '../../entities/define.ts'
 import { exposeHeaders, preflightHeaders } from '../../plugins/cors/cors.ts'
 import { chooseOrigin, hasWildcard, type OriginChoice, warnOfOrigin } from '../../plugins/cors/origins.ts'
 import { isFieldName, isFieldValue } from '../../plugins/header-field.ts'
 import { headerValue } from '../../plugins/identity.ts'
 import { definePlugin, type PluginRequest } from '../../plugins/plugin.ts'
+import type { FieldVerdict } from '../../tables/define.ts'
 
 const methods = ['HEAD', 'GET', 'POST', 'PUT', 'PATCH', 'DELETE'] as const
 

@@ -1,9 +1,9 @@
 // datadog as in Kong 0.8, with tags besides.
 import type { Json } from '../../base/json.ts'
-import type { FieldVerdict } from '../../entities/define.ts'
 import { definePlugin } from '../../plugins/plugin.ts'
 import { sendRecords } from '../../plugins/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugins/udp-sender.ts'
+import type { FieldVerdict } from '../../tables/define.ts'
 import { metricFields, metricLines, metricPacking } from './metric-lines.ts'
 
 export const datadog = definePlugin({

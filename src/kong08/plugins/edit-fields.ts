@@ -1,8 +1,8 @@
 // The configuration of both transformers of Kong 0.8: a table per action, with a list per kind of value.
 import type { Json } from '../../base/json.ts'
-import type { Field, Fields, FieldVerdict } from '../../entities/define.ts'
-import { maskValues } from '../../entities/masks.ts'
 import { faultOfHeader, pairOf } from '../../plugins/transforming/edits.ts'
+import type { Field, Fields, FieldVerdict } from '../../tables/define.ts'
+import { maskValues } from '../../tables/masks.ts'
 
 /** @param kinds  subjects of the edits, such as `headers`, by name */
 export function editFields(kinds: Readonly<Record<string, string>>): Fields {

@@ -1,4 +1,4 @@
-import { commonFields, consumerField, defineEntity } from '../../entities/define.ts'
+import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
 
 /** Name and secret with which a consumer signs requests. */
 export const hmacauthCredential = defineEntity({

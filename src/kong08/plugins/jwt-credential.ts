@@ -1,8 +1,8 @@
 import type { Json, Row } from '../../base/json.ts'
-import { commonFields, consumerField, defineEntity } from '../../entities/define.ts'
-import { mask } from '../../entities/masks.ts'
 import { isAlgorithm, oldAlgorithmNames, publicKeyKind } from '../../plugins/jwt/algorithms.ts'
 import { isPrivateKey, pemOf, readPublicKey } from '../../plugins/jwt/public-key.ts'
+import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
+import { mask } from '../../tables/masks.ts'
 
 /** Keys for the tokens of a consumer. */
 export const jwtSecret = defineEntity({

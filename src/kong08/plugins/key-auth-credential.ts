@@ -1,5 +1,5 @@
-import { commonFields, consumerField, defineEntity } from '../../entities/define.ts'
 import { trimToken } from '../../plugins/header-field.ts'
+import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
 
 /** API key of a consumer. */
 export const keyauthCredential = defineEntity({

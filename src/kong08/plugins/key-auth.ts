@@ -1,7 +1,6 @@
 // Authenticates a consumer by an API key, given as a query parameter or a header.
 
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { isMeantAsReference } from '../../entities/reference-text.ts'
 import { challengeOf, unauthorized } from '../../plugins/challenge.ts'
 import { consumerTable } from '../../plugins/consumer-table.ts'
 import { hideCredentialsField } from '../../plugins/credentials.ts'
@@ -9,6 +8,7 @@ import { identifyOwner } from '../../plugins/identity.ts'
 import { inHeaders, inQuery, type Key, takeKey } from '../../plugins/key-auth/key-places.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugins/plugin.ts'
 import { splitAtBlanks } from '../../plugins/word-list.ts'
+import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { keyauthCredential } from './key-auth-credential.ts'
 
 export const keyAuth = definePlugin({

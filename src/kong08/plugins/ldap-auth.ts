@@ -1,6 +1,5 @@
 // Authenticates requests by user name and password against an LDAP directory.
 import type { Json } from '../../base/json.ts'
-import type { FieldVerdict } from '../../entities/define.ts'
 import { findCredential } from '../../plugins/authorization.ts'
 import { challengeOf, unauthorized } from '../../plugins/challenge.ts'
 import { hideCredentialsField } from '../../plugins/credentials.ts'
@@ -9,6 +8,7 @@ import { isAttributeType, isName } from '../../plugins/ldap-auth/distinguished-n
 import { LdapAuthenticator } from '../../plugins/ldap-auth/ldap-authenticator.ts'
 import { andThen, definePlugin, type PluginHost, Refusal } from '../../plugins/plugin.ts'
 import { connectionFields, hostField, portField, warnOfHost } from '../../plugins/record-queues.ts'
+import type { FieldVerdict } from '../../tables/define.ts'
 
 export const ldapAuth = definePlugin({
   name: 'ldap-auth',

@@ -1,6 +1,6 @@
 import type { Json } from '../../base/json.ts'
-import { commonFields, consumerField, defineEntity, type FieldVerdict } from '../../entities/define.ts'
-import { redirectUri } from '../../gateway/formats.ts'
+import { redirectUri } from '../../model/formats.ts'
+import { commonFields, consumerField, defineEntity, type FieldVerdict } from '../../tables/define.ts'
 
 /** A client application of a consumer. */
 export const oauth2Credential = defineEntity({

@@ -1,5 +1,5 @@
-import { commonFields, defineEntity } from '../../entities/define.ts'
 import { trimToken } from '../../plugins/header-field.ts'
+import { commonFields, defineEntity } from '../../tables/define.ts'
 
 /** An access token, usually with a refresh token. */
 export const oauth2Token = defineEntity({

@@ -1,5 +1,5 @@
 // Asks all nodes about their activity, and merges the replies for the Admin API.
-import type { ActivityView, ChangePage } from '../../admin-server/routes/activity.ts'
+import type { ActivityView, ChangePage } from '../../admin/server/routes/activity.ts'
 import type { Clock } from '../../base/clock.ts'
 import {
   errorShareMax,

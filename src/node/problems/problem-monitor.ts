@@ -2,14 +2,14 @@
 // workers refuse requests by their own checks.
 //
 // It checks all rows in the background at the start and after large changes, and each changed row as it is applied.
-import type { LogView } from '../../admin-server/log-view.ts'
+import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logger.ts'
 import { describeProblem, type RowProblem } from '../../base/row-problem.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { RowChange } from '../../event-log/event.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { Vaults } from '../../proxy/routing/vaults.ts'
 import type { SuspectTable } from '../../store/suspect-rows.ts'
 import { type CertificateEnd, Findings, problemsOf, type Subject } from './findings.ts'

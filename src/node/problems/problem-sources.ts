@@ -1,5 +1,5 @@
 // What a node with given settings and plugins checks, and what load balancers hear of the result.
-import type { Health } from '../../admin-server/routes/information.ts'
+import type { Health } from '../../admin/server/routes/information.ts'
 import { describeError } from '../../base/errors.ts'
 import type { RowProblem } from '../../base/row-problem.ts'
 import type { Config } from '../../config/config.ts'

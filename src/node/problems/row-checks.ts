@@ -1,17 +1,17 @@
 // What can be wrong with stored rows, table by table. Each check asks the code that runs the row in a worker.
 import { type Validity, validityOf } from '../../base/certificate-validity.ts'
 import type { Json, Row } from '../../base/json.ts'
-import type { Entity } from '../../entities/define.ts'
-import { referenceStart } from '../../entities/reference-text.ts'
-import { isPlaceholder, placeholderStarts } from '../../gateway/placeholder-secrets.ts'
-import { findPatternFault } from '../../gateway/route-patterns.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
-import { findUnusableCredential, needsSecret, secretColumns } from '../../gateway/unusable-secrets.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
+import { isPlaceholder, placeholderStarts } from '../../model/placeholder-secrets.ts'
+import { findPatternFault } from '../../model/route-patterns.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { findUnusableCredential, needsSecret, secretColumns } from '../../model/unusable-secrets.ts'
 import type { Plugin } from '../../plugins/plugin.ts'
 import type { Vaults } from '../../proxy/routing/vaults.ts'
 import { completeConfig, fillConfig, findConfigFault, notInstalled } from '../../proxy/stored-config.ts'
 import type { Suspects } from '../../store/suspect-rows.ts'
+import type { Entity } from '../../tables/define.ts'
+import { referenceStart } from '../../tables/reference-text.ts'
 import { entitiesOf, routePlugins } from '../plugins.ts'
 
 /** A fault of one field, or a certificate, which will have one when it ends. */

@@ -1,7 +1,7 @@
 // Allows or refuses callers by their groups.
 import type { Lookup } from '../../catalog/catalog.ts'
-import { flag, list, notForConsumers, record, text } from '../../gateway/fields.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { andThen, definePlugin, Refusal } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'
 import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'

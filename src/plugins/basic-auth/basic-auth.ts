@@ -1,7 +1,8 @@
 // Authenticates a consumer by user name and password.
-import { hashDigest } from '../../entities/password-hash.ts'
-import { notForConsumers, record, required, text } from '../../gateway/fields.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+
+import { notForConsumers, record, required, text } from '../../model/fields.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { hashDigest } from '../../tables/password-hash.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { findCredential } from '../authorization.ts'
 import { andThen, definePlugin } from '../plugin.ts'

@@ -2,7 +2,7 @@
 
 import type { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { Row } from '../../base/json.ts'
-import type { Entity } from '../../entities/define.ts'
+import type { Entity } from '../../tables/define.ts'
 import type { PluginHost } from '../plugin.ts'
 
 /** Where credentials are. */

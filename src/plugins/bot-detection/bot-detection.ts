@@ -1,7 +1,7 @@
 // Refuses known bots, client libraries and configured clients by their `User-Agent`.
 import type { JsonObject } from '../../base/json.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { list, notForConsumers, record, text } from '../../gateway/fields.ts'
+import { Fault } from '../../model/fault.ts'
+import { list, notForConsumers, record, text } from '../../model/fields.ts'
 import { compilePattern } from '../pattern.ts'
 import { definePlugin } from '../plugin.ts'
 import { faultOfPreparation } from '../preparation.ts'

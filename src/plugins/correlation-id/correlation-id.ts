@@ -1,7 +1,7 @@
 // Adds a unique ID to each request for tracing it across services.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import { flag, record, required, text } from '../../gateway/fields.ts'
+import { flag, record, required, text } from '../../model/fields.ts'
 import { PerRequest } from '../per-request.ts'
 import { definePlugin, type PluginHost, type PluginRequest, type PluginResponse } from '../plugin.ts'
 import { fieldName, forHttp } from '../schema-fields.ts'

@@ -1,7 +1,7 @@
 // Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
 import { memoize } from '../../base/memoize.ts'
-import { flag, list, notForConsumers, record, text } from '../../gateway/fields.ts'
-import type { Format } from '../../gateway/schema.ts'
+import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
+import type { Format } from '../../model/schema.ts'
 import { isFieldName } from '../header-field.ts'
 import { decideOrigin } from '../origin-decision.ts'
 import { definePlugin, type PluginHeaders, type PluginRequest } from '../plugin.ts'

@@ -1,8 +1,8 @@
 // The origins that a configuration allows: texts, texts with `*`, and regular expressions.
 import { describeError } from '../../base/errors.ts'
 import { parseOrigin } from '../../base/url.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { faultOfRegex } from '../../gateway/regex.ts'
+import { Fault } from '../../model/fault.ts'
+import { faultOfRegex } from '../../model/regex.ts'
 import { compilePattern } from '../pattern.ts'
 
 /** Returns the allowed origin for the one that a request names. */

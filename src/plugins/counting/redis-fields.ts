@@ -1,7 +1,7 @@
 // The settings of a Redis server, and the names that they had before Kong 3.6.
-import { integer, record, required, text, when } from '../../gateway/fields.ts'
-import type { EntityCheck, Field } from '../../gateway/schema.ts'
-import type { ValuesOf } from '../../gateway/values.ts'
+import { integer, record, required, text, when } from '../../model/fields.ts'
+import type { EntityCheck, Field } from '../../model/schema.ts'
+import type { ValuesOf } from '../../model/values.ts'
 
 const off = { type: 'boolean', required: false, default: false } as const
 

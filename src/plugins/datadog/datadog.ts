@@ -1,8 +1,8 @@
 // Sends metrics of each request to a Datadog agent: the statsd protocol with tags.
 import type { Random } from '../../base/random.ts'
-import { list, number, record, required, text } from '../../gateway/fields.ts'
-import { LuaPattern } from '../../gateway/lua-pattern.ts'
-import type { ValuesOf } from '../../gateway/values.ts'
+import { list, number, record, required, text } from '../../model/fields.ts'
+import { LuaPattern } from '../../model/lua-pattern.ts'
+import type { ValuesOf } from '../../model/values.ts'
 import { definePlugin, type LogRecord } from '../plugin.ts'
 import { queueFields, queueOptions } from '../queue-fields.ts'
 import { host, port } from '../receiver-fields.ts'

@@ -1,9 +1,9 @@
 // Appends the record of each request to a file, one JSON object per line.
 import { isAbsolute } from 'node:path'
 import type { Json } from '../../base/json.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { flag, record, required, text } from '../../gateway/fields.ts'
-import { LuaPattern } from '../../gateway/lua-pattern.ts'
+import { Fault } from '../../model/fault.ts'
+import { flag, record, required, text } from '../../model/fields.ts'
+import { LuaPattern } from '../../model/lua-pattern.ts'
 import { customFields, recordText } from '../custom-fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { sendRecords } from '../record-queues.ts'

@@ -1,8 +1,8 @@
 // Lets browsers call gRPC services: translates gRPC-Web (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
 import { isAbsolute } from 'node:path'
 import { memoize } from '../../base/memoize.ts'
-import { Fault, RecordFaults } from '../../gateway/fault.ts'
-import { record, text } from '../../gateway/fields.ts'
+import { Fault, RecordFaults } from '../../model/fault.ts'
+import { record, text } from '../../model/fields.ts'
 import { isOriginDecided } from '../origin-decision.ts'
 import { PerRequest } from '../per-request.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest } from '../plugin.ts'

@@ -1,8 +1,8 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
 import { hash } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
-import { flag, list, notForConsumers, record, text } from '../../gateway/fields.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'

@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
-import type { Entity } from '../../entities/define.ts'
+import type { Entity } from '../../tables/define.ts'
 import { findCredential } from '../authorization.ts'
 import { type AccessTools, andThen, type PluginRequest } from '../plugin.ts'
 import { withSharedSecret } from '../shared-secret.ts'

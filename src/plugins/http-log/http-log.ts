@@ -1,8 +1,8 @@
 // Sends the records of requests to an HTTP server, one at a time or in lists.
 import type { JsonObject } from '../../base/json.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { record, required, text } from '../../gateway/fields.ts'
-import { LuaPattern } from '../../gateway/lua-pattern.ts'
+import { Fault } from '../../model/fault.ts'
+import { record, required, text } from '../../model/fields.ts'
+import { LuaPattern } from '../../model/lua-pattern.ts'
 import { customFields, recordText } from '../custom-fields.ts'
 import { isFieldValue } from '../header-field.ts'
 import { headerValue } from '../identity.ts'

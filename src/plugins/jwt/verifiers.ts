@@ -1,6 +1,6 @@
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { needsSecret } from '../../gateway/unusable-secrets.ts'
+import { needsSecret } from '../../model/unusable-secrets.ts'
 import type { VaultValues } from '../plugin.ts'
 import { withSharedSecret } from '../shared-secret.ts'
 import { isAlgorithm, publicKeyKind, unusable, type Verify, verifier } from './algorithms.ts'

@@ -2,9 +2,9 @@
 
 import { memoize } from '../../base/memoize.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
-import { isMeantAsReference } from '../../entities/reference-text.ts'
-import { flag, header, list, notForConsumers, record, required } from '../../gateway/fields.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import { flag, header, list, notForConsumers, record, required } from '../../model/fields.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'

@@ -1,9 +1,9 @@
 // Authenticates requests by user name and password against an LDAP directory. They have no consumer.
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { flag, integer, notForConsumers, record, required, text, when } from '../../gateway/fields.ts'
-import type { Format } from '../../gateway/schema.ts'
+import { Fault } from '../../model/fault.ts'
+import { flag, integer, notForConsumers, record, required, text, when } from '../../model/fields.ts'
+import type { Format } from '../../model/schema.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
 import { findCredential, withholdScheme } from '../authorization.ts'
 import { isFieldName } from '../header-field.ts'

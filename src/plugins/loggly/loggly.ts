@@ -1,7 +1,7 @@
 // Sends the record of each request to Loggly, as a syslog message with the customer token.
 import type { JsonObject } from '../../base/json.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { record, required, set, text } from '../../gateway/fields.ts'
+import { Fault } from '../../model/fault.ts'
+import { record, required, set, text } from '../../model/fields.ts'
 import { customFields, recordText } from '../custom-fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { host, port, timeout } from '../receiver-fields.ts'

@@ -1,7 +1,7 @@
 // Stores codes and tokens, and exchanges one for another.
 
 import type { JsonObject, Row } from '../../base/json.ts'
-import { isMeantAsReference } from '../../entities/reference-text.ts'
+import { isMeantAsReference } from '../../tables/reference-text.ts'
 import type { PluginHost, PluginRequest, Where } from '../plugin.ts'
 import type { OAuthModel } from './model.ts'
 

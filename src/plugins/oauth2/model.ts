@@ -1,6 +1,6 @@
 // Differences between the two models in the OAuth 2.0 grants.
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { Entity } from '../../entities/define.ts'
+import type { Entity } from '../../tables/define.ts'
 import type { PluginRequest } from '../plugin.ts'
 import type { ParameterRules } from './parameters.ts'
 import type { OAuthError } from './responses.ts'

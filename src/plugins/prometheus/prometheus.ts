@@ -1,6 +1,6 @@
 // Counts requests by service, route and consumer, for `GET /metrics` of the Admin API.
-import { record } from '../../gateway/fields.ts'
-import { workspace } from '../../gateway/logged-row.ts'
+import { record } from '../../model/fields.ts'
+import { workspace } from '../../model/logged-row.ts'
 import { definePlugin, type LogRecord } from '../plugin.ts'
 import { recordMember } from '../record-member.ts'
 import { forAllProtocols } from '../schema-fields.ts'

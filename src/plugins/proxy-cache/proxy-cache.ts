@@ -1,8 +1,8 @@
 // Answers repeated requests from memory.
 import type { JsonObject } from '../../base/json.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { flag, integer, list, record, required, text } from '../../gateway/fields.ts'
+import { Fault } from '../../model/fault.ts'
+import { flag, integer, list, record, required, text } from '../../model/fields.ts'
 import { PerRequest } from '../per-request.ts'
 import {
   andThen,

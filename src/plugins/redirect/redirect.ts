@@ -1,9 +1,9 @@
 // Sends clients to another URL.
 
 import { memoize } from '../../base/memoize.ts'
-import { maskUrl } from '../../entities/masks.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { record, required, text } from '../../gateway/fields.ts'
+import { Fault } from '../../model/fault.ts'
+import { record, required, text } from '../../model/fields.ts'
+import { maskUrl } from '../../tables/masks.ts'
 import { definePlugin } from '../plugin.ts'
 import { pathAndQuery } from '../request-target.ts'
 import { forHttp, responseStatus } from '../schema-fields.ts'

@@ -1,5 +1,5 @@
 // Refuses requests with a body above a limit.
-import { flag, record, required, text } from '../../gateway/fields.ts'
+import { flag, record, required, text } from '../../model/fields.ts'
 import { definePlugin, type PluginRequest, Refusal } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'
 

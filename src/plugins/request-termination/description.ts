@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import type { Json } from '../../base/json.ts'
 import { parseQuery } from '../../base/query.ts'
-import { loggedSubject } from '../../gateway/logged-row.ts'
+import { loggedSubject } from '../../model/logged-row.ts'
 import type { PluginAnswer, PluginRequest } from '../plugin.ts'
 
 export async function describeRequest(

@@ -2,8 +2,8 @@
 
 import type { JsonObject } from '../../base/json.ts'
 import { statusPage } from '../../base/status-page.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { flag, record, text } from '../../gateway/fields.ts'
+import { Fault } from '../../model/fault.ts'
+import { flag, record, text } from '../../model/fields.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../plugin.ts'
 import { queryValues } from '../query.ts'
 import { fieldName, forHttp, responseStatus } from '../schema-fields.ts'

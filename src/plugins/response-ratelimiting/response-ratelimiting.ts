@@ -1,7 +1,7 @@
 // Limits what responses use up per calendar period, e.g. messages or minutes of video, as the upstream reports it.
 import type { JsonObject } from '../../base/json.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { flag, record, required, text } from '../../gateway/fields.ts'
+import { Fault } from '../../model/fault.ts'
+import { flag, record, required, text } from '../../model/fields.ts'
 import { PolicyCounters } from '../counting/policy-counters.ts'
 import { formerRedisFields, redis, redisChecks } from '../counting/redis-fields.ts'
 import { isFieldName } from '../header-field.ts'

@@ -1,8 +1,8 @@
 // Changes headers and JSON bodies of responses.
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { Fault, RecordFaults } from '../../gateway/fault.ts'
-import { list, record, required, text } from '../../gateway/fields.ts'
+import { Fault, RecordFaults } from '../../model/fault.ts'
+import { list, record, required, text } from '../../model/fields.ts'
 import { headerValue } from '../identity.ts'
 import { definePlugin } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'

@@ -1,7 +1,7 @@
 // Records who has logged in, and checks in later requests that they still could.
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { gatewayTables, storedEntities } from '../../gateway/stored.ts'
+import { gatewayTables, storedEntities } from '../../model/stored.ts'
 import { credentialTableOf, hasExpired } from '../authenticator.ts'
 import { andThen, type PluginRequest } from '../plugin.ts'
 import type { Caller } from './ticket.ts'

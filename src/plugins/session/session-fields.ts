@@ -1,9 +1,9 @@
 // The configuration of the session plugin, with the names that its fields had before Kong 3.2.
 import type { Json } from '../../base/json.ts'
-import { set, text } from '../../gateway/fields.ts'
-import { cookieName, withoutPartialReference } from '../../gateway/formats.ts'
-import type { Alias } from '../../gateway/schema.ts'
-import type { ValuesOf } from '../../gateway/values.ts'
+import { set, text } from '../../model/fields.ts'
+import { cookieName, withoutPartialReference } from '../../model/formats.ts'
+import type { Alias } from '../../model/schema.ts'
+import type { ValuesOf } from '../../model/values.ts'
 import { warnOfAttribute } from './cookie-warning.ts'
 
 const seconds = (usual: number) => ({ type: 'number', default: usual }) as const

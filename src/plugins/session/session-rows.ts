@@ -2,7 +2,7 @@
 // one row, however often its cookies are replaced, so deleting the row ends them all.
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { hasExpired } from '../authenticator.ts'
 import { FailureLog } from '../failure-log.ts'
 import { andThen, type PluginHost } from '../plugin.ts'

@@ -1,6 +1,6 @@
 // Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication plugins that
 // follow need `anonymous`.
-import { notForConsumers, record } from '../../gateway/fields.ts'
+import { notForConsumers, record } from '../../model/fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { forAllProtocols } from '../schema-fields.ts'
 import { warnOfCookies } from './cookie-warning.ts'

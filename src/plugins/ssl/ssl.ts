@@ -5,7 +5,7 @@ import { codeOf } from '../../base/errors.ts'
 import { forwardedScheme } from '../../base/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { Field, FieldVerdict } from '../../entities/define.ts'
+import type { Field, FieldVerdict } from '../../tables/define.ts'
 import { definePlugin, type KeyPair, type PluginAnswer } from '../plugin.ts'
 
 /** Kong 0.8 shows these computed values, so its exported configurations contain them. */

@@ -1,9 +1,9 @@
 // Accepts only webhooks that are signed with the secret (https://www.standardwebhooks.com).
 import { createSecretKey } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { notForConsumers, record, required, text } from '../../gateway/fields.ts'
-import { withoutPartialReference } from '../../gateway/formats.ts'
+import { Fault } from '../../model/fault.ts'
+import { notForConsumers, record, required, text } from '../../model/fields.ts'
+import { withoutPartialReference } from '../../model/formats.ts'
 import { hmacVerifier } from '../mac.ts'
 import { definePlugin, Refusal } from '../plugin.ts'
 import { forHttp } from '../schema-fields.ts'

@@ -1,6 +1,6 @@
 // Metrics of single requests in the statsd protocol, for statsd and datadog.
 import type { Random } from '../../base/random.ts'
-import { required, when } from '../../gateway/fields.ts'
+import { required, when } from '../../model/fields.ts'
 import type { LogRecord } from '../plugin.ts'
 import { recordMember } from '../record-member.ts'
 import type { Packing } from '../udp-sender.ts'

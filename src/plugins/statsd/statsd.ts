@@ -1,5 +1,5 @@
 // Sends metrics of each request to a statsd server.
-import { record } from '../../gateway/fields.ts'
+import { record } from '../../model/fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { queueOptions } from '../queue-fields.ts'
 import { connectionTimes, sendRecords } from '../record-queues.ts'

@@ -1,5 +1,5 @@
 // Sends the record of each request to the syslog of the machine.
-import { record, required, text } from '../../gateway/fields.ts'
+import { record, required, text } from '../../model/fields.ts'
 import { customFields, recordText } from '../custom-fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { sendRecords } from '../record-queues.ts'

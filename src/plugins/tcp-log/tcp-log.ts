@@ -1,5 +1,5 @@
 // Sends the record of each request over TCP, one JSON object per line.
-import { flag, record, required, text } from '../../gateway/fields.ts'
+import { flag, record, required, text } from '../../model/fields.ts'
 import { customFields, recordText } from '../custom-fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { connectionTimeFields, host, port } from '../receiver-fields.ts'

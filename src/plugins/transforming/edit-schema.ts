@@ -1,9 +1,10 @@
 // The lists of both transformers, as Kong's schema documents have them.
-import { maskValues } from '../../entities/masks.ts'
-import { Fault } from '../../gateway/fault.ts'
-import { list, required, text } from '../../gateway/fields.ts'
-import { LuaPattern } from '../../gateway/lua-pattern.ts'
-import type { Format } from '../../gateway/schema.ts'
+
+import { Fault } from '../../model/fault.ts'
+import { list, required, text } from '../../model/fields.ts'
+import { LuaPattern } from '../../model/lua-pattern.ts'
+import type { Format } from '../../model/schema.ts'
+import { maskValues } from '../../tables/masks.ts'
 import { isFieldName } from '../header-field.ts'
 import { faultOfHeader, isIgnored, pairOf } from './edits.ts'
 

@@ -1,5 +1,5 @@
 // Sends the record of each request as a UDP datagram with one JSON object.
-import { record, required } from '../../gateway/fields.ts'
+import { record, required } from '../../model/fields.ts'
 import { customFields, recordText } from '../custom-fields.ts'
 import { definePlugin } from '../plugin.ts'
 import { host, port, timeout } from '../receiver-fields.ts'

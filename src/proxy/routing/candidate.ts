@@ -4,7 +4,7 @@
 //
 // There is one for each path of each route, so what few routes set is in an object of its own.
 import { hash } from 'node:crypto'
-import { PathRegex } from '../../gateway/path-regex.ts'
+import { PathRegex } from '../../model/path-regex.ts'
 import { type HeaderCondition, headerConditions } from './header-condition.ts'
 import { type NamePattern, parseNamePattern } from './name-pattern.ts'
 import { type Priority, priorityOf } from './priority.ts'

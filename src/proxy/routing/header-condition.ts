@@ -1,5 +1,5 @@
 // What a route asks of one request header.
-import { HeaderRegex } from '../../gateway/header-regex.ts'
+import { HeaderRegex } from '../../model/header-regex.ts'
 import type { Headers } from '../headers.ts'
 
 export interface HeaderCondition {

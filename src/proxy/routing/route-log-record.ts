@@ -2,7 +2,7 @@
 import { TLSSocket } from 'node:tls'
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { loggedRow, loggedSubject, workspace } from '../../gateway/logged-row.ts'
+import { loggedRow, loggedSubject, workspace } from '../../model/logged-row.ts'
 import { statusOf } from '../errors.ts'
 import { type CompletedRequest, recordParts } from '../log-record.ts'
 import type { IncomingRequest } from '../request.ts'

@@ -2,8 +2,8 @@
 // row has changed that it depends on.
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { findPatternFault } from '../../gateway/route-patterns.ts'
-import { gatewayTables } from '../../gateway/stored.ts'
+import { findPatternFault } from '../../model/route-patterns.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { andThen } from '../../plugins/plugin.ts'
 import { RowUnusable } from '../errors.ts'
 import type { Chain, PluginChains } from '../plugin-chains.ts'

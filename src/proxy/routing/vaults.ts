@@ -1,10 +1,10 @@
 // The vaults, and records with the values that they have for references such as `{vault://env/name}`.
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logger.ts'
-import { checkConstraints } from '../../gateway/constraints.ts'
-import { certificates } from '../../gateway/entities/certificates.ts'
-import type { Field, Fields } from '../../gateway/schema.ts'
-import { readReference, type VaultValue, withVaultValues } from '../../gateway/vault-values.ts'
+import { checkConstraints } from '../../model/constraints.ts'
+import { certificates } from '../../model/entities/certificates.ts'
+import type { Field, Fields } from '../../model/schema.ts'
+import { readReference, type VaultValue, withVaultValues } from '../../model/vault-values.ts'
 import { GroupedRows } from './grouped-rows.ts'
 import { tableLimits } from './table-limits.ts'
 

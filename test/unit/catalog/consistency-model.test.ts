@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import type { Row } from '../../../src/base/json.ts'
 import type { ConsistencyReport, Mismatch } from '../../../src/base/node-reports.ts'
 import { cacheKey, keyPrefix } from '../../../src/catalog/keys.ts'
-import type { Entity } from '../../../src/entities/define.ts'
+import type { Entity } from '../../../src/tables/define.ts'
 import { allTargets, ask, calmStep, projected, Run, step, type Target } from './program.ts'
 import {
   api,

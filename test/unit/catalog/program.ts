@@ -7,7 +7,7 @@ import { type Logger, silentLogger } from '../../../src/base/logger.ts'
 import type { ConsistencyReport } from '../../../src/base/node-reports.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, type CatalogMessage, type LinkEnd, openLink } from '../../../src/catalog/worker-link.ts'
-import type { Entity, Lookup } from '../../../src/entities/define.ts'
+import type { Entity, Lookup } from '../../../src/tables/define.ts'
 import { RecordingProjection } from '../../support/projection.ts'
 import {
   api,

@@ -9,12 +9,12 @@ import { AgentCatalog, type LogFollower } from '../../../src/catalog/agent-catal
 import { byCreation, idOf } from '../../../src/catalog/apply.ts'
 import { cacheKey, keyOfRow } from '../../../src/catalog/keys.ts'
 import { isProjected } from '../../../src/catalog/projected-tables.ts'
-import { consumer } from '../../../src/entities/consumer.ts'
-import { commonFields, defineEntity, type Entity, type Lookup } from '../../../src/entities/define.ts'
 import type { LogEvent, Operation } from '../../../src/event-log/event.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
 import type { KeyPage, StampedReader, TakeRows } from '../../../src/store/store.ts'
+import { consumer } from '../../../src/tables/consumer.ts'
+import { commonFields, defineEntity, type Entity, type Lookup } from '../../../src/tables/define.ts'
 
 export const credential = defineEntity({
   name: 'keyauth_credentials',

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { ValidationError } from '../../../src/entities/errors.ts'
 import { nextUrl, parseListing } from '../../../src/kong08/admin/listing.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
+import { ValidationError } from '../../../src/tables/errors.ts'
 
 const parse = (parameters: JsonObject) => parseListing(plugin, parameters)
 

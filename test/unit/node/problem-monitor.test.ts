@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import type { LogWatcher } from '../../../src/admin-server/log-view.ts'
+import type { LogWatcher } from '../../../src/admin/server/log-view.ts'
 import { nextTurn } from '../../../src/base/event-loop.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { LogFields } from '../../../src/base/logger.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { Fault } from '../../../src/gateway/fault.ts'
+import { Fault } from '../../../src/model/fault.ts'
 import { customFields, withCustomFields } from '../../../src/plugins/custom-fields.ts'
 
 const record = {

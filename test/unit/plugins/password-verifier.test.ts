@@ -3,6 +3,9 @@ import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
 import type { LogFields } from '../../../src/base/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { basicauthCredential } from '../../../src/kong08/plugins/basic-auth-credential.ts'
+import { PasswordVerifier } from '../../../src/plugins/basic-auth/password-verifier.ts'
+import { Refusal, type Writer } from '../../../src/plugins/plugin.ts'
 import {
   dummyHash,
   hashDigest,
@@ -11,10 +14,7 @@ import {
   isHashed,
   isOldPassword,
   isPassword,
-} from '../../../src/entities/password-hash.ts'
-import { basicauthCredential } from '../../../src/kong08/plugins/basic-auth-credential.ts'
-import { PasswordVerifier } from '../../../src/plugins/basic-auth/password-verifier.ts'
-import { Refusal, type Writer } from '../../../src/plugins/plugin.ts'
+} from '../../../src/tables/password-hash.ts'
 import { noWriter } from '../../../src/testing/data-plane.ts'
 import { testCounters } from '../../support/counters.ts'
 import { collect } from '../../support/gateway.ts'

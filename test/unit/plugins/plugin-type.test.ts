@@ -2,12 +2,12 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { commonFields, consumerField, defineEntity } from '../../../src/entities/define.ts'
-import { schemaViolation } from '../../../src/gateway/errors.ts'
-import { GatewayModel } from '../../../src/gateway/gateway.ts'
-import type { Entity } from '../../../src/gateway/schema.ts'
+import { schemaViolation } from '../../../src/model/errors.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import type { Entity } from '../../../src/model/schema.ts'
 import { definePlugin } from '../../../src/plugins/plugin.ts'
 import { pluginTypeOf } from '../../../src/plugins/plugin-type.ts'
+import { commonFields, consumerField, defineEntity } from '../../../src/tables/define.ts'
 
 const masking = definePlugin({
   name: 'masking',

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { validate } from '../../../src/entities/validate.ts'
 import { PluginShapes } from '../../../src/kong08/admin/plugin-shapes.ts'
 import { findWarnings } from '../../../src/kong08/admin/warnings.ts'
 import { shippedPlugins } from '../../../src/kong08/plugins/plugins.ts'
+import { validate } from '../../../src/tables/validate.ts'
 
 const shapes = new PluginShapes(shippedPlugins)
 

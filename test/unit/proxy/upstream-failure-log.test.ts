@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import type { LogFields } from '../../../src/base/logger.ts'
-import { parseUpstreamUrl, type UpstreamUrl } from '../../../src/entities/upstream-url.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../../../src/proxy/errors.ts'
 import { UpstreamFailureLog } from '../../../src/proxy/upstream-failure-log.ts'
+import { parseUpstreamUrl, type UpstreamUrl } from '../../../src/tables/upstream-url.ts'
 import { collect } from '../../support/gateway.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 

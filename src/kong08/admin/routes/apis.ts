@@ -1,6 +1,6 @@
 // /apis and /apis/{api}/plugins.
 
-import type { Route } from '../../../admin-server/route.ts'
+import type { Route } from '../../../admin/server/route.ts'
 import { api } from '../../entities/api.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'

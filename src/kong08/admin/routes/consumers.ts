@@ -1,8 +1,8 @@
 // /consumers, with their plugins and credentials.
 
-import type { Route } from '../../../admin-server/route.ts'
-import { consumer } from '../../../entities/consumer.ts'
+import type { Route } from '../../../admin/server/route.ts'
 import type { Plugin } from '../../../plugins/plugin.ts'
+import { consumer } from '../../../tables/consumer.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'
 import { entityRoutes, type RouteTools } from './entity-routes.ts'

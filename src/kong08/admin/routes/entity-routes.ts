@@ -1,6 +1,6 @@
 // Makes the routes of an entity's collection and items.
 import type { RouterContext } from '@koa/router'
-import { notFound } from '../../../admin-server/errors.ts'
+import { notFound } from '../../../admin/server/errors.ts'
 import {
   count,
   headerParameter,
@@ -14,9 +14,9 @@ import {
   type Schema,
   schemaRef,
   text,
-} from '../../../admin-server/route.ts'
-import type { Entity } from '../../../entities/define.ts'
+} from '../../../admin/server/route.ts'
 import type { Filter, Store } from '../../../store/store.ts'
+import type { Entity } from '../../../tables/define.ts'
 import { type Collection, type Crud, whereId, whereNamed } from '../crud.ts'
 import { bodyOf, ownerColumn } from '../entity-schemas.ts'
 import { valueSchema } from '../field-schemas.ts'

@@ -1,7 +1,7 @@
 // /plugins: configurations of all APIs, and the plugins that this node has.
 
-import { AdminError } from '../../../admin-server/errors.ts'
-import { send } from '../../../admin-server/reply.ts'
+import { AdminError } from '../../../admin/server/errors.ts'
+import { send } from '../../../admin/server/reply.ts'
 import {
   booleanSchema,
   jsonResponse,
@@ -9,10 +9,10 @@ import {
   pathParameter,
   type Route,
   text,
-} from '../../../admin-server/route.ts'
-import { describeSchema } from '../../../entities/schema.ts'
+} from '../../../admin/server/route.ts'
 import type { Plugin } from '../../../plugins/plugin.ts'
 import { plugin } from '../../entities/plugin.ts'
+import { describeSchema } from '../field-document.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'
 import { entityRoutes, type RouteTools } from './entity-routes.ts'
 

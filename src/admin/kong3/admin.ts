@@ -1,0 +1,117 @@
+// Kong 3.9's Admin API as a Koa app (docs/admin-api.md). The model checks and completes rows, the database has the last
+// word, and a write is on all nodes before its response is sent.
+import type Koa from 'koa'
+import { packageFile } from '../../base/version.ts'
+import type { ServiceOptions } from '../../declarative/configuration-service.ts'
+import { GatewayModel, type ModelOptions } from '../../model/model.ts'
+import {
+  type AdminServerOptions,
+  createAdminServer,
+  dispatch,
+  type OtherMethod,
+  parseWait,
+  routerOf,
+  serveRobots,
+} from '../server/admin-server.ts'
+import { badRequest } from '../server/errors.ts'
+import { withSpecification } from '../server/openapi.ts'
+import { servePage } from '../server/page.ts'
+import type { Redaction } from '../server/redaction.ts'
+import type { Route } from '../server/route.ts'
+import { activityRoutes } from '../server/routes/activity.ts'
+import { cacheRoutes, type NodeCache } from '../server/routes/cache.ts'
+import { type ClusterView, clusterRoutes } from '../server/routes/cluster.ts'
+import { type EventSources, eventRoutes } from '../server/routes/events.ts'
+import { probeRoutes } from '../server/routes/information.ts'
+import { metricsRoute } from '../server/routes/metrics.ts'
+import { EntityApi, type EntityApiOptions } from './entity-api.ts'
+import { entityRoutes } from './entity-routes.ts'
+import { entitySchemas } from './entity-schemas.ts'
+import { otherMethod, refuse } from './refusal.ts'
+import { configurationRoutes } from './routes/configuration.ts'
+import { type Explain, explainRoute } from './routes/explain.ts'
+import { informationRoutes, type NodeInformation, withEndpoints } from './routes/information.ts'
+import { type ResponseCache, responseCacheRoutes } from './routes/response-cache.ts'
+import { schemaRoutes } from './routes/schemas.ts'
+import { tagRoutes } from './routes/tags.ts'
+import { type TargetHealthSource, upstreamHealthRoutes } from './routes/upstream-health.ts'
+
+export interface GatewayAdminOptions
+  extends AdminServerOptions,
+    Omit<EntityApiOptions, 'model' | 'activity'>,
+    Omit<NodeInformation, 'plugins'>,
+    EventSources,
+    Pick<ServiceOptions, 'runApart'>,
+    Pick<ModelOptions, 'plugins'> {
+  /** Knows the entities of both models and of plugins: events are about all of them. */
+  readonly redaction: Redaction
+  readonly cache: NodeCache
+  readonly cluster: ClusterView
+  readonly explain: Explain
+  readonly targetHealth: TargetHealthSource
+  readonly responseCache: ResponseCache
+  /** Returns the node's metrics in Prometheus' text format. */
+  readonly metrics: () => Promise<string>
+}
+
+/** @throws {AdminExposed} if other machines can reach the listener and no token is set */
+export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
+  const app = createAdminServer(options, servePage(packageFile('dist/page/')))
+  app.use(serveRobots)
+  app.use(checkPath)
+  app.use(parseWait)
+  const routes = createRoutes(options)
+  const largeRoutes = routes.filter(({ bodyBytesMax }) => bodyBytesMax !== undefined)
+  app.use(dispatch(routerOf(routes), answerOtherMethod, largeRoutes))
+  return app
+}
+
+function createRoutes(options: GatewayAdminOptions): readonly Route[] {
+  const { store, version, tokens } = options
+  const model = new GatewayModel(options)
+  const { entities } = model
+  const routes = [
+    ...informationRoutes(options),
+    ...schemaRoutes(model),
+    ...entityRoutes(new EntityApi({ ...options, model }), entities),
+    ...upstreamHealthRoutes({ ...options, model }),
+    ...tagRoutes(store, options.rowSearch, entities.values()),
+    ...configurationRoutes({ ...options, model }),
+    explainRoute(options.explain),
+    ...responseCacheRoutes(options.responseCache),
+    ...probeRoutes(options),
+    ...cacheRoutes(options.cache),
+    ...clusterRoutes(options.cluster, options.activity),
+    ...eventRoutes(options, options.redaction),
+    ...activityRoutes(options.activity, options.redaction),
+    metricsRoute(options.metrics),
+  ]
+  const schemas = () => entitySchemas(entities.values())
+  const described = { version, isGuarded: tokens.length > 0, description, schemas }
+  return withEndpoints(withSpecification(routes, described))
+}
+
+const description =
+  'The Admin API of Kong 3.9 for services, routes, upstreams, consumers, plugins and certificates.'
+
+const checkPath: Koa.Middleware = (ctx, next) => {
+  if (!isReadable(ctx.path)) throw badRequest('The path is not percent-encoded UTF-8')
+  return next()
+}
+
+function isReadable(path: string): boolean {
+  try {
+    return !decodeURIComponent(path).includes('\0')
+  } catch {
+    return false
+  }
+}
+
+const answerOtherMethod: OtherMethod = (ctx, allowed) => {
+  if (ctx.method !== 'OPTIONS') refuse(otherMethod)
+  const all = [...new Set([...allowed, 'OPTIONS'])].sort()
+  ctx.status = 204
+  ctx.set('Allow', all.join(', '))
+  ctx.set('Access-Control-Allow-Methods', all.join(', '))
+  ctx.set('Access-Control-Allow-Headers', ctx.get('Access-Control-Request-Headers') || 'Content-Type')
+}

@@ -1,0 +1,202 @@
+// Request handlers for lists of rows, and for one row.
+import type { RouterContext } from '@koa/router'
+import type { Row } from '../../base/json.ts'
+import { type ErrorResponse, invalidOption } from '../../model/errors.ts'
+import type { ModelContext } from '../../model/model.ts'
+import type { Entity } from '../../model/schema.ts'
+import { gatewayTables, tableOf } from '../../model/stored.ts'
+import { describeWarning, type Warning } from '../../model/warnings.ts'
+import type { Filter, RowSearch, Store } from '../../store/store.ts'
+import { isUuid } from '../../tables/uuid.ts'
+import { type DeliveryOptions, deliver } from '../server/delivery.ts'
+import { checkIfMatch, entityTag, sendTagged } from '../server/entity-tag.ts'
+import { AdminError } from '../server/errors.ts'
+import { send } from '../server/reply.ts'
+import { actorOf } from '../server/request.ts'
+import type { ActivityView } from '../server/routes/activity.ts'
+import { sendWarnings } from '../server/warning-header.ts'
+import { EntityReader, keyField, type Place } from './entity-reader.ts'
+import { EntityWriter, type Input } from './entity-writer.ts'
+import { readInput } from './input.ts'
+import { pageBody, parseOffset, parseSize, parseTags, queryOf } from './listing.ts'
+import { missing, nothingFound, refuse } from './refusal.ts'
+import { isSearch, parseSearch, searchBody } from './search.ts'
+
+export interface EntityApiOptions extends DeliveryOptions, ModelContext {
+  readonly store: Store
+  readonly rowSearch: RowSearch
+  readonly activity: Pick<ActivityView, 'routeTraffic'>
+}
+
+/** Each key adds a condition to a query. */
+const keysAtOnce = 200
+
+/** Finds the place that a path names. @throws {AdminError} 404 if a row in the path does not exist */
+export type Locate<Found = Place> = (
+  reader: EntityReader,
+  params: Readonly<Record<string, string>>,
+) => Promise<Found>
+
+export interface Item {
+  readonly place: Place
+  readonly key: string
+}
+
+type Work = (
+  writer: EntityWriter,
+  params: Readonly<Record<string, string>>,
+  body: Input,
+) => Promise<Row | null>
+
+export class EntityApi {
+  readonly #options: EntityApiOptions
+  readonly #reader: EntityReader
+
+  constructor(options: EntityApiOptions) {
+    this.#options = options
+    this.#reader = new EntityReader(options.store, options)
+  }
+
+  async list(ctx: RouterContext, locate: Locate): Promise<void> {
+    const { entity, parent } = await locate(this.#reader, ctx.params)
+    const { store, rowSearch, activity } = this.#options
+    const size = parseSize(ctx)
+    const offset = isSearch(ctx) ? null : parseOffset(ctx, ([id]) => isUuid(id))
+    const tags = parent && !isSearch(ctx) ? undefined : parseTags(ctx)
+    if (tags && !entity.fields.tags) refuse(invalidOption('tags', `${entity.name} have none`))
+    const table = tableOf(entity.name)
+    const where = parent ? { [parent.field]: parent.id } : filterOf(ctx, entity.name)
+    if (isSearch(ctx)) {
+      const search = await parseSearch(ctx, entity, activity)
+      const { rows, total } = await rowSearch.search(table, { ...search, where, tags, size })
+      send(ctx, 200, searchBody(ctx, await this.#showAll(entity, rows), total, search.skipped + size))
+      return
+    }
+    const found = await store.listById(table, {
+      size: size + 1,
+      after: (offset?.[0] ?? null) as string | null,
+      where,
+      tags,
+    })
+    const rows = found.slice(0, size)
+    const last = found.length > size ? [rows.at(-1)?.id as string] : null
+    send(ctx, 200, pageBody(ctx, await this.#showAll(entity, rows), last, parent ? [] : ['tags', 'size']))
+  }
+
+  async #showAll(entity: Entity, rows: readonly Row[]): Promise<readonly Row[]> {
+    return this.#reader.showAll(
+      entity,
+      rows,
+      entity.name === 'certificates' ? await this.#serverNames(rows) : [],
+    )
+  }
+
+  async #serverNames(certificates: readonly Row[]): Promise<readonly Row[]> {
+    const lookup = { prefix: 'snis', by: ['certificate'], many: true }
+    const found: Row[] = []
+    for (let from = 0; from < certificates.length; from += keysAtOnce) {
+      const keys = certificates.slice(from, from + keysAtOnce).map(({ id }) => [id as string])
+      found.push(...(await this.#options.store.find(gatewayTables.snis, lookup, keys, 'primary')).value)
+    }
+    return found
+  }
+
+  async read(ctx: RouterContext, locate: Locate<Item>): Promise<void> {
+    const { place, key } = await locate(this.#reader, ctx.params)
+    const row = (await this.#reader.find(place, key)) ?? refuse(notFound(place, key, true))
+    sendTagged(ctx, row, entityTag(taggedPart(row)))
+  }
+
+  create(ctx: RouterContext, entity: Entity, locate: Locate): Promise<void> {
+    return this.write(ctx, 201, entity, async (writer, params, body) =>
+      writer.insert(await locate(writer, params), body),
+    )
+  }
+
+  change(ctx: RouterContext, entity: Entity, locate: Locate<Item>): Promise<void> {
+    return this.write(ctx, 200, entity, async (writer, params, body) => {
+      const { place, key } = await locate(writer, params)
+      return (await writer.change(place, key, body)) ?? refuse(notFound(place, key))
+    })
+  }
+
+  async replace(ctx: RouterContext, entity: Entity, locate: Locate<Item>): Promise<void> {
+    return this.write(ctx, 200, entity, async (writer, params, body) => {
+      const { place, key } = await locate(writer, params)
+      return writer.replace(place, key, body)
+    })
+  }
+
+  remove(ctx: RouterContext, entity: Entity, locate: Locate<Item>): Promise<void> {
+    return this.write(ctx, 204, entity, async (writer, params) => {
+      const { place, key } = await locate(writer, params)
+      const mustExist = place.parent !== undefined || isServerName(place, key)
+      if (!(await writer.remove(place, key)) && mustExist) refuse(notFound(place, key))
+      return null
+    })
+  }
+
+  /**
+   * Runs `work` in a transaction and delivers it to the other nodes before the response.
+   * @param entity  what the body describes
+   */
+  async write(ctx: RouterContext, status: number, entity: Entity, work: Work): Promise<void> {
+    const { store, model } = this.#options
+    const given = status === 204 ? { input: {}, isForm: false } : await readInput(ctx)
+    const body = { ...given, hashes: await model.secrets.hashInput(entity, given.input) }
+    let shown: Row | null = null
+    let warnings: readonly Warning[] = []
+    const run = () =>
+      store.write(actorOf(ctx), async (rows) => {
+        const writer = new EntityWriter(rows, this.#options, (current) =>
+          checkIfMatch(ctx, current && taggedPart(current)),
+        )
+        shown = await work(writer, ctx.params, body)
+        warnings = writer.warnings
+      })
+    // Another PUT may have made the row since this one looked for it.
+    const written = await run().catch((error) => {
+      if (ctx.method === 'PUT' && isTaken(error)) return run()
+      throw error
+    })
+    await deliver(ctx, written, this.#options)
+    sendWarnings(ctx, warnings.map(describeWarning), this.#options.logger)
+    if (shown === null) {
+      ctx.status = status
+      return
+    }
+    ctx.set('ETag', entityTag(taggedPart(shown)))
+    send(ctx, status, shown)
+  }
+}
+
+/** A `ttl` runs down, so a tag of it would not match a second later. */
+function taggedPart(row: Row): Row {
+  return row.ttl ? { ...row, ttl: true } : row
+}
+
+/** Whether another row has the id or a unique value. */
+function isTaken(error: unknown): boolean {
+  return error instanceof AdminError && [3, 5].includes(error.response.body.code as number)
+}
+
+/** Consumers can be found by the id that another system has for them. */
+function filterOf(ctx: RouterContext, entity: string): Filter {
+  const { custom_id } = queryOf(ctx)
+  if (entity !== 'consumers' || custom_id === undefined) return {}
+  const message = 'custom_id must be an unempty string'
+  return custom_id === '' ? refuse({ status: 400, body: { message } }) : { custom_id }
+}
+
+/** Kong has three forms of this. */
+function notFound(place: Place, key: string, isRead = false): ErrorResponse {
+  if (isServerName(place, key)) return { status: 404, body: { message: 'SNI not found' } }
+  const { entity, parent } = place
+  const isShort = parent || entity.name === 'plugins' || (isRead && entity.name !== 'certificates')
+  if (isShort) return nothingFound
+  return missing(isUuid(key.toLowerCase()) ? 'id' : (keyField(place) as string), key)
+}
+
+function isServerName({ entity }: Place, key: string): boolean {
+  return entity.name === 'certificates' && !isUuid(key.toLowerCase())
+}

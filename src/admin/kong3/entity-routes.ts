@@ -1,0 +1,212 @@
+// The routes of Kong 3's entities. They follow from the table of each entity: `/services`, `/services/{services}`, and for
+// each reference `/routes/{routes}/service` and `/services/{services}/routes`.
+
+import type { Entity } from '../../model/schema.ts'
+import {
+  type Body,
+  count,
+  jsonResponse,
+  type Parameter,
+  pathParameter,
+  queryParameter,
+  type ResponseHeader,
+  type Route,
+  type RouteResponse,
+  schemaRef,
+  text,
+} from '../server/route.ts'
+import type { EntityApi, Item, Locate } from './entity-api.ts'
+import { idOf, type Place } from './entity-reader.ts'
+import { nothingFound, otherMethod, refuse } from './refusal.ts'
+import { searchParameters } from './search.ts'
+
+/** Kong does not have it. */
+const missingPath = 'snis.certificate'
+
+export function entityRoutes(api: EntityApi, entities: ReadonlyMap<string, Entity>): readonly Route[] {
+  return [...entities.values()].flatMap((entity) => {
+    if (entity.isLogged === false) return []
+    const references = Object.entries(entity.fields).flatMap(([field, { reference = '' }]): Reference[] => {
+      const other = entities.get(reference)
+      return other ? [{ entity, field, other }] : []
+    })
+    const owned = references.flatMap((reference) => ownedRoutes(api, reference))
+    if (entity.isPart) return owned
+    const path = `/${entity.paths?.all ?? entity.name}`
+    const locate = async () => ({ entity })
+    return [
+      ...listRoutes(api, path, entity, locate),
+      ...itemRoutes(api, `${path}/:${entity.name}`, entity, itemOf(entity, locate)),
+      ...references.flatMap((reference) => referenceRoutes(api, `${path}/:${entity.name}`, reference)),
+      ...owned,
+    ]
+  })
+}
+
+/** `field` of `entity` refers to a row of `other`. */
+interface Reference {
+  readonly entity: Entity
+  readonly field: string
+  readonly other: Entity
+}
+
+function itemOf({ name }: Entity, locate: Locate): Locate<Item> {
+  return async (reader, params) => ({ place: await locate(reader, params), key: params[name] as string })
+}
+
+/** The rows that refer to the row in the path. */
+function ownedRoutes(api: EntityApi, { entity, field, other }: Reference): readonly Route[] {
+  const path = `/${other.paths?.all ?? other.name}/:${other.name}/${entity.paths?.owned ?? entity.name}`
+  const locate: Locate = async (reader, params): Promise<Place> => {
+    const parent = await reader.find({ entity: other }, params[other.name] as string)
+    return parent ? { entity, parent: { field, id: parent.id as string } } : refuse(nothingFound)
+  }
+  const locateItem = itemOf(entity, locate)
+  const lists = listRoutes(api, path, entity, locate)
+  const items = itemRoutes(api, `${path}/:${entity.name}`, entity, locateItem)
+  if (!entity.isPart) return [...lists, ...items]
+  return [
+    ...lists,
+    // Kong's other list leaves out older rows of the same address, which cannot exist here.
+    ...lists.filter(({ method }) => method === 'get').map((route) => ({ ...route, path: `${path}/all` })),
+    ...items.map((route): Route => {
+      if (route.method !== 'put') return route
+      return {
+        ...route,
+        summary: `Changes one of the ${entity.name}, like PATCH`,
+        handle: (ctx) => api.change(ctx, entity, locateItem),
+      }
+    }),
+  ]
+}
+
+/** The row that the row in the path refers to. It can be made here, but not deleted. */
+function referenceRoutes(
+  api: EntityApi,
+  base: string,
+  { entity, field, other }: Reference,
+): readonly Route[] {
+  if (`${entity.name}.${field}` === missingPath) return []
+  const path = `${base}/${field}`
+  const locate: Locate<Item> = async (reader, params) => {
+    const row = await reader.find({ entity }, params[entity.name] as string)
+    return { place: { entity: other }, key: idOf(row?.[field]) ?? refuse(nothingFound) }
+  }
+  return itemRoutes(api, path, other, locate).map((route): Route => {
+    if (route.method === 'delete') {
+      const handle: Route['handle'] = (ctx) =>
+        api.write(ctx, 204, other, async (writer, params) => {
+          await locate(writer, params)
+          return refuse(otherMethod)
+        })
+      return { ...route, summary: 'Is refused', handle }
+    }
+    if (route.method !== 'put') return route
+    const handle: Route['handle'] = (ctx) =>
+      api.write(ctx, 200, other, async (writer, params, body) => {
+        const key = params[entity.name] as string
+        const row = (await writer.find({ entity }, key)) ?? refuse(nothingFound)
+        const id = idOf(row[field])
+        if (id !== undefined) return writer.replace({ entity: other }, id, body)
+        const { id: _, ...input } = body.input
+        const made = await writer.insert({ entity: other }, { ...body, input })
+        await writer.change({ entity }, key, { input: { [field]: { id: made.id as string } }, isForm: false })
+        return made
+      })
+    return { ...route, handle }
+  })
+}
+
+function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate): readonly Route[] {
+  const { name } = entity
+  const parameters = parentParameters(path)
+  return [
+    {
+      method: 'get',
+      path,
+      summary: `Lists ${name}`,
+      parameters: [...parameters, ...pageParameters, ...searchParameters],
+      responses: { 200: jsonResponse('A page', schemaRef(`${name}-list`)), ...refusals },
+      handle: (ctx) => api.list(ctx, locate),
+    },
+    {
+      method: 'post',
+      path,
+      summary: `Adds one to the ${name}`,
+      parameters,
+      body: bodyOf(name),
+      responses: { 201: rowResponse(name, 'The new row'), ...refusals },
+      handle: (ctx) => api.create(ctx, entity, locate),
+    },
+  ]
+}
+
+function itemRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate<Item>): readonly Route[] {
+  const { name } = entity
+  const common = { path, parameters: parentParameters(path) }
+  const found = { 200: rowResponse(name, 'The row as it is now'), ...refusals }
+  return [
+    {
+      ...common,
+      method: 'get',
+      summary: `Shows one of the ${name}`,
+      responses: { 200: jsonResponse('The row', schemaRef(name), ['ETag']), ...refusals },
+      handle: (ctx) => api.read(ctx, locate),
+    },
+    {
+      ...common,
+      method: 'put',
+      summary: `Replaces one of the ${name}, or adds it`,
+      body: bodyOf(name),
+      responses: found,
+      handle: (ctx) => api.replace(ctx, entity, locate),
+    },
+    {
+      ...common,
+      method: 'patch',
+      summary: `Changes one of the ${name}`,
+      body: bodyOf(name),
+      responses: found,
+      handle: (ctx) => api.change(ctx, entity, locate),
+    },
+    {
+      ...common,
+      method: 'delete',
+      summary: `Removes one of the ${name}`,
+      responses: { 204: { description: 'It is gone', headers: writeHeaders }, ...refusals },
+      handle: (ctx) => api.remove(ctx, entity, locate),
+    },
+  ]
+}
+
+const writeHeaders: readonly ResponseHeader[] = [
+  'X-Troop-Position',
+  'X-Troop-Applied',
+  'X-Troop-Lagging',
+  'X-Troop-Warning',
+]
+const refusals = {
+  400: 'What is wrong, by field',
+  404: 'There is none',
+  409: 'A unique value is taken',
+  503: 'The datastore is away or busy',
+}
+const pageParameters = [
+  queryParameter('size', 'rows a page', { ...count, minimum: 1, maximum: 1000, default: 100 }),
+  queryParameter('offset', 'of the next page, as the last one told it', text),
+  queryParameter('tags', '`a,b`: rows with both; `a/b`: with any', text),
+]
+
+function parentParameters(path: string): readonly Parameter[] {
+  return [...path.matchAll(/:(\w+)/g)].map(([, name = '']) =>
+    pathParameter(name, `id or name of one of the ${name}`),
+  )
+}
+
+function rowResponse(name: string, description: string): RouteResponse {
+  return jsonResponse(description, schemaRef(name), ['ETag', ...writeHeaders])
+}
+
+function bodyOf(name: string): Body {
+  return { json: schemaRef(`${name}-body`), form: { type: 'object' } }
+}

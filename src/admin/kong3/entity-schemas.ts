@@ -1,0 +1,58 @@
+// OpenAPI schemas of Kong 3's entities, by the names that routes refer to: `services`, `services-list`, `services-body`.
+
+import type { Entity, Field, Fields, FieldType } from '../../model/schema.ts'
+import { objectOf, type Schema, schemaRef, text } from '../server/route.ts'
+
+const types: Readonly<Record<FieldType, string>> = {
+  string: 'string',
+  integer: 'integer',
+  number: 'number',
+  boolean: 'boolean',
+  array: 'array',
+  set: 'array',
+  map: 'object',
+  record: 'object',
+  foreign: 'object',
+}
+
+export function entitySchemas(entities: Iterable<Entity>): Readonly<Record<string, Schema>> {
+  const schemas = [...entities].map(({ name, fields }) => {
+    const list = { data: { type: 'array', items: schemaRef(name) }, next: { type: ['string', 'null'] } }
+    return {
+      [name]: recordSchema(fields),
+      [`${name}-list`]: objectOf(list, { offset: text }),
+      [`${name}-body`]: objectOf({}, fieldSchemas(fields)),
+    }
+  })
+  return Object.assign({}, ...schemas)
+}
+
+/** Rows have all fields, unset ones as null. */
+function recordSchema(fields: Fields): Schema {
+  return objectOf(fieldSchemas(fields))
+}
+
+function fieldSchemas(fields: Fields): Readonly<Record<string, Schema>> {
+  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, fieldSchema(field)]))
+}
+
+function fieldSchema({
+  type,
+  required,
+  one_of,
+  between,
+  elements,
+  values,
+  fields,
+  reference,
+}: Field): Schema {
+  return {
+    ...(fields && recordSchema(fields)),
+    ...(reference !== undefined && objectOf({ id: text })),
+    type: required ? types[type] : [types[type], 'null'],
+    ...(one_of && { enum: required ? one_of : [...one_of, null] }),
+    ...(between && { minimum: between[0], maximum: between[1] }),
+    ...(elements && { items: fieldSchema(elements) }),
+    ...(values && { additionalProperties: fieldSchema(values) }),
+  }
+}

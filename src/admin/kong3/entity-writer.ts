@@ -1,0 +1,206 @@
+// Writes rows of Kong 3's entities in a transaction: POST, PUT, PATCH and DELETE.
+
+import type { Json, JsonObject, Row } from '../../base/json.ts'
+import { invalidOption, schemaViolation } from '../../model/errors.ts'
+import { Fault, RecordFaults } from '../../model/fault.ts'
+import type { ModelContext, Write } from '../../model/model.ts'
+import type { Entity } from '../../model/schema.ts'
+import type { Hashes } from '../../model/secret-hasher.ts'
+import { toStored } from '../../model/stored.ts'
+import type { Warning } from '../../model/warnings.ts'
+import type { Filter, StoreTransaction } from '../../store/store.ts'
+import { isUuid } from '../../tables/uuid.ts'
+import { AdminError } from '../server/errors.ts'
+import { EntityReader, idOf, keyField, type Place, scopeOf } from './entity-reader.ts'
+import { refuse, requireValid, violation } from './refusal.ts'
+
+/** The body of a request. */
+export interface Input {
+  readonly input: JsonObject
+  /** Whether values are texts of a form, to be converted. */
+  readonly isForm: boolean
+  /** Of its secret. */
+  readonly hashes?: Hashes
+}
+
+/** Checks a row that is about to be changed, as replies show it; null for one that is made. */
+export type Precondition = (shown: Row | null) => void
+
+const ttlMax = 100_000_000
+
+export class EntityWriter extends EntityReader {
+  /** About the rows that were written. */
+  readonly warnings: Warning[] = []
+  readonly #rows: StoreTransaction
+  readonly #precondition: Precondition
+
+  constructor(rows: StoreTransaction, context: ModelContext, precondition: Precondition) {
+    super(rows, context)
+    this.#rows = rows
+    this.#precondition = precondition
+  }
+
+  async insert(place: Place, given: Input): Promise<Row> {
+    const { entity } = place
+    const row = await this.#hide(entity, await this.#prepare(place, given), undefined, given)
+    const table = this.table(entity)
+    if (entity.key) await this.#removeExpired(entity, { [entity.key]: row[entity.key] as string })
+    const stored = toStored(entity, row, this.context.clock.now())
+    const written = await explained(entity, this.#rows.insert(table, stored))
+    return this.#finish(entity, written, row.snis)
+  }
+
+  /** @returns  null if there is no such row */
+  async change(place: Place, key: string, given: Input): Promise<Row | null> {
+    return this.#update(place, await this.whereKey(place, key), given, true)
+  }
+
+  /** Replaces the row with this key, or makes it. The key in the path wins over the body. */
+  async replace(place: Place, key: string, body: Input): Promise<Row> {
+    const { where, input } = await this.#address(place, key, body.input)
+    const given = { ...body, input }
+    const replaced = await this.#update(place, where, given, false)
+    if (replaced) return replaced
+    this.#precondition(null)
+    return this.insert(place, given)
+  }
+
+  /** @returns  false if there is no such row */
+  async remove(place: Place, key: string): Promise<boolean> {
+    const { entity } = place
+    const where = await this.whereKey(place, key)
+    const agree = async (current: Row) =>
+      this.#precondition(this.show(entity, await this.load(entity, current)))
+    if (!where) return false
+    return (await explained(entity, this.#rows.remove(this.table(entity), where, agree))) !== null
+  }
+
+  /**
+   * Returns which row a PUT means, and its input with the key. decK renames a consumer by putting its credentials under
+   * a new one, so an id finds its row under any parent if the body confirms the move. A wrong path alone moves nothing.
+   */
+  async #address(place: Place, key: string, input: JsonObject) {
+    const id = key.toLowerCase()
+    const isId = hasOwnKey(place, key, input) ? isUuid(id) : await this.isId(place, key)
+    if (!isId) return { where: await this.whereName(place, key), input: withName(place, key, input) }
+    return { where: namesParent(place, input) ? { id } : { ...scopeOf(place), id }, input: { ...input, id } }
+  }
+
+  async #update(place: Place, where: Filter | null, given: Input, isPatch: boolean): Promise<Row | null> {
+    const { entity } = place
+    if (!where) return null
+    await this.#removeExpired(entity, where)
+    let row: Row = {}
+    const revise = async (current: Row) => {
+      const old = await this.load(entity, current)
+      this.#precondition(this.show(entity, old))
+      const id = old.id as string
+      const prepared = isPatch
+        ? await this.#prepare(place, given, { old: takeTtl(entity, old)[0] })
+        : await this.#prepare(place, { ...given, input: { ...given.input, id } }, { replaced: old })
+      row = await this.#hide(entity, prepared, old, given)
+      const stored = toStored(entity, row, this.context.clock.now())
+      // A PATCH without a `ttl` leaves the end as it is.
+      return isPatch && row.ttl === undefined && entity.expires
+        ? { ...stored, expires_at: current.expires_at ?? null }
+        : stored
+    }
+    const written = await explained(entity, this.#rows.update(this.table(entity), where, revise))
+    return written && this.#finish(entity, written, isPatch ? given.input.snis : row.snis)
+  }
+
+  /** Expired rows are deleted every minute, and may not stand in the way until then. */
+  async #removeExpired(entity: Entity, where: Filter): Promise<void> {
+    if (!entity.expires) return
+    const row = await this.#rows.read(this.table(entity), where)
+    if (row && this.isExpired(row)) await this.#rows.remove(this.table(entity), { id: row.id as string })
+  }
+
+  async #prepare(
+    { entity, parent }: Place,
+    { input, isForm }: Input,
+    before: Pick<Write, 'old' | 'replaced'> = {},
+  ): Promise<Row> {
+    const [fields, ttl] = takeTtl(entity, parent ? { ...input, [parent.field]: { id: parent.id } } : input)
+    const write = { input: fields, isForm, ...before }
+    const { row, warnings } = requireValid(await this.context.model.prepare(entity, write, this), entity)
+    this.warnings.push(...warnings)
+    return ttl === undefined ? row : { ...row, ttl: parseTtl(isForm ? Number(ttl) : ttl) }
+  }
+
+  async #hide(entity: Entity, row: Row, old: Row | undefined, { hashes = new Map() }: Input): Promise<Row> {
+    const { hashed } = entity
+    const hidden = await this.context.model.secrets.hideSecret(entity, row, old, hashes)
+    const secret = hashed && hidden[hashed.name]
+    const isMoved = old && idOf(old.consumer) !== idOf(row.consumer)
+    if (isMoved && typeof secret === 'string' && hashed?.dependsOnConsumer?.(secret)) {
+      const faults = new RecordFaults()
+      faults.whole.push(new Fault('all-or-none', ['consumer.id', hashed.name]))
+      refuse(schemaViolation(faults))
+    }
+    return hidden
+  }
+
+  /** @param names  of a certificate; undefined leaves them as they are */
+  async #finish(entity: Entity, written: Row, names: Json | undefined): Promise<Row> {
+    if (entity.name === 'certificates' && names !== undefined)
+      await this.#setServerNames(written, (names ?? []) as readonly string[])
+    return this.show(entity, await this.load(entity, written))
+  }
+
+  /** Names that stay keep their rows, and so their ids and tags. */
+  async #setServerNames(certificate: Row, names: readonly string[]): Promise<void> {
+    const snis = this.context.model.entities.get('snis') as Entity
+    const table = this.table(snis)
+    const present = await this.serverNames(certificate)
+    for (const { id, name } of present)
+      if (!names.includes(name as string)) await this.#rows.remove(table, { id: id as string })
+    for (const name of names.filter((name) => present.every((sni) => sni.name !== name))) {
+      const taken = await this.#rows.read(table, { name })
+      if (taken) {
+        const fault = new Fault('sni-taken', name, taken.certificate as string)
+        refuse(schemaViolation(RecordFaults.of({ snis: fault })))
+      }
+      const input = { name, certificate: { id: certificate.id as string } }
+      await this.insert({ entity: snis }, { input, isForm: false })
+    }
+  }
+}
+
+/** @throws {AdminError} in place of a violated constraint */
+async function explained<T>(entity: Entity, written: Promise<T>): Promise<T> {
+  try {
+    return await written
+  } catch (error) {
+    const refusal = violation(error, entity)
+    throw refusal ? new AdminError(refusal.status, refusal.body) : error
+  }
+}
+
+function namesParent({ parent }: Place, input: JsonObject): boolean {
+  return parent !== undefined && idOf(input[parent.field]) === parent.id
+}
+
+/** Whether a body has `key` as its id, or no id and another name. It then does not mean a row whose name is `key`. */
+function hasOwnKey(place: Place, key: string, input: JsonObject): boolean {
+  if (typeof input.id === 'string') return input.id.toLowerCase() === key.toLowerCase()
+  return (input[keyField(place) ?? 'id'] ?? key) !== key
+}
+
+/** The name in the path wins over the body. A name of a certificate joins those that are given. */
+function withName(place: Place, key: string, input: JsonObject): JsonObject {
+  if (place.entity.name !== 'certificates') return { ...input, [keyField(place) as string]: key }
+  return Array.isArray(input.snis) ? { ...input, snis: [...new Set([...input.snis, key])] } : input
+}
+
+/** `ttl` is an option of a write, and no field. */
+function takeTtl({ expires }: Entity, row: JsonObject): [fields: JsonObject, ttl: Json | undefined] {
+  if (!expires) return [row, undefined]
+  const { ttl, ...fields } = row
+  return [fields, ttl]
+}
+
+function parseTtl(ttl: Json): Json {
+  const isValid = ttl === null || (Number.isInteger(ttl) && (ttl as number) >= 0 && (ttl as number) <= ttlMax)
+  return isValid ? ttl : refuse(invalidOption('ttl', `must be an integer between 0 and ${ttlMax}`))
+}

@@ -1,0 +1,84 @@
+// Reads the body of a request as Kong 3 does: JSON as it is, forms by the names of their fields.
+import type { Context } from 'koa'
+import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { decodeText, isStorable } from '../../base/text.ts'
+import { readBody, readMultipart } from '../server/body.ts'
+import { badRequest, unknownContentType } from '../server/errors.ts'
+import { type Parameter, parseForm } from '../server/form.ts'
+import type { Input } from './entity-writer.ts'
+import { nestFields } from './form-fields.ts'
+
+/** Kong has the same limit. */
+const fieldsMax = 1000
+
+/** More than any entity needs. Without a limit, one request could exhaust the stack. */
+const levelsMax = 32
+
+/** @throws {AdminError} 400 for a malformed body, 413 for a large one, 415 for an unknown type */
+export async function readInput(ctx: Context, bytesMax?: number): Promise<Input> {
+  const body = await readBody(ctx.req, bytesMax)
+  const type = ctx.get('Content-Type')
+  if (type === '' && body.length === 0) return { input: {}, isForm: false }
+  const parse = parsers.find(([media]) => type.toLowerCase().startsWith(media))?.[1]
+  if (!parse) throw unknownContentType(type)
+  const read = await parse(body, type)
+  checkValue(read.input)
+  return read
+}
+
+export function checkFieldCount(fields: number): void {
+  if (fields > fieldsMax) throw badRequest('Too many arguments')
+}
+
+type Parser = (body: Buffer, type: string) => Input | Promise<Input>
+
+const parsers: readonly (readonly [media: string, Parser])[] = [
+  ['application/json', (body) => ({ input: parseJson(body), isForm: false })],
+  ['application/x-www-form-urlencoded', (body) => formInput(parseForm(formText(body), checkFieldCount))],
+  [
+    'multipart/form-data',
+    async (body, type) => formInput(body.length ? await readMultipart(body, type) : []),
+  ],
+]
+
+function formInput(parameters: readonly Parameter[]): Input {
+  checkFieldCount(parameters.length)
+  return { input: nestFields(parameters, levelsMax), isForm: true }
+}
+
+function parseJson(body: Buffer): JsonObject {
+  let json: Json
+  try {
+    json = JSON.parse(textOf(body))
+  } catch {
+    throw badRequest('Cannot parse JSON body')
+  }
+  if (Array.isArray(json) && json.length === 0) return {}
+  if (!isObject(json)) throw badRequest('JSON body is not an object')
+  return json
+}
+
+/** curl calls all that it sends a form, unless it is told otherwise. */
+function formText(body: Buffer): string {
+  const text = textOf(body)
+  if (/^\s*\{/.test(text)) throw badRequest('The body is JSON: send it with "Content-Type: application/json"')
+  return text
+}
+
+function textOf(body: Buffer): string {
+  const text = decodeText(body)
+  if (text === undefined) throw badRequest('Cannot parse body: it is not UTF-8')
+  return text
+}
+
+/** Postgres refuses some texts, which would be reported as a failure of the datastore. */
+function checkValue(value: Json, level = 0): void {
+  if (level > levelsMax) throw badRequest(`Nested more than ${levelsMax} levels deep`)
+  if (typeof value === 'string' && !isStorable(value))
+    throw badRequest('The body holds a character that cannot be stored: NUL or half a surrogate pair')
+  if (typeof value !== 'object' || value === null) return
+  for (const [name, inner] of Object.entries(value)) {
+    checkValue(name, level)
+    checkValue(inner, level + 1)
+  }
+}

@@ -1,0 +1,41 @@
+// The settings of a node under the names, and in the forms, that tools for Kong read from `GET /`.
+import { parseAddress } from '../../base/address.ts'
+import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+
+type Listener = { listener: string; ip: string; port: number; ssl: boolean }
+
+/** @param configuration  Troop's settings, without secrets */
+export function kongSettings(configuration: JsonObject): JsonObject {
+  const admin = listenersOf(configuration.admin_listen, configuration.admin_ssl_listen)
+  const proxy = listenersOf(configuration.proxy_listen, configuration.proxy_listen_ssl)
+  return {
+    admin_listen: admin.map(({ listener }) => listener),
+    admin_listeners: admin,
+    proxy_listen: proxy.map(({ listener }) => listener),
+    proxy_listeners: proxy,
+    // Kong's Ingress Controller chooses by these two what it sends.
+    database: 'postgres',
+    router_flavor: 'traditional_compatible',
+    ...(isObject(configuration.postgres) && postgresSettings(configuration.postgres)),
+  }
+}
+
+/** Kong has one list for both protocols, in which `ssl` follows an address for HTTPS. */
+function listenersOf(plain: Json | undefined, secure: Json | undefined): Listener[] {
+  return [plain, secure].flatMap((text, index) => {
+    const address = typeof text === 'string' ? parseAddress(text) : undefined
+    if (!address) return []
+    const ssl = index === 1
+    return [{ listener: ssl ? `${text} ssl` : `${text}`, ip: address.host, port: address.port, ssl }]
+  })
+}
+
+function postgresSettings({ host, port, user, database, ssl }: JsonObject): JsonObject {
+  return {
+    pg_host: host ?? null,
+    pg_port: port ?? null,
+    pg_user: user ?? null,
+    pg_database: database ?? null,
+    pg_ssl: isObject(ssl) && ssl.enabled === true,
+  }
+}

@@ -1,0 +1,216 @@
+// The whole configuration at once: /config in Kong's form, /config/plan and /config/apply for files of any dialect.
+import type { RouterContext } from '@koa/router'
+import { type ConfigurationRequest, configurationRequest } from '../../../base/configuration-change.ts'
+import { isObject, type Json } from '../../../base/json.ts'
+import { decodeText } from '../../../base/text.ts'
+import {
+  type ConfigurationResult,
+  charactersOf,
+  createRun,
+  type ServiceOptions,
+} from '../../../declarative/configuration-service.ts'
+import { describeFault } from '../../../declarative/errors.ts'
+import { readBody } from '../../server/body.ts'
+import { type DeliveryOptions, deliver } from '../../server/delivery.ts'
+import { badRequest } from '../../server/errors.ts'
+import { send } from '../../server/reply.ts'
+import { actorOf } from '../../server/request.ts'
+import {
+  count,
+  jsonResponse,
+  objectOf,
+  queryParameter,
+  type Route,
+  type Schema,
+  text,
+} from '../../server/route.ts'
+import { readInput } from '../input.ts'
+import { queryOf } from '../listing.ts'
+
+const list: Schema = { type: 'array', items: { type: 'object' } }
+const request = objectOf(
+  {
+    files: { type: 'array', items: objectOf({ name: text, text }) },
+  },
+  {
+    prune: { type: 'boolean', description: 'delete what the files lack' },
+    tags: { type: 'array', items: text, description: 'the files manage what has all of these' },
+    skip_unknown: { type: 'boolean' },
+    env: { type: 'boolean' },
+    api_tokens: {
+      type: 'boolean',
+      description: 'copy tokens of applications, if the files are converted APIs',
+    },
+    environment: { type: 'object' },
+    planned_at: count,
+    timeout_ms: count,
+  },
+)
+const report = objectOf({
+  outcome: text,
+  create: count,
+  update: count,
+  delete: count,
+  keep: count,
+  changes: list,
+  errors: list,
+})
+const described = jsonResponse('What changes', report)
+const refused = 'The files have errors, which are in `errors`; nothing was changed'
+
+/** A file has up to 16 MB, and escapes in JSON can double that. */
+const bodyBytesMax = 40 * 2 ** 20
+
+export function configurationRoutes(options: ServiceOptions & DeliveryOptions): readonly Route[] {
+  const run = createRun(options)
+
+  const apply = async (ctx: RouterContext, asked: ConfigurationRequest): Promise<ConfigurationResult> => {
+    const result = await run(lengthOf(asked), (service) => service.apply(asked, actorOf(ctx)))
+    if (!result.written) return result
+    const delivery = await deliver(ctx, result.written, { ...options, ackTimeoutMs: asked.timeout_ms })
+    const { applied, of: nodes, lagging } = delivery
+    return { ...result, report: { ...result.report, applied, nodes, lagging: [...lagging] } }
+  }
+
+  return [
+    {
+      method: 'post',
+      path: '/config/plan',
+      summary: 'What would change if the gateway were as files say; changes nothing',
+      body: { json: request, form: request },
+      bodyBytesMax,
+      responses: { 200: described, 400: refused },
+      async handle(ctx) {
+        const asked = await readRequest(ctx)
+        sendResult(ctx, await run(lengthOf(asked), (service) => service.plan(asked)))
+      },
+    },
+    {
+      method: 'post',
+      path: '/config/apply',
+      summary: 'Makes the gateway what files say, all or nothing',
+      body: { json: request, form: request },
+      bodyBytesMax,
+      responses: { 200: described, 400: refused, 409: 'The plan is out of date; nothing was changed' },
+      async handle(ctx) {
+        sendResult(ctx, await apply(ctx, await readRequest(ctx)))
+      },
+    },
+    {
+      method: 'get',
+      path: '/config',
+      summary: 'The configuration as a file, with its secrets',
+      parameters: [
+        queryParameter('tags', 'only what has all of these, separated by commas', text),
+        queryParameter('format', 'kong or deck', { type: 'string', enum: ['kong', 'deck'] }),
+      ],
+      responses: { 200: jsonResponse('The file', objectOf({ config: text })) },
+      async handle(ctx) {
+        const { tags = '', format = 'kong' } = queryOf(ctx)
+        if (format !== 'kong' && format !== 'deck') throw badRequest('format: expected kong or deck')
+        const chosen = tags.split(',').filter(Boolean)
+        send(ctx, 200, { config: await run(0, (service) => service.export(chosen, format)) })
+      },
+    },
+    {
+      method: 'get',
+      path: '/config/from-apis',
+      summary: 'The APIs of Kong 0.8 as a file of services and routes, with their secrets',
+      responses: {
+        200: jsonResponse('The file, and what means something else', objectOf({ config: text, notes: list })),
+      },
+      async handle(ctx) {
+        send(ctx, 200, { ...(await run(Number.POSITIVE_INFINITY, (service) => service.exportApis())) })
+      },
+    },
+    {
+      method: 'post',
+      path: '/config',
+      summary: 'Replaces the whole configuration by a file, as Kong without a database does',
+      body: { json: objectOf({}, { config: text }), form: objectOf({}, { config: text }) },
+      bodyBytesMax,
+      parameters: [
+        queryParameter('check_hash', '1 for status 304 if nothing changes', text),
+        queryParameter('flatten_errors', '1 for errors by entity, in `flattened_errors`', text),
+      ],
+      responses: {
+        201: described,
+        304: { description: 'With `check_hash`: the gateway is as the file says already' },
+        400: 'The file has errors; nothing was changed',
+      },
+      async handle(ctx) {
+        const { check_hash, flatten_errors } = queryOf(ctx)
+        const text = await readFile(ctx)
+        const files = [{ name: 'config', text }]
+        const result = await apply(ctx, configurationRequest.parse({ files, prune: true }))
+        const { errors, outcome } = result.report
+        // A hash of the text would overlook what others have written since.
+        const isSame = outcome === 'unchanged' && isOn(check_hash)
+        if (errors.length === 0) return sendResult(ctx, result, isSame ? 304 : 201)
+        const message = `declarative config is invalid: ${errors.map(describeFault).join('; ')}`
+        const fields = await run(charactersOf(files), (service) =>
+          service.errorFields(text, errors, isOn(flatten_errors)),
+        )
+        const error = { code: 14, name: 'invalid declarative configuration', message, ...fields }
+        send(ctx, statusOf(result.report), { ...error, errors })
+      },
+    },
+  ]
+}
+
+function isOn(parameter: string | undefined): boolean {
+  return parameter === '1' || parameter === 'true'
+}
+
+async function readRequest(ctx: RouterContext): Promise<ConfigurationRequest> {
+  const { input } = await readInput(ctx, bodyBytesMax)
+  const { data, error } = configurationRequest.safeParse(input)
+  if (data) return data
+  throw badRequest(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
+}
+
+/** The file is the body, or its member `config`. */
+async function readFile(ctx: RouterContext): Promise<string> {
+  if (/^(multipart\/form-data|application\/x-www-form-urlencoded)/i.test(ctx.get('Content-Type'))) {
+    const { config } = (await readInput(ctx, bodyBytesMax)).input
+    return typeof config === 'string' ? config : ''
+  }
+  const body = decodeText(await readBody(ctx.req, bodyBytesMax))
+  if (body === undefined) throw badRequest('The body is not UTF-8')
+  const config = configOf(body)
+  return typeof config === 'string' ? config : body
+}
+
+function configOf(body: string): Json | undefined {
+  try {
+    const json: Json = JSON.parse(body)
+    return isObject(json) ? json.config : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function lengthOf({ files, api_tokens }: ConfigurationRequest): number {
+  if (api_tokens) return Number.POSITIVE_INFINITY
+  return charactersOf(files)
+}
+
+/** Puts the changes into the report as the text that they are. */
+function sendResult(
+  ctx: RouterContext,
+  { report, changes }: ConfigurationResult,
+  status = statusOf(report),
+): void {
+  send(ctx, status, {})
+  ctx.body = Buffer.concat([
+    Buffer.from(`${JSON.stringify(report).slice(0, -1)},"changes":`),
+    changes,
+    Buffer.from('}\n'),
+  ])
+}
+
+function statusOf({ outcome, errors }: ConfigurationResult['report']): number {
+  if (outcome === 'unknown') return 503
+  if (outcome !== 'refused') return 200
+  return errors.some(({ code }) => code === 'rows-changed') ? 409 : 400
+}

@@ -1,0 +1,48 @@
+// POST /explain: what would happen to a request, without sending it.
+
+import {
+  type RequestExplanation,
+  type RequestQuestion,
+  requestQuestion,
+} from '../../../base/request-explanation.ts'
+import { badRequest } from '../../server/errors.ts'
+import { send } from '../../server/reply.ts'
+import { jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'
+import { readInput } from '../input.ts'
+
+/** @throws {DoesNotExist} for an unknown consumer */
+export type Explain = (question: RequestQuestion) => Promise<RequestExplanation>
+
+const question = objectOf(
+  { url: text },
+  {
+    method: text,
+    headers: { type: 'object' },
+    body: text,
+    consumer: { ...text, description: 'name or id; spares its credentials' },
+    from: { ...text, description: 'address of the client' },
+  },
+)
+
+const list: Schema = { type: 'array', items: { type: 'object' } }
+
+export function explainRoute(explain: Explain): Route {
+  return {
+    method: 'post',
+    path: '/explain',
+    summary: 'Which route takes a request, and why; nothing is sent or counted',
+    body: { json: question, form: question },
+    responses: {
+      200: jsonResponse('What would happen', objectOf({ outcome: text, plugins: list, close: list })),
+      400: 'The question is wrong',
+      404: 'There is no such consumer',
+    },
+    async handle(ctx) {
+      const { input } = await readInput(ctx)
+      const { data, error } = requestQuestion.safeParse(input)
+      if (!data)
+        throw badRequest(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
+      send(ctx, 200, await explain(data))
+    },
+  }
+}

@@ -1,0 +1,140 @@
+// What a node says about itself in Kong 3's words: /, /status, /timers, /endpoints, /plugins/enabled and its log level.
+
+import type { JsonObject } from '../../../base/json.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import type { Store } from '../../../store/store.ts'
+import { badRequest } from '../../server/errors.ts'
+import { send } from '../../server/reply.ts'
+import { jsonResponse, pathParameter, type Route, type Schema } from '../../server/route.ts'
+import type { Information } from '../../server/routes/information.ts'
+import { kongSettings } from '../kong-settings.ts'
+import { queryOf } from '../listing.ts'
+
+/** Tools test for this version of Kong's API. */
+export const kongVersion = '3.9.3'
+
+export interface NodeInformation extends Information {
+  /** A UUID. */
+  readonly nodeId: string
+  readonly store: Store
+  readonly plugins: readonly { readonly name: string; readonly priority?: number }[]
+}
+
+export function informationRoutes(node: NodeInformation): readonly Route[] {
+  return [
+    textRoute('/', 'What this node is', () => describeNode(node)),
+    textRoute('/status', 'Connections, requests and memory of this node', async (query) => ({
+      memory: {
+        lua_shared_dicts: {},
+        workers_lua_vms: [
+          { pid: process.pid, http_allocated_gc: formatBytes(process.memoryUsage().heapUsed, query) },
+        ],
+      },
+      server: { ...node.status() },
+      database: { reachable: node.health().datastore.reachable },
+    })),
+    textRoute('/timers', 'Pending timers of this node', async () => ({
+      worker: { id: 0, count: node.health().workers.wanted },
+      stats: {
+        sys: { ...countTimers(), total: countTimers().pending, runs: 0, waiting: 0 },
+        timers: {},
+        flamegraph: { running: '', pending: '', elapsed_time: '' },
+      },
+    })),
+    textRoute('/plugins/enabled', 'The plugins that this node has', async () => ({
+      enabled_plugins: node.plugins.map(({ name }) => name),
+    })),
+    ...logLevelRoutes(node.configuration),
+  ]
+}
+
+async function describeNode(node: NodeInformation): Promise<JsonObject> {
+  const { version, hostname, nodeId, store, plugins, configuration } = node
+  return {
+    tagline: 'Welcome to kong',
+    version: kongVersion,
+    troop: { version },
+    edition: 'community',
+    hostname,
+    node_id: nodeId,
+    // Clients display this as the version of the runtime.
+    lua_version: `Node.js ${process.versions.node}`,
+    timers: countTimers(),
+    pids: { master: process.pid, workers: [process.pid] },
+    plugins: {
+      available_on_server: Object.fromEntries(
+        plugins.map(({ name, priority = 0 }) => [name, { version, priority }]),
+      ),
+      enabled_in_cluster: [...(await store.distinct(gatewayTables.plugins, 'name'))],
+    },
+    configuration: { ...configuration, ...kongSettings(configuration) },
+  }
+}
+
+function countTimers(): { running: number; pending: number } {
+  const pending = process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
+  return { running: 0, pending }
+}
+
+const units: Readonly<Record<string, readonly [divisor: number, suffix: string]>> = {
+  k: [2 ** 10, 'KiB'],
+  m: [2 ** 20, 'MiB'],
+  g: [2 ** 30, 'GiB'],
+}
+
+type Query = Readonly<Record<string, string | undefined>>
+
+/** @throws {AdminError} 400 for an unknown unit */
+function formatBytes(bytes: number, { unit = 'm', scale = '2' }: Query): string | number {
+  if (unit.toLowerCase() === 'b') return bytes
+  const [divisor, suffix] = units[unit.toLowerCase()] ?? []
+  if (!divisor) throw badRequest(`invalid unit '${unit}' (expected 'k/K', 'm/M', or 'g/G')`)
+  return `${(bytes / divisor).toFixed(Math.min(Number.parseInt(scale, 10) || 0, 20))} ${suffix}`
+}
+
+const levels = ['debug', 'info', 'notice', 'warn', 'error', 'crit', 'alert', 'emerg']
+
+function logLevelRoutes({ log_level: level }: JsonObject): readonly Route[] {
+  return [
+    textRoute('/debug/node/log-level', 'The least urgent lines that this node logs', async () => ({
+      message: `log level: ${level}`,
+    })),
+    {
+      method: 'put',
+      path: '/debug/node/log-level/:level',
+      summary: 'Is refused: the setting `log_level` decides',
+      parameters: [pathParameter('level', 'the level that is wanted')],
+      responses: { 200: jsonResponse('It is so already', anything), 400: 'It is not' },
+      handle(ctx) {
+        const wanted = ctx.params.level as string
+        if (wanted === level) return send(ctx, 200, { message: `log level is already ${wanted}` })
+        const isKnown = levels.includes(wanted)
+        throw badRequest(isKnown ? 'the setting log_level decides' : `unknown log level: ${wanted}`)
+      },
+    },
+  ]
+}
+
+/** /endpoints lists all paths, itself included, by their parts. */
+export function withEndpoints(routes: readonly Route[]): readonly Route[] {
+  const all: readonly Route[] = [
+    ...routes,
+    textRoute('/endpoints', 'All paths', async () => ({ data: paths })),
+  ]
+  const paths = [...new Set(all.map(({ path }) => path.replaceAll(/:(\w+)/g, '{$1}')))].sort((a, b) =>
+    a.replaceAll('/', '\0') < b.replaceAll('/', '\0') ? -1 : 1,
+  )
+  return all
+}
+
+const anything: Schema = { type: 'object' }
+
+function textRoute(path: string, summary: string, read: (query: Query) => Promise<JsonObject>): Route {
+  return {
+    method: 'get',
+    path,
+    summary,
+    responses: { 200: jsonResponse(summary, anything), 503: 'The datastore is away' },
+    handle: async (ctx) => send(ctx, 200, await read(queryOf(ctx))),
+  }
+}

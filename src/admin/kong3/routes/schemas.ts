@@ -1,0 +1,79 @@
+// /schemas: documents from which clients take types and defaults, and checks that write nothing.
+
+import type { JsonObject } from '../../../base/json.ts'
+import type { GatewayModel } from '../../../model/model.ts'
+import { send } from '../../server/reply.ts'
+import { jsonResponse, pathParameter, type Route } from '../../server/route.ts'
+import { commonHelp, entityHelp } from '../help/entity-help.ts'
+import { findHelp, withHelp } from '../help/help.ts'
+import { pluginHelp, sharedHelp } from '../help/plugin-help.ts'
+import { readInput } from '../input.ts'
+import { refuse, requireValid } from '../refusal.ts'
+
+export function schemaRoutes(model: GatewayModel): readonly Route[] {
+  // Fixed words come first: /schemas/plugins/validate is no plugin called validate.
+  return [
+    {
+      method: 'post',
+      path: '/schemas/:entity/validate',
+      summary: 'Checks a row without looking at others',
+      parameters: [pathParameter('entity', 'e.g. `services`')],
+      body: { json: { type: 'object' }, form: { type: 'object' } },
+      responses: {
+        200: jsonResponse('It is valid', { type: 'object' }),
+        400: 'What is wrong',
+        404: 'No such entity',
+      },
+      async handle(ctx) {
+        const name = ctx.params.entity as string
+        const entity = model.entities.get(name) ?? unknown('entity', name)
+        const { input } = await readInput(ctx)
+        requireValid(await model.prepare(entity, { input }), entity)
+        send(ctx, 200, { message: 'schema validation successful' })
+      },
+    },
+    documentRoute('/schemas/plugins/:name', 'plugin', (name) => describePlugin(model, name)),
+    documentRoute('/schemas/vaults/:name', 'vault', (name) => model.vaultDocument(name)),
+    documentRoute('/schemas/:name', 'entity', (name) => describeEntity(model, name)),
+    documentRoute('/plugins/schema/:name', 'plugin', (name) => configOf(model.pluginDocument(name))),
+  ]
+}
+
+function describeEntity(model: GatewayModel, name: string): JsonObject | undefined {
+  const document = model.entityDocument(name)
+  return document && withHelp(document, (path) => findHelp(path, [entityHelp[name] ?? {}, commonHelp]))
+}
+
+/** Custom plugins have their own texts. */
+function describePlugin(model: GatewayModel, name: string): JsonObject | undefined {
+  const document = model.pluginDocument(name)
+  const own = pluginHelp[name]
+  if (!document || !own) return document
+  return withHelp(document, (path) =>
+    path.startsWith('config.') ? findHelp(path.slice('config.'.length), [own, sharedHelp]) : undefined,
+  )
+}
+
+function documentRoute(path: string, kind: string, find: (name: string) => JsonObject | undefined): Route {
+  return {
+    method: 'get',
+    path,
+    summary: `Fields and rules of one ${kind}`,
+    parameters: [pathParameter('name', `of the ${kind}`)],
+    responses: { 200: jsonResponse('The schema', { type: 'object' }), 404: `No such ${kind}` },
+    handle(ctx) {
+      const name = ctx.params.name as string
+      send(ctx, 200, find(name) ?? unknown(kind, name))
+    },
+  }
+}
+
+function unknown(kind: string, name: string): never {
+  return refuse({ status: 404, body: { message: `No ${kind} named '${name}'` } })
+}
+
+/** An older path shows the fields of `config` alone. */
+function configOf(document: JsonObject | undefined): JsonObject | undefined {
+  const fields = document?.fields as readonly JsonObject[] | undefined
+  return fields?.find(({ config }) => config)?.config as JsonObject | undefined
+}

@@ -1,0 +1,132 @@
+// /tags: which rows have which tags.
+import type { RouterContext } from '@koa/router'
+import type { Json } from '../../../base/json.ts'
+import { schemaViolation } from '../../../model/errors.ts'
+import { Fault, RecordFaults } from '../../../model/fault.ts'
+import type { Entity } from '../../../model/schema.ts'
+import { tableOf } from '../../../model/stored.ts'
+import type { RowSearch, Store } from '../../../store/store.ts'
+import { isUuid } from '../../../tables/uuid.ts'
+import { send } from '../../server/reply.ts'
+import { count, jsonResponse, objectOf, pathParameter, type Route } from '../../server/route.ts'
+import { pageBody, parseOffset, parseSize } from '../listing.ts'
+import { nothingFound, refuse } from '../refusal.ts'
+
+/** The tags before a place in the list: all of earlier entities, of rows up to `after`, and `skipped` further ones. */
+type Place = readonly [entity: string, after: string | null, skipped: number]
+
+interface Tagged {
+  readonly row: { readonly entity_name: string; readonly entity_id: string; readonly tag: string }
+  /** The place behind it. */
+  readonly end: Place
+}
+
+/** More than one line of a page can show. */
+const countedTagsMax = 20
+
+export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable<Entity>): readonly Route[] {
+  const names = [...entities]
+    .filter(({ fields }) => fields.tags)
+    .map(({ name }) => name)
+    .sort()
+
+  const list = async (ctx: RouterContext, tag?: string): Promise<void> => {
+    const size = parseSize(ctx)
+    const isPlace = ([name, after, skipped]: readonly Json[]) =>
+      names.includes(name as string) && (after === null || isUuid(after)) && Number.isInteger(skipped)
+    const start = parseOffset(ctx, isPlace) as Place | null
+    const found: Tagged[] = []
+    for (const name of names.slice(start ? names.indexOf(start[0]) : 0)) {
+      const from = name === start?.[0] ? start : ([name, null, 0] as const)
+      found.push(...(await readTags(store, from, size + 1 - found.length, tag)))
+      if (found.length > size) break
+    }
+    const page = found.slice(0, size)
+    const last = found.length > size ? (page.at(-1)?.end ?? null) : null
+    send(
+      ctx,
+      200,
+      pageBody(
+        ctx,
+        page.map(({ row }) => row),
+        last,
+        ['size'],
+      ),
+    )
+  }
+
+  const page = objectOf({
+    data: { type: 'array', items: { type: 'object' } },
+    next: { type: ['string', 'null'] },
+  })
+  const responses = { 200: jsonResponse('A page', page), 400: 'A parameter is wrong' }
+  return [
+    {
+      method: 'get',
+      path: '/tags',
+      summary: 'Lists all tags of rows',
+      responses,
+      handle: (ctx) => list(ctx),
+    },
+    {
+      method: 'post',
+      path: '/tags',
+      summary: 'Is refused: tags are written with their rows',
+      responses: { 400: 'Always' },
+      handle: () => refuse(schemaViolation(RecordFaults.of({ tags: new Fault('plugin', readOnly) }))),
+    },
+    {
+      method: 'get',
+      path: '/tags/:tag',
+      summary: 'Lists the rows that have a tag',
+      parameters: [pathParameter('tag', 'as rows have it')],
+      responses,
+      handle: (ctx) => list(ctx, ctx.params.tag),
+    },
+    {
+      method: 'get',
+      path: '/tag-counts/:entity',
+      summary: 'Counts the rows of an entity, and those with each of its most frequent tags',
+      parameters: [pathParameter('entity', 'e.g. `routes`')],
+      responses: {
+        200: jsonResponse('The counts', objectOf({ total: count, data: { type: 'array' } })),
+        404: 'No such entity has tags',
+      },
+      async handle(ctx) {
+        const name = ctx.params.entity as string
+        const table = names.includes(name) ? tableOf(name) : refuse(nothingFound)
+        send(ctx, 200, {
+          total: await store.count(table),
+          data: await rowSearch.countTags(table, countedTagsMax),
+        })
+      },
+    },
+  ]
+}
+
+const readOnly = 'does not support insert/upsert/update/delete operations'
+
+async function readTags(
+  store: Store,
+  [entity, start, skipped]: Place,
+  limit: number,
+  tag: string | undefined,
+): Promise<readonly Tagged[]> {
+  // Every row that has tags has all tags of an empty list.
+  const wanted = { every: tag === undefined ? [] : [tag] }
+  const found: Tagged[] = []
+  let after = start
+  for (let isLast = false; !isLast && found.length < skipped + limit; ) {
+    const rows = await store.listById(tableOf(entity), { tags: wanted, after, size: limit })
+    for (const { id, tags } of rows) {
+      const shown = (tags as readonly string[]).filter((one) => tag === undefined || one === tag)
+      for (const [at, one] of shown.entries()) {
+        const row = { entity_name: entity, entity_id: id as string, tag: one }
+        found.push({ row, end: [entity, after, at + 1] })
+      }
+      after = id as string
+    }
+    isLast = rows.length < limit
+  }
+  return found.slice(skipped, skipped + limit)
+}

@@ -1,0 +1,121 @@
+// Lists with `search` or `sort`, which Kong does not have. They take further filters, count their rows, and their `offset` is the
+// number of rows to skip.
+import type { Context } from 'koa'
+import type { Json, JsonObject } from '../../base/json.ts'
+import { isStorable } from '../../base/text.ts'
+import { invalidOption } from '../../model/errors.ts'
+import type { Entity } from '../../model/schema.ts'
+import { tableOf } from '../../model/stored.ts'
+import type { SearchRequest } from '../../store/store.ts'
+import { isUuid } from '../../tables/uuid.ts'
+import { parseWords } from '../server/parameters.ts'
+import { count, type Parameter, queryParameter, text } from '../server/route.ts'
+import type { ActivityView } from '../server/routes/activity.ts'
+import { queryOf } from './listing.ts'
+import { refuse } from './refusal.ts'
+
+export const searchParameters: readonly Parameter[] = [
+  queryParameter('search', 'words that names, hosts, paths or tags must contain; adds `total`', text),
+  queryParameter('sort', 'a field, after `-` for the reverse order; for routes also `traffic`', text),
+  queryParameter(
+    'id',
+    'with `search` or `sort`: ids with commas. References such as `service` also take `null`',
+    text,
+  ),
+  queryParameter('errors', 'with `search` or `sort`: routes with more percent of errors than this', count),
+]
+
+/** In the order in which they name a row. */
+const namingFields = ['name', 'username', 'target', 'group', 'custom_id', 'instance_name']
+const searchedFields = [...namingFields, 'host', 'hosts', 'paths', 'methods', 'tags']
+
+const owner = (own: string, entity: string, column: string) => ({
+  own,
+  entity: tableOf(entity),
+  other: 'id',
+  column,
+})
+const parts = (other: string, entity: string, column: string) => ({
+  own: 'id',
+  entity: tableOf(entity),
+  other,
+  column,
+})
+
+/** Rows are also found by the names of these others. */
+const relatedRows: Readonly<Record<string, SearchRequest['related']>> = {
+  routes: [owner('service', 'services', 'name')],
+  plugins: [
+    owner('route', 'routes', 'name'),
+    owner('service', 'services', 'name'),
+    owner('consumer', 'consumers', 'username'),
+  ],
+  certificates: [parts('certificate', 'snis', 'name')],
+  upstreams: [parts('upstream', 'targets', 'target')],
+}
+
+export function isSearch(ctx: Context): boolean {
+  const { search, sort } = queryOf(ctx)
+  return search !== undefined || sort !== undefined
+}
+
+/** @throws {AdminError} 400 for a wrong parameter */
+export async function parseSearch(
+  ctx: Context,
+  entity: Entity,
+  activity: Pick<ActivityView, 'routeTraffic'>,
+): Promise<Omit<SearchRequest, 'where' | 'tags' | 'size'>> {
+  const query = queryOf(ctx)
+  const { search = '', sort = '', offset = '0', errors } = query
+  if (!isStorable(search)) refuse(invalidOption('search', 'must not contain NUL'))
+  if (!/^\d{1,15}$/.test(offset)) refuse(invalidOption('offset', 'must be a number with search or sort'))
+  const isRoutes = entity.name === 'routes'
+  const byTraffic = isRoutes && sort === 'traffic'
+  const request = {
+    words: parseWords(search),
+    columns: searchedFields.filter((name) => name in entity.fields),
+    related: relatedRows[entity.name] ?? [],
+    oneOf: parseChoices(entity, query),
+    sort: parseSort(entity, byTraffic ? '' : sort),
+    skipped: Number(offset),
+  }
+  if (errors !== undefined && !(isRoutes && /^\d+(\.\d+)?$/.test(errors)))
+    refuse(invalidOption('errors', 'must be a number, and is for routes'))
+  if (!byTraffic && errors === undefined) return request
+  const { data } = await activity.routeTraffic()
+  const failing = data.filter((route) => (100 * route.errors) / route.requests > Number(errors))
+  const ids = failing.map(({ id }) => id).filter((id) => request.oneOf.id?.includes(id) ?? true)
+  return {
+    ...request,
+    ...(byTraffic && { ranked: data.map(({ id }) => id) }),
+    ...(errors !== undefined && { oneOf: { ...request.oneOf, id: ids } }),
+  }
+}
+
+function parseChoices({ fields }: Entity, query: ReturnType<typeof queryOf>): SearchRequest['oneOf'] {
+  const names = Object.keys(fields).filter((name) => name === 'id' || fields[name]?.type === 'foreign')
+  const choices = names.flatMap((name) => {
+    const given = query[name]?.toLowerCase()
+    if (given === undefined) return []
+    const ids = given === 'null' ? null : given.split(',').filter((id) => id !== '')
+    if (ids && !ids.every(isUuid)) refuse(invalidOption(name, 'must be ids with commas, or null'))
+    return [[name, ids] as const]
+  })
+  return Object.fromEntries(choices)
+}
+
+function parseSort({ fields }: Entity, given: string): SearchRequest['sort'] {
+  const allowed = [...namingFields, 'host', 'weight', 'created_at', 'updated_at'].filter(
+    (name) => name in fields,
+  )
+  const column = given.replace(/^-/, '') || (allowed[0] as string)
+  if (!allowed.includes(column)) refuse(invalidOption('sort', `expected one of: ${allowed.join(', ')}`))
+  return { column, isDescending: given.startsWith('-') }
+}
+
+export function searchBody(ctx: Context, data: readonly Json[], total: number, end: number): JsonObject {
+  if (end >= total) return { data, total, next: null }
+  const query = new URLSearchParams(ctx.querystring)
+  query.set('offset', String(end))
+  return { data, total, next: `${ctx.path}?${query}`, offset: String(end) }
+}

@@ -1,0 +1,132 @@
+// What both Admin APIs are: a Koa app that authorises requests, formats errors and dispatches to routes.
+import Router from '@koa/router'
+import Koa, { type Middleware } from 'koa'
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import { checkContentLength, hasBody } from './body.ts'
+import { badRequest, noContentType, notFound, toErrorResponse, unexpected } from './errors.ts'
+import { createGuard, type GuardOptions } from './guard.ts'
+import { send } from './reply.ts'
+import type { Route } from './route.ts'
+
+export interface AdminServerOptions extends GuardOptions {
+  /** Troop's version, e.g. `0.1.0`. */
+  readonly version: string
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/**
+ * Returns an app that has authorised a request before the middleware that its caller adds.
+ * @param open  runs before the guard
+ * @throws {AdminExposed} if other machines can reach the listener and no token is set
+ */
+export function createAdminServer(options: AdminServerOptions, open?: Middleware): Koa {
+  const app = new Koa()
+  app.use(setServerHeader(options.version))
+  app.use(setRequestId(options.random))
+  app.use(handleErrors(options))
+  if (open) app.use(open)
+  app.use(createGuard(options))
+  // Koa reports errors here that follow the start of a response, e.g. when the client disconnects.
+  app.on('error', (error) => options.logger.debug('admin response aborted', { error }))
+  return app
+}
+
+export function routerOf(routes: readonly Route[]): Router {
+  const router = new Router({ sensitive: true })
+  for (const { method, path, handle } of routes) router[method](path, handle)
+  return router
+}
+
+function setServerHeader(version: string): Middleware {
+  return (ctx, next) => {
+    ctx.set('Server', `troop/${version}`)
+    return next()
+  }
+}
+
+/** Each request has an id, its client's own if that is one, by which its answer and its lines in the log are found. */
+function setRequestId(random: Random): Middleware {
+  return (ctx, next) => {
+    const given = ctx.get('X-Request-ID')
+    ctx.state.requestId = /^[\w.:-]{1,128}$/.test(given) ? given : random.uuid()
+    ctx.set('X-Request-ID', ctx.state.requestId)
+    return next()
+  }
+}
+
+/** Logs unexpected errors and sends a 500 without their text, which may hold secrets. */
+function handleErrors({ logger, clock }: AdminServerOptions): Middleware {
+  return async (ctx, next) => {
+    const start = clock.monotonic()
+    try {
+      await next()
+    } catch (error) {
+      const response = toErrorResponse(error, !['GET', 'HEAD'].includes(ctx.method))
+      if (!response || response.status === 503) {
+        const { requestId } = ctx.state
+        logger.error('admin request failed', { method: ctx.method, path: ctx.path, requestId, error })
+      }
+      const { status, body, headers = {} } = response ?? unexpected
+      ctx.set(headers)
+      send(ctx, status, body)
+    }
+    const ms = Math.round(clock.monotonic() - start)
+    const { requestId, caller } = ctx.state
+    const fields = { method: ctx.method, path: ctx.path, status: ctx.status, ms, requestId, caller }
+    logger.debug('admin request answered', fields)
+  }
+}
+
+export const serveRobots: Middleware = (ctx, next) => {
+  if (!ctx.path.startsWith('/robots.txt')) return next()
+  ctx.type = 'text/plain'
+  ctx.body = 'User-agent: *\nDisallow: /\n'
+  return undefined
+}
+
+/** Runs before routing, as in 0.8: a body without a Content-Type is a 415 on unknown paths, too. */
+export const requireContentType: Middleware = (ctx, next) => {
+  const needed = !['GET', 'HEAD', 'DELETE'].includes(ctx.method) && hasBody(ctx.req)
+  if (needed && ctx.get('Content-Type').trim() === '') throw noContentType()
+  return next()
+}
+
+/** Parses X-Troop-Wait before anything is written, so that a wrong value changes nothing. */
+export const parseWait: Middleware = (ctx, next) => {
+  const wait = ctx.get('X-Troop-Wait').trim().toLowerCase()
+  if (wait !== '' && wait !== 'all' && wait !== 'none' && !/^\d+$/.test(wait)) {
+    throw badRequest(
+      `X-Troop-Wait: expected all, none or a number of milliseconds, got "${wait.slice(0, 40)}"`,
+    )
+  }
+  const waitMs = wait === 'none' ? 0 : Number.parseInt(wait, 10)
+  ctx.state.waitMs = Number.isNaN(waitMs) ? Number.POSITIVE_INFINITY : waitMs
+  return next()
+}
+
+/** Called for a method that a path does not have. @param allowed  the methods that it has */
+export type OtherMethod = (ctx: Koa.Context, allowed: readonly string[]) => void
+
+/**
+ * Responds to a wrong method or too large a body before the datastore is queried.
+ * @param largeRoutes  those with a limit of their own for the body
+ */
+export function dispatch(
+  router: Router,
+  onOtherMethod: OtherMethod,
+  largeRoutes: readonly Route[] = [],
+): Middleware {
+  const routes = router.routes() as unknown as Middleware
+  return (ctx, next) => {
+    const layers = router.match(ctx.path, ctx.method).path
+    const [first] = layers
+    if (!first) throw notFound()
+    // Several patterns can match, e.g. `/plugins/enabled` and `/plugins/:item`: the first one decides.
+    const allowed = layers.filter(({ path }) => path === first.path).flatMap(({ methods }) => methods)
+    if (!allowed.includes(ctx.method)) return onOtherMethod(ctx, allowed)
+    checkContentLength(ctx.req, largeRoutes.find(({ path }) => path === first.path)?.bodyBytesMax)
+    return routes(ctx, next)
+  }
+}

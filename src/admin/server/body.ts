@@ -1,0 +1,127 @@
+// Reads the parameters of a request: its query string and its body, which is parsed by Content-Type.
+import { isUtf8 } from 'node:buffer'
+import type { IncomingMessage } from 'node:http'
+import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { decodeText } from '../../base/text.ts'
+import { badRequest, bodyTooLarge, unknownContentType } from './errors.ts'
+import { checkFieldCount, type Parameter, parseForm } from './form.ts'
+
+/** Kong 0.8 has the same limit. */
+export const bodyBytesMax = 10 * 1024 * 1024
+
+/** The parameters of a request, before they are nested. Each member overrides those above it. */
+export interface SentParameters {
+  readonly query: readonly Parameter[]
+  readonly form: readonly Parameter[]
+  readonly json: JsonObject
+}
+
+/**
+ * Any method may have a body.
+ * @throws {AdminError} 400 for a malformed body, 413 above `bodyBytesMax`, 415 for an unsupported Content-Type
+ */
+export async function readParameters(request: IncomingMessage, queryString: string): Promise<SentParameters> {
+  const query = parseForm(queryString)
+  const body = await readBody(request)
+  if (body.length === 0) return { query, form: [], json: {} }
+  const type = request.headers['content-type'] ?? ''
+  const parse = parsers.find(([media]) => media.test(type))?.[1]
+  if (!parse) throw unknownContentType(type)
+  const { form = [], json = {} } = await parse(body, type)
+  checkFieldCount(form.length)
+  return { query, form, json }
+}
+
+/** True for every chunked request, although its body can be empty. */
+export function hasBody({ headers }: IncomingMessage): boolean {
+  return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0
+}
+
+/** Checks Content-Length, before the body is read. */
+export function checkContentLength(request: IncomingMessage, bytesMax = bodyBytesMax): void {
+  if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw bodyTooLarge(bytesMax)
+}
+
+export async function readBody(request: IncomingMessage, bytesMax = bodyBytesMax): Promise<Buffer> {
+  checkContentLength(request, bytesMax)
+  const chunks: Buffer[] = []
+  let bytes = 0
+  try {
+    // Leaving the loop must not destroy the request: the client would never receive the response.
+    for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+      bytes += chunk.length
+      if (bytes > bytesMax) break
+      chunks.push(chunk)
+    }
+  } catch {
+    throw badRequest('The request ended before its body did')
+  }
+  if (bytes <= bytesMax) return Buffer.concat(chunks, bytes)
+  // The rest is read and discarded, so that the client can receive the response. The server's requestTimeout bounds it.
+  request.resume()
+  throw bodyTooLarge(bytesMax)
+}
+
+interface ParsedBody {
+  readonly form?: readonly Parameter[]
+  readonly json?: JsonObject
+}
+
+type Parser = (body: Buffer, type: string) => ParsedBody | Promise<ParsedBody>
+
+/** JSON may come as text/plain: browsers label every string that a page sends so. */
+const parsers: readonly (readonly [RegExp, Parser])[] = [
+  [/json|^\s*text\/plain\b/i, parseJson],
+  [/application\/x-www-form-urlencoded/i, parseUrlEncoded],
+  [/multipart\/form-data/i, parseMultipart],
+]
+
+function parseJson(body: Buffer): ParsedBody {
+  let json: Json
+  try {
+    json = JSON.parse(decodeText(body) ?? '')
+  } catch {
+    throw badRequest('Cannot parse JSON body')
+  }
+  if (!isObject(json)) throw badRequest('JSON body is not an object')
+  return { json }
+}
+
+function parseUrlEncoded(body: Buffer): ParsedBody {
+  const text = decodeText(body)
+  if (text === undefined) throw badRequest('Cannot parse form body: it is not UTF-8')
+  return { form: parseForm(text) }
+}
+
+async function parseMultipart(body: Buffer, type: string): Promise<ParsedBody> {
+  return { form: await readMultipart(body, type) }
+}
+
+/** Uploaded files, such as PEM certificates, are read as text values. */
+export async function readMultipart(body: Buffer, type: string): Promise<readonly Parameter[]> {
+  let parts: FormData
+  try {
+    parts = await new Response(new Uint8Array(body), { headers: { 'content-type': type } }).formData()
+  } catch {
+    throw badRequest('Cannot parse multipart body')
+  }
+  const form = await Promise.all(
+    [...parts].map(
+      async ([name, part]): Promise<Parameter> => [
+        name,
+        typeof part === 'string' ? part : await readFile(name, part),
+      ],
+    ),
+  )
+  // Files are checked above. In other parts, FormData has replaced invalid UTF-8 by U+FFFD.
+  if (!isUtf8(body) && form.some(([, value]) => String(value).includes('\ufffd'))) {
+    throw badRequest('Cannot parse multipart body: it is not UTF-8')
+  }
+  return form
+}
+
+async function readFile(name: string, file: File): Promise<string> {
+  const text = decodeText(new Uint8Array(await file.arrayBuffer()))
+  if (text !== undefined) return text
+  throw badRequest(`${name}: the file is not text; certificates and keys are taken as PEM, not as DER`)
+}

@@ -1,0 +1,47 @@
+// Delivers a committed write to the other nodes before its response is sent. Headers tell which of them have applied it.
+import type { RouterContext } from '@koa/router'
+import type { Logger } from '../../base/logger.ts'
+import type { WriteResult } from '../../store/store.ts'
+
+export interface DeliveryOptions {
+  readonly logger: Logger
+  /**
+   * Applies a committed write on this node, then waits up to `waitMs` for the other nodes.
+   * @throws if this node could not apply it
+   */
+  readonly publish: (written: Pick<WriteResult, 'stamp' | 'nodes'>, waitMs: number) => Promise<WriteDelivery>
+  /** Upper bound of `waitMs`. */
+  readonly ackTimeoutMs: number
+}
+
+/** The nodes that have applied a write when its response is sent. */
+export interface WriteDelivery {
+  readonly applied: number
+  readonly of: number
+  readonly lagging: readonly string[]
+}
+
+export async function deliver(
+  ctx: RouterContext,
+  written: WriteResult,
+  { publish, ackTimeoutMs, logger }: DeliveryOptions,
+): Promise<WriteDelivery> {
+  const { stamp, nodes } = written
+  ctx.set('X-Troop-Position', String(stamp.position))
+  try {
+    const delivery = await publish(written, Math.min(ctx.state.waitMs, ackTimeoutMs))
+    nameNodes(ctx, delivery)
+    return delivery
+  } catch (error) {
+    // The write is committed, so an error status would be wrong. The header says that no node has applied it.
+    logger.warn('a committed write is not applied here yet', { position: stamp.position, error })
+    const of = Math.max(nodes.length, 1)
+    ctx.set('X-Troop-Applied', `0/${of}`)
+    return { applied: 0, of, lagging: nodes.map(({ name }) => name) }
+  }
+}
+
+export function nameNodes(ctx: RouterContext, { applied, of, lagging }: WriteDelivery): void {
+  ctx.set('X-Troop-Applied', `${applied}/${of}`)
+  if (lagging.length > 0) ctx.set('X-Troop-Lagging', lagging.join(', '))
+}

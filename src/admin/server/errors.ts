@@ -1,0 +1,136 @@
+// Maps errors to HTTP responses of the Admin API, those of other folders by their code (docs/errors.md). An error that
+// is not listed is a 500 without details.
+import { codeOf, describeError, TroopError } from '../../base/errors.ts'
+import type { JsonObject } from '../../base/json.ts'
+import type { ValidationIssues } from '../../tables/errors.ts'
+
+export interface ErrorResponse {
+  readonly status: number
+  readonly body: JsonObject
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+export class AdminError extends TroopError {
+  readonly response: ErrorResponse
+
+  constructor(status: number, body: string | JsonObject, headers: Readonly<Record<string, string>> = {}) {
+    const shown = typeof body === 'string' ? { message: body } : body
+    super('refused', typeof body === 'string' ? body : JSON.stringify(body), { expose: true })
+    this.response = { status, body: shown, headers }
+  }
+}
+
+export const badRequest = (text: string) => new AdminError(400, text)
+export const unauthorized = () =>
+  new AdminError(401, 'Unauthorized', { 'WWW-Authenticate': 'Bearer realm="troop"' })
+export const forbidden = (text: string) => new AdminError(403, text)
+export const notFound = () => new AdminError(404, 'Not found')
+export const methodNotAllowed = (allowed: readonly string[]) =>
+  new AdminError(405, 'Method not allowed', { Allow: allowed.join(', ') })
+export const preconditionFailed = (wanted: string) =>
+  new AdminError(412, `If-Match: the entity does not match ${wanted.slice(0, 80)}; nothing was changed`)
+export const bodyTooLarge = (bytesMax: number) =>
+  new AdminError(413, `Request body is larger than ${bytesMax} bytes`)
+const contentTypes = 'use application/json, application/x-www-form-urlencoded or multipart/form-data'
+export const noContentType = () => new AdminError(415, `Content-Type is missing: ${contentTypes}`)
+export const unknownContentType = (type: string) =>
+  type === ''
+    ? noContentType()
+    : new AdminError(415, `Content-Type ${type.slice(0, 80)} is not supported: ${contentTypes}`)
+export const tooManyStreams = (open: number) =>
+  new AdminError(503, `Too many event streams: ${open} are open`, { 'Retry-After': '5' })
+
+/** Other machines can reach the listener, and no token is set. */
+export class AdminExposed extends TroopError {
+  constructor(address: string) {
+    super('admin-exposed', `the Admin API would be open to other machines at ${address} without a token`, {
+      hint: 'set admin_api_token, or listen on 127.0.0.1, or accept it with admin_api_insecure: true',
+    })
+  }
+}
+
+/**
+ * Returns undefined for an unexpected error, which the caller logs and turns into a 500.
+ * @param writes  true for a request that changes data: the response then says that nothing was changed
+ */
+export function toErrorResponse(error: unknown, writes: boolean): ErrorResponse | undefined {
+  if (error instanceof AdminError) return error.response
+  return responses[codeOf(error) ?? '']?.(error as never, writes ? '; nothing was changed' : '')
+}
+
+export const unexpected: ErrorResponse = { status: 500, body: { message: 'An unexpected error occurred' } }
+
+const responses: { readonly [code: string]: (error: never, effect: string) => ErrorResponse | undefined } = {
+  invalid: ({ errors }: { errors: ValidationIssues }) => ({ status: 400, body: errors }),
+  'already-exists': (violation: Violation) => ({ status: 409, body: blame(violation) }),
+  'does-not-exist': (violation: Violation) => ({ status: 404, body: blame(violation) }),
+  'nodes-too-old': ({ message, hint }: TroopError) => ({
+    status: 409,
+    body: { message: `${message}; ${hint}` },
+  }),
+  'datastore-away': (_, effect) => later(`The datastore cannot be reached${effect}`),
+  'outcome-unknown': ({ message, hint }: TroopError) => ({
+    status: 503,
+    body: { message: `${message}; ${hint}` },
+  }),
+  'datastore-error': ({ sqlState, cause }: { sqlState: string | undefined; cause?: unknown }, effect) => {
+    if (sqlState === limitExceeded) return isOfNotify(cause) ? later(`${queueFull}${effect}`) : tooLong
+    if (sqlState === readOnly) {
+      return later(`The datastore is read-only: its server is not the primary, or not any more${effect}`)
+    }
+    if (sqlState === untranslatable) return untranslatableText(cause)
+    if (sqlState === diskFull) return later(`The datastore has no room left on its disk${effect}`)
+    const busy = sqlState === undefined || busyStates.has(sqlState)
+    return busy ? later(`The datastore is too busy${effect}`) : undefined
+  },
+}
+
+function later(message: string): ErrorResponse {
+  return { status: 503, body: { message }, headers: { 'Retry-After': '1' } }
+}
+
+/**
+ * Postgres' program_limit_exceeded. Two limits report it: b-tree entries of about 2,700 bytes, and the notification
+ * queue, which all databases of a server share.
+ */
+const limitExceeded = '54000'
+const tooLong: ErrorResponse = {
+  status: 400,
+  body: { message: 'The value of a unique attribute is longer than the datastore can index' },
+}
+
+const queueFull =
+  "The datastore's queue of notifications is full: a session of its server listens and stays in a transaction"
+
+/** Recognises a full notification queue by Postgres' source file: the message is translated. */
+function isOfNotify(cause: unknown): boolean {
+  return (cause as { file?: unknown } | undefined)?.file === 'async.c'
+}
+
+/** Postgres' read_only_sql_transaction: the server was demoted, or is a standby. */
+const readOnly = '25006'
+
+/** Postgres' disk_full: reads still work, writes are rolled back. */
+const diskFull = '53100'
+
+/** Postgres' untranslatable_character: the database has another encoding than UTF8. */
+const untranslatable = '22P05'
+
+/** The message of Postgres names the character and the encoding. */
+function untranslatableText(cause: unknown): ErrorResponse {
+  const message = `The encoding of the database lacks a character of the request: ${describeError(cause)}`
+  return { status: 400, body: { message } }
+}
+
+/** lock_not_available, query_canceled (by a time limit), deadlock_detected, out_of_memory. */
+const busyStates = new Set(['55P03', '57014', '40P01', '53200'])
+
+interface Violation {
+  /** Undefined if several attributes together violate the constraint. */
+  readonly attribute: string | undefined
+  readonly message: string
+}
+
+function blame({ attribute = 'message', message }: Violation): JsonObject {
+  return { [attribute]: message }
+}

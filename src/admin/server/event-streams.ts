@@ -1,0 +1,69 @@
+// Tracks open event streams and limits their number.
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import { tooManyStreams } from './errors.ts'
+import { EventStream, type StreamOptions, type StreamTimes } from './event-stream.ts'
+import type { LogView } from './log-view.ts'
+
+export interface StreamLimits extends StreamTimes {
+  /** Each stream costs the main thread some 30 µs per change (measured). */
+  readonly streamsMax: number
+}
+
+export const streamLimits: StreamLimits = Object.freeze({
+  streamsMax: 64,
+  heartbeatMs: 15_000,
+  stallMs: 30_000,
+})
+
+/** Outlives the Koa app, which a reload replaces. */
+export class EventStreams {
+  readonly #deps: { readonly clock: Clock; readonly logger: Logger }
+  readonly #limits: StreamLimits
+  readonly #open = new Set<EventStream>()
+  #lastRead: Promise<unknown> = Promise.resolve()
+  #isStopped = false
+
+  constructor(
+    { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+    limits: StreamLimits = streamLimits,
+  ) {
+    this.#deps = { clock, logger }
+    this.#limits = limits
+  }
+
+  /** @throws {AdminError} 503 if `streamsMax` streams are open, or the node stops */
+  open(options: StreamOptions): void {
+    const { streamsMax, ...times } = this.#limits
+    if (this.#isStopped || this.#open.size >= streamsMax) throw tooManyStreams(this.#open.size)
+    const stream: EventStream = new EventStream(
+      { ...options, log: this.#queueReads(options.log) },
+      { ...this.#deps, ...times, onEnd: () => this.#open.delete(stream) },
+    )
+    this.#open.add(stream)
+    stream.start()
+  }
+
+  /** Makes clients reconnect, e.g. after a change of tokens. */
+  endAll(): void {
+    for (const stream of this.#open) stream.stop()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.endAll()
+  }
+
+  /** Runs one read at a time, so all streams together use one datastore connection. */
+  #queueReads(log: LogView): LogView {
+    return {
+      read: (request) => {
+        const page = this.#lastRead.then(() => log.read(request))
+        this.#lastRead = page.catch(() => undefined)
+        return page
+      },
+      applied: () => log.applied(),
+      watch: (watcher) => log.watch(watcher),
+    }
+  }
+}

@@ -1,0 +1,185 @@
+// Generates the OpenAPI document from the routes and the field tables of entities and plugins.
+import type { JsonObject } from '../../base/json.ts'
+import { send } from './reply.ts'
+import {
+  type Body,
+  count,
+  headerParameter,
+  jsonResponse,
+  jsonType,
+  type Parameter,
+  type ResponseHeader,
+  type Route,
+  type RouteResponse,
+  type Schema,
+  schemaRef,
+  text,
+} from './route.ts'
+
+export interface ApiDescription {
+  /** Troop's version. */
+  readonly version: string
+  /** True if requests need a token. */
+  readonly isGuarded: boolean
+  readonly description: string
+  /** By the name that routes refer to. Called once. */
+  readonly schemas: () => Readonly<Record<string, Schema>>
+}
+
+/** Adds `/openapi.json`, which describes all routes, itself included. */
+export function withSpecification(routes: readonly Route[], described: ApiDescription): readonly Route[] {
+  let document: JsonObject | undefined
+  const ownRoute: Route = {
+    method: 'get',
+    path: '/openapi.json',
+    summary: 'This specification',
+    responses: { 200: jsonResponse('An OpenAPI document', { type: 'object' }) },
+    handle(ctx) {
+      document ??= specification(all, described)
+      send(ctx, 200, document)
+    },
+  }
+  const all = [...routes, ownRoute]
+  return all
+}
+
+function specification(routes: readonly Route[], described: ApiDescription): JsonObject {
+  const paths = Map.groupBy(routes, ({ path }) => path.replaceAll(/:(\w+)/g, '{$1}'))
+  return {
+    openapi: '3.1.0',
+    info: { title: 'Troop Admin API', version: described.version, description: described.description },
+    servers: [{ url: '/' }],
+    ...(described.isGuarded && { security: [{ token: [] }] }),
+    paths: Object.fromEntries(
+      [...paths].map(([path, routes]) => [
+        path,
+        Object.fromEntries(routes.map((route) => [route.method, operation(route, described)])),
+      ]),
+    ),
+    components: {
+      schemas: { Error: errorSchema, ...described.schemas() },
+      parameters: Object.fromEntries(
+        commonParameters.map((parameter) => [parameter.name, parameterObject(parameter)]),
+      ),
+      headers: Object.fromEntries(
+        Object.entries(responseHeaders).map(([name, { schema, says }]) => [
+          name,
+          { description: says, schema },
+        ]),
+      ),
+      responses: Object.fromEntries(
+        Object.entries(commonErrors).map(([status, says]) => [`status-${status}`, responseObject(says)]),
+      ),
+      ...(described.isGuarded && { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } }),
+    },
+  }
+}
+
+const errorSchema: Schema = {
+  type: 'object',
+  description: 'What is wrong, by the dotted path of the attribute; `message` where no attribute is to blame',
+  minProperties: 1,
+  additionalProperties: { anyOf: [text, { type: 'array', items: text }] },
+}
+
+const waitHeader = headerParameter(
+  'X-Troop-Wait',
+  'how long to wait for other nodes: `all`, `none` or milliseconds; never longer than `cluster.ack_timeout`',
+  { type: 'string', default: 'all', pattern: '^(all|none|[0-9]+)$' },
+)
+const commonParameters: readonly Parameter[] = [
+  headerParameter('X-Request-ID', 'stands in the answer and in the log; without it there is a new one', {
+    type: 'string',
+    pattern: '^[\\w.:-]{1,128}$',
+  }),
+  waitHeader,
+]
+
+const responseHeaders: Readonly<Record<ResponseHeader, { schema: Schema; says: string }>> = {
+  'X-Request-ID': { schema: text, says: "the request's own, or a new one" },
+  'X-Troop-Position': { schema: count, says: 'where in the log the change is' },
+  'X-Troop-Applied': {
+    schema: { type: 'string', pattern: '^\\d+/\\d+$' },
+    says: 'how many of the registered nodes have the change: `2/3`',
+  },
+  'X-Troop-Lagging': { schema: text, says: 'names of the nodes that have not; absent when all have' },
+  'X-Troop-Warning': { schema: text, says: 'a value that was stored, but will not do what its author means' },
+  ETag: { schema: text, says: 'of what is shown of the item' },
+}
+
+/** Errors that every request, or every request with a body, may get. */
+const commonErrors: Readonly<Record<number, string>> = {
+  401: 'No token, or a wrong one',
+  403: 'The Host is not this Admin API, or the page that asks is of another origin',
+  413: 'The body is larger than 10 MB, or than 40 MB with files of a configuration',
+  415: 'The Content-Type of the body is missing or not supported',
+  500: 'A failure of the node; its log has it',
+}
+
+function operation(route: Route, { isGuarded }: ApiDescription): JsonObject {
+  const { method, path, summary, parameters = [], body, responses, isOpen = false } = route
+  const own = Object.entries(responses).map(([status, response]) => [status, responseObject(response)])
+  const writes = method !== 'get' && Object.values(responses).some(isWriteResponse)
+  const needsType = method !== 'get' && method !== 'delete'
+  const others = [
+    ...(isGuarded && !isOpen ? [401] : []),
+    403,
+    ...(body ? [413] : []),
+    ...(needsType ? [415] : []),
+    500,
+  ]
+  return {
+    operationId: `${method}${path.replaceAll(/[/:._]+/g, '-')}`.replace(/-$/, ''),
+    tags: [path.split('/')[1] || 'node'],
+    summary,
+    ...(isGuarded && isOpen && { security: [] }),
+    parameters: [
+      ...parameters.map(parameterObject),
+      reference('parameters', 'X-Request-ID'),
+      ...(writes ? [reference('parameters', waitHeader.name)] : []),
+    ],
+    ...(body && { requestBody: bodyObject(body) }),
+    responses: Object.fromEntries([
+      ...own,
+      ...others
+        .filter((status) => !(status in responses))
+        .map((status) => [status, reference('responses', `status-${status}`)]),
+    ]),
+  }
+}
+
+function isWriteResponse(response: RouteResponse | string): boolean {
+  return typeof response === 'object' && (response.headers ?? []).includes('X-Troop-Position')
+}
+
+function parameterObject({ in: place, name, description, schema }: Parameter): JsonObject {
+  return { in: place, name, description, ...(place === 'path' && { required: true }), schema }
+}
+
+function bodyObject({ json, form }: Body): JsonObject {
+  return {
+    content: {
+      [jsonType]: { schema: json },
+      'application/x-www-form-urlencoded': { schema: form },
+      'multipart/form-data': { schema: form },
+    },
+  }
+}
+
+function responseObject(response: RouteResponse | string): JsonObject {
+  if (typeof response === 'string') return responseObject(jsonResponse(response, schemaRef('Error')))
+  const { description, headers = [], content } = response
+  return {
+    description,
+    headers: Object.fromEntries(
+      ['X-Request-ID', ...headers].map((name) => [name, reference('headers', name)]),
+    ),
+    ...(content && {
+      content: Object.fromEntries(Object.entries(content).map(([type, schema]) => [type, { schema }])),
+    }),
+  }
+}
+
+function reference(kind: string, name: string): JsonObject {
+  return { $ref: `#/components/${kind}/${name}` }
+}

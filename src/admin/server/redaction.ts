@@ -1,0 +1,78 @@
+// Masks secrets in events. Field tables of entities and plugins say which attributes are secret. An attribute that this
+// node has no table for may be secret, so only its name is shown.
+import { isDeepStrictEqual } from 'node:util'
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { LoggedChange } from '../../event-log/history.ts'
+import { commonFields, type Entity, type Fields } from '../../tables/define.ts'
+import { maskTable } from '../../tables/masks.ts'
+import { isUuid } from '../../tables/uuid.ts'
+
+/** Field tables of stored plugin configurations. */
+export interface ConfigurationFields {
+  /** The name of their table. */
+  readonly table: string
+  fieldsOf(row: Row): Fields
+}
+
+/** Registered nodes are logged like entities, but have no field table of their own. */
+export const nodesTable = 'nodes'
+const nodeFields: Fields = {
+  name: { type: 'string' },
+  address: { type: 'string' },
+  status: { type: 'string' },
+  life: { type: 'number' },
+}
+
+/** Rows of an unknown table show their id and the names of their columns. */
+const unknownFields: Fields = { id: commonFields.id }
+
+export class Redaction {
+  readonly entities: readonly Entity[]
+  readonly #entities: ReadonlyMap<string, Entity>
+  readonly #configurations: readonly ConfigurationFields[]
+
+  constructor(entities: readonly Entity[], ...configurations: readonly ConfigurationFields[]) {
+    this.entities = entities
+    this.#entities = new Map(entities.map((entity) => [entity.name, entity]))
+    this.#configurations = configurations
+    Object.freeze(this)
+  }
+
+  /** Replaces secrets by `******`. Updates list the `changed` columns, so that a new secret is noticeable. */
+  show(event: LoggedChange): JsonObject {
+    const { position, first, at, entity, operation, actor = null, schema } = event
+    const [before, after] = [imageOf(event, event.old), imageOf(event, event.new)]
+    return {
+      ...{ position, first, at, entity, operation, actor, schema },
+      ...(before && after && { changed: changedColumns(before, after) }),
+      old: before && this.#showRow(event, before),
+      new: after && this.#showRow(event, after),
+    }
+  }
+
+  #showRow({ entity: name, schema }: LoggedChange, row: Row): JsonObject {
+    const fields = this.#fieldsOf(name, schema, row)
+    if (fields) return maskTable(fields, row)
+    return maskTable(isUuid(row.id) ? unknownFields : {}, row)
+  }
+
+  /** Returns undefined for an unknown table, or a newer version of a known one. */
+  #fieldsOf(name: string, schema: number, row: Row): Fields | undefined {
+    if (name === nodesTable) return schema > 1 ? undefined : nodeFields
+    const entity = this.#entities.get(name)
+    if (!entity || schema > (entity.version ?? 1)) return undefined
+    return this.#configurations.find(({ table }) => table === name)?.fieldsOf(row) ?? entity.fields
+  }
+}
+
+function imageOf({ entity, schema, position }: LoggedChange, row: Row | null | undefined): Row | null {
+  if (!row || entity !== nodesTable || schema > 1) return row ?? null
+  const { name, cluster_listening_address: address, status, life } = row
+  // The row image of a registration lacks its generation, which is the event's position (migrations/0003_nodes.ts).
+  return { name, address, status, life: life ?? position } as Row
+}
+
+function changedColumns(before: Row, after: Row): string[] {
+  const columns = new Set([...Object.keys(before), ...Object.keys(after)])
+  return [...columns].filter((column) => !isDeepStrictEqual(before[column], after[column]))
+}

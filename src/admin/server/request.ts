@@ -1,0 +1,27 @@
+// Reads the parameters, address and caller of a request to the Admin APIs.
+import type { RouterContext } from '@koa/router'
+import type { JsonObject } from '../../base/json.ts'
+import { readParameters } from './body.ts'
+import { nest } from './parameters.ts'
+
+export async function parametersOf(ctx: RouterContext): Promise<JsonObject> {
+  const { query, form, json } = await readParameters(ctx.req, ctx.querystring)
+  return nest([...query, ...form], json)
+}
+
+/**
+ * Returns the URL that the client requested, without query and, as in 0.8, without the scheme's default port. A proxy in
+ * front sets `X-Forwarded-Proto` and `-Prefix`; a client that forges them gets wrong links, no access.
+ */
+export function addressOf(ctx: RouterContext): string {
+  const forwarded = /^https?(?=\s*(?:,|$))/i.exec(ctx.get('X-Forwarded-Proto'))?.[0].toLowerCase()
+  const scheme = forwarded ?? ctx.state.scheme
+  const prefix = /^(?:\/[\w.~%-]+)+/.exec(ctx.get('X-Forwarded-Prefix'))?.[0] ?? ''
+  const host = ctx.host.replace(scheme === 'https' ? /:443$/ : /:80$/, '')
+  return `${scheme}://${host}${prefix}${ctx.path}`
+}
+
+/** Returns the actor to record in events: the name of the token, else the client's address. */
+export function actorOf(ctx: RouterContext): string {
+  return ctx.state.caller ?? `admin-api ${ctx.ip}`
+}

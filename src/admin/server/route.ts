@@ -1,0 +1,94 @@
+// Route definitions, from which the router dispatches and `/openapi.json` is generated.
+import type { RouterContext } from '@koa/router'
+import type { JsonObject } from '../../base/json.ts'
+
+/** JSON Schema 2020-12, as in OpenAPI 3.1. */
+export type Schema = JsonObject
+
+export interface Route {
+  readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete'
+  /** Parameters have a colon: `/cache/:key`. */
+  readonly path: string
+  readonly summary: string
+  /** Without the parameters that all routes share. */
+  readonly parameters?: readonly Parameter[]
+  readonly body?: Body
+  /** For a route that takes more than the usual 10 MB. Its handler reads the body with this limit. */
+  readonly bodyBytesMax?: number
+  /** By status, without the errors that all routes share. A string is the description of an error. */
+  readonly responses: Readonly<Record<number, RouteResponse | string>>
+  /** True if no token is needed. */
+  readonly isOpen?: boolean
+  readonly handle: (ctx: RouterContext) => unknown
+}
+
+export interface Parameter {
+  readonly in: 'path' | 'query' | 'header'
+  readonly name: string
+  readonly description: string
+  readonly schema: Schema
+}
+
+export interface Body {
+  readonly json: Schema
+  /** Nested attributes have dotted names. */
+  readonly form: Schema
+}
+
+export interface RouteResponse {
+  readonly description: string
+  /** Described in openapi.ts. */
+  readonly headers?: readonly ResponseHeader[]
+  /** By media type; undefined without a body. */
+  readonly content?: Readonly<Record<string, Schema>>
+}
+
+export type ResponseHeader =
+  | 'X-Request-ID'
+  | 'X-Troop-Position'
+  | 'X-Troop-Applied'
+  | 'X-Troop-Lagging'
+  | 'X-Troop-Warning'
+  | 'ETag'
+
+export const jsonType = 'application/json'
+
+export function jsonResponse(
+  description: string,
+  schema: Schema,
+  headers: readonly ResponseHeader[] = [],
+): RouteResponse {
+  return { description, headers, content: { [jsonType]: schema } }
+}
+
+/** Refers to a schema of the document. */
+export function schemaRef(schema: string): Schema {
+  return { $ref: `#/components/schemas/${schema}` }
+}
+
+export function pathParameter(name: string, description: string): Parameter {
+  return { in: 'path', name, description, schema: { type: 'string' } }
+}
+
+export function queryParameter(name: string, description: string, schema: Schema): Parameter {
+  return { in: 'query', name, description, schema }
+}
+
+export function headerParameter(name: string, description: string, schema: Schema = text): Parameter {
+  return { in: 'header', name, description, schema }
+}
+
+export function objectOf(
+  required: Readonly<Record<string, Schema>>,
+  optional: Readonly<Record<string, Schema>> = {},
+): Schema {
+  return { type: 'object', required: Object.keys(required), properties: { ...required, ...optional } }
+}
+
+export function nullable(type: string): Schema {
+  return { type: [type, 'null'] }
+}
+
+export const text: Schema = { type: 'string' }
+export const count: Schema = { type: 'integer', minimum: 0 }
+export const booleanSchema: Schema = { type: 'boolean' }

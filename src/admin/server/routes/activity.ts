@@ -1,0 +1,218 @@
+// What all nodes are doing, asked by the one that answers: their changes, traffic, refused requests and targets.
+import type { RouterContext } from '@koa/router'
+import type {
+  Change,
+  MemberList,
+  MemberState,
+  ProblemList,
+  RefusalList,
+  RouteTrafficList,
+  TargetList,
+  Traffic,
+  Unanswered,
+  UpstreamList,
+} from '../../../base/cluster-activity.ts'
+import type { Json, JsonObject } from '../../../base/json.ts'
+import type { Transaction, TransactionPage, TransactionRequest } from '../../../event-log/transactions.ts'
+import { ValidationError } from '../../../tables/errors.ts'
+import { isUuid } from '../../../tables/uuid.ts'
+import { parseFlag, parseInteger, parsePosition } from '../event-query.ts'
+import { parseWords } from '../parameters.ts'
+import type { Redaction } from '../redaction.ts'
+import { send } from '../reply.ts'
+import { parametersOf } from '../request.ts'
+import {
+  count,
+  jsonResponse,
+  nullable,
+  objectOf,
+  type Parameter,
+  queryParameter,
+  type Route,
+  type Schema,
+  text,
+} from '../route.ts'
+
+export interface ChangePage extends Unanswered, Pick<TransactionPage, 'before'> {
+  readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
+}
+
+export interface ActivityView {
+  members(): Promise<MemberList>
+  /** Reports each new status of a member until `end` is called. */
+  watchMembers(onChange: (member: MemberState) => void): { end(): void }
+  /** @throws {DatastoreAway} */
+  changes(request: TransactionRequest): Promise<ChangePage>
+  /** @param route  its id; undefined for all requests */
+  traffic(route: string | undefined): Promise<Traffic>
+  routeTraffic(): Promise<RouteTrafficList>
+  refusals(withServiceErrors: boolean): Promise<RefusalList>
+  problems(): Promise<ProblemList>
+  upstreams(): Promise<UpstreamList>
+  /** @param upstream  its id */
+  targets(upstream: string): Promise<TargetList>
+}
+
+const changesDefault = 50
+const changesMax = 200
+
+const listOf = (items: Schema): Schema => ({ type: 'array', items })
+const time = { ...count, description: 'milliseconds since 1970' }
+const figures = {
+  requests: count,
+  errors: { ...count, description: 'responses with a status from 500' },
+  client_errors: { ...count, description: 'responses with a status from 400 to 499' },
+  p50_ms: nullable('number'),
+  p99_ms: nullable('number'),
+}
+const recent = { ...figures, requests_per_s: { type: 'number' } }
+
+export function activityRoutes(activity: ActivityView, redaction: Redaction): readonly Route[] {
+  return [
+    report('/cluster/changes', 'The last transactions, with the ms after which each node had them', {
+      parameters: [
+        queryParameter('before', 'only transactions that begin below this position', count),
+        queryParameter('size', 'transactions a page', {
+          ...count,
+          maximum: changesMax,
+          default: changesDefault,
+        }),
+        queryParameter('search', 'words in the names or ids of a changed row', text),
+        queryParameter('actor', 'a part of the author', text),
+      ],
+      members: {
+        data: listOf(
+          objectOf({
+            ...{ position: count, first: count, event: { type: 'object' }, writer: nullable('string') },
+            nodes: { type: 'object', additionalProperties: count },
+          }),
+        ),
+        before: { ...nullable('integer'), description: 'for the next page; null at the end of the log' },
+      },
+      async read({ before, size = changesDefault, search = '', actor }) {
+        const page = await activity.changes({
+          before: before === undefined ? undefined : parsePosition('before', before),
+          size: Math.max(1, parseInteger('size', size, changesMax)),
+          words: parseWords(String(search)),
+          actor: actor === undefined ? undefined : String(actor),
+        })
+        const data = page.data.map(({ event, ...change }) => {
+          return { ...change, first: event.first, event: redaction.show(event) }
+        })
+        return { ...page, data }
+      },
+    }),
+    report('/cluster/traffic', 'Requests, errors and latency of the last hour, by minute', {
+      parameters: [queryParameter('route', 'only of the route with this id', text)],
+      members: {
+        minutes: listOf(objectOf({ at: time, seconds: { type: 'number' }, ...figures })),
+        recent: { ...objectOf(recent), description: 'the last 5 minutes' },
+        gateway_p99_ms: nullable('number'),
+      },
+      read: ({ route }) => activity.traffic(route === undefined ? undefined : parseId('route', route)),
+    }),
+    report('/cluster/traffic/routes', 'The last 5 minutes of the busiest routes, those with errors first', {
+      members: { data: listOf(objectOf({ id: text, ...recent })) },
+      read: () => activity.routeTraffic(),
+    }),
+    report('/cluster/refusals', 'The last 100 requests that each node has refused, newest first', {
+      parameters: [
+        queryParameter('service_errors', 'also the responses of services with a status from 500', {
+          type: 'boolean',
+        }),
+      ],
+      members: {
+        data: listOf(
+          objectOf({
+            ...{
+              at: time,
+              node: text,
+              id: nullable('string'),
+              method: text,
+              scheme: text,
+              host: text,
+              path: text,
+            },
+            ...{ route: nullable('object'), status: count, plugin: nullable('string') },
+            ...{ reason: nullable('string'), address: nullable('string'), consumer: nullable('object') },
+          }),
+        ),
+      },
+      read: ({ service_errors }) => activity.refusals(parseFlag('service_errors', service_errors)),
+    }),
+    report('/cluster/problems', 'Stored rows that nodes cannot run, and certificates that end', {
+      members: {
+        data: listOf(
+          objectOf({
+            entity: text,
+            id: text,
+            name: nullable('string'),
+            field: nullable('string'),
+            closes: { type: 'boolean', description: 'the requests that it concerns are refused' },
+            reason: text,
+            nodes: listOf(text),
+          }),
+        ),
+      },
+      read: () => activity.problems(),
+    }),
+    report('/cluster/upstreams', 'All upstreams, with the targets that a node finds unhealthy', {
+      members: {
+        data: listOf(
+          objectOf({ id: text, name: text, targets: count, unhealthy: listOf(text), failing: listOf(text) }),
+        ),
+      },
+      read: () => activity.upstreams(),
+    }),
+    report('/cluster/targets', 'The targets of an upstream as all nodes see them', {
+      parameters: [queryParameter('upstream', 'its id; needed', text)],
+      members: {
+        data: listOf(
+          objectOf(
+            {
+              ...{ id: text, target: text, address: nullable('string'), weight: count, open_requests: count },
+              ...{ since: time, unhealthy_on: listOf(text), outages: listOf({ type: 'object' }) },
+              recent: { ...objectOf(recent), description: 'the attempts of the last 5 minutes' },
+            },
+            { last_failure: objectOf({ at: time, node: text, by: text, failure: text, reason: text }) },
+          ),
+        ),
+        nodes: count,
+      },
+      read: ({ upstream = '' }) => activity.targets(parseId('upstream', upstream)),
+    }),
+  ]
+}
+
+interface Report {
+  readonly parameters?: readonly Parameter[]
+  readonly members: Readonly<Record<string, Schema>>
+  read(parameters: JsonObject): Promise<JsonObject>
+}
+
+function report(path: string, summary: string, { parameters = [], members, read }: Report): Route {
+  const unanswered = { ...listOf(text), description: 'nodes whose part is missing' }
+  return {
+    method: 'get',
+    path,
+    summary,
+    parameters,
+    responses: {
+      200: jsonResponse('From all nodes that answer', objectOf({ ...members, unanswered })),
+      400: 'A parameter is unknown or wrong',
+      503: 'The datastore is away',
+    },
+    async handle(ctx: RouterContext) {
+      const given = await parametersOf(ctx)
+      const unknown = Object.keys(given).find((name) => !parameters.some((known) => known.name === name))
+      if (unknown !== undefined) throw new ValidationError({ [unknown]: 'unknown field' })
+      send(ctx, 200, await read(given))
+    },
+  }
+}
+
+function parseId(name: string, value: Json): string {
+  const id = String(value).toLowerCase()
+  if (!isUuid(id)) throw new ValidationError({ [name]: `${name} is not an id: ${JSON.stringify(value)}` })
+  return id
+}

@@ -1,0 +1,65 @@
+// /cache: shows and deletes cached entries of this node.
+
+import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { notFound } from '../errors.ts'
+import { send } from '../reply.ts'
+import { jsonResponse, pathParameter, type Route } from '../route.ts'
+
+/** Keys have the format of Kong 0.8 (docs/admin-api.md). */
+export interface NodeCache {
+  /** Returns a row or a list of rows; undefined for a missing or negative entry. */
+  read(key: string): Json | undefined
+  /** Deletes `key`. Resolves when no thread of this node serves the entry any more. */
+  drop(key: string): void | Promise<void>
+  purge(): void | Promise<void>
+}
+
+export function cacheRoutes(cache: NodeCache): readonly Route[] {
+  const key = pathParameter('key', 'e.g. `consumers:<id>` or `ALL_APIS_BY_DIC`')
+  return [
+    {
+      method: 'delete',
+      path: '/cache',
+      summary: 'Forgets all that this node holds in memory',
+      responses: { 204: { description: 'Nothing of it is served any more' } },
+      async handle(ctx) {
+        await cache.purge()
+        ctx.status = 204
+      },
+    },
+    {
+      method: 'get',
+      path: '/cache/:key',
+      summary: 'What this node holds under a key',
+      parameters: [key],
+      responses: {
+        200: jsonResponse('A row, a list of rows, or the table of all APIs', { type: ['object', 'array'] }),
+        404: 'Nothing is held, or that there is nothing',
+      },
+      handle(ctx) {
+        const value = cache.read(ctx.params.key as string)
+        if (value == null) throw notFound()
+        // Like 0.8, wraps a number or text in an object.
+        send(ctx, 200, typeof value === 'object' ? withoutNulls(value) : { message: value })
+      },
+    },
+    {
+      method: 'delete',
+      path: '/cache/:key',
+      summary: 'Forgets what this node holds under a key',
+      parameters: [key],
+      responses: { 204: { description: 'It is not served any more, if it was held' } },
+      async handle(ctx) {
+        await cache.drop(ctx.params.key as string)
+        ctx.status = 204
+      },
+    },
+  ]
+}
+
+/** All responses omit unset attributes. */
+function withoutNulls(value: JsonObject | readonly Json[]): JsonObject | readonly Json[] {
+  if (Array.isArray(value))
+    return value.map((each) => (isObject(each) ? withoutNulls(each) : each)) as readonly Json[]
+  return Object.fromEntries(Object.entries(value).filter(([, each]) => each !== null))
+}

@@ -1,0 +1,165 @@
+// /cluster: lists members and their positions, removes a node, joins another one.
+import type { RouterContext } from '@koa/router'
+import { describeError } from '../../../base/errors.ts'
+import type { ClusterPositions } from '../../../base/node-reports.ts'
+import { isStorable } from '../../../base/text.ts'
+import { badRequest, notFound } from '../errors.ts'
+import { send, sendNothing } from '../reply.ts'
+import { parametersOf } from '../request.ts'
+import {
+  booleanSchema,
+  count,
+  jsonResponse,
+  nullable,
+  objectOf,
+  pathParameter,
+  queryParameter,
+  type Route,
+  text,
+} from '../route.ts'
+import type { ActivityView } from './activity.ts'
+
+const states = ['alive', 'leaving', 'left', 'failed']
+
+export interface ClusterView {
+  members(): readonly { readonly name: string; readonly address: string; readonly status: string }[]
+  /** Asks every node for its position. */
+  positions(): Promise<ClusterPositions>
+  /** Removes a node permanently. Resolves to false if there is no node `name`. */
+  forceLeave(name: string): Promise<boolean>
+  /** Connects to the node at `ip:port`. The response contains the message of an error. */
+  joinAt(address: string): Promise<void>
+}
+
+const memberSchema = { name: text, address: text, status: { ...text, enum: states } }
+
+const detailsSchema = {
+  since: { ...count, description: 'start of the status, in milliseconds since 1970' },
+  answers: booleanSchema,
+  ...{ version: nullable('string'), uptime_ms: nullable('integer') },
+  ...{ applied: nullable('integer'), lag: nullable('integer'), open_requests: nullable('integer') },
+  requests: { ...nullable('integer'), description: 'in the last 5 minutes' },
+  errors: { ...nullable('integer'), description: 'responses among them with a status from 500' },
+  admin_url: { ...nullable('string'), description: 'null if other machines cannot reach it' },
+  proxy_port: nullable('integer'),
+}
+
+/** @param activity  asks the members for details; undefined for the list that Kong 0.8 has */
+export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): readonly Route[] {
+  return [
+    membersRoute(cluster, activity),
+    positionsRoute(cluster),
+    ...leaveRoutes(cluster),
+    joinRoute(cluster),
+  ]
+}
+
+function membersRoute(cluster: ClusterView, activity: ActivityView | undefined): Route {
+  const data = { type: 'array', items: objectOf({ ...memberSchema, ...(activity && detailsSchema) }) }
+  const ownSchema = activity && { node: { ...text, description: 'the one that answers' }, head: count }
+  const plainList = () => ({
+    data: cluster.members().map(({ name, address, status }) => ({ name, address, status })),
+  })
+  return {
+    method: 'get',
+    path: '/cluster',
+    summary: 'The members of the cluster, as this node knows them',
+    parameters: [queryParameter('status', 'only those in this state', { enum: [...states, 'active'] })],
+    responses: { 200: jsonResponse('All at once', objectOf({ data, total: count, ...ownSchema })) },
+    async handle(ctx) {
+      const { status } = await parametersOf(ctx)
+      // Kong 0.8's documentation also uses the name `active`.
+      const wanted = status === 'active' ? 'alive' : status
+      const list = (await activity?.members()) ?? plainList()
+      const data = list.data.filter((member) => wanted === undefined || member.status === wanted)
+      send(ctx, 200, { ...list, data, total: data.length })
+    },
+  }
+}
+
+function positionsRoute(cluster: ClusterView): Route {
+  const member = objectOf({
+    ...memberSchema,
+    applied: { ...nullable('integer'), minimum: 0, description: 'up to where it has applied the log' },
+    lag: { ...nullable('integer'), minimum: 0, description: 'events that it has not' },
+    freshness: { ...nullable('number'), minimum: 0, description: 'ms since it was certain to miss nothing' },
+    propagation: {
+      type: 'object',
+      additionalProperties: { type: 'number' },
+      description: 'ms that the newest change took on each way',
+    },
+  })
+  const positions = { head: count, digest: text, data: { type: 'array', items: member }, total: count }
+  return {
+    method: 'get',
+    path: '/cluster/positions',
+    summary: 'How far every member has applied the log',
+    responses: { 200: jsonResponse('What nobody knows is null', objectOf(positions)) },
+    async handle(ctx) {
+      const { head, digest, members } = await cluster.positions()
+      const data = members.map(({ name, address, status, applied, lag, freshnessMs, propagationMs }) => ({
+        ...{ name, address, status, applied, lag },
+        freshness: freshnessMs,
+        propagation: propagationMs,
+      }))
+      send(ctx, 200, { head, digest, data, total: data.length })
+    },
+  }
+}
+
+/** The name is in the path or, as in 0.8, in the query or body. */
+function leaveRoutes(cluster: ClusterView): readonly Route[] {
+  const forceLeave = async (ctx: RouterContext, name: string): Promise<void> => {
+    if (!isStorable(name) || !(await cluster.forceLeave(name))) throw notFound()
+    sendNothing(ctx)
+  }
+  const summary = 'Makes a node leave for good'
+  const responses = {
+    200: { description: 'It has left; this may be repeated' },
+    404: 'No node has this name',
+  }
+  return [
+    {
+      method: 'delete',
+      path: '/cluster',
+      summary,
+      parameters: [queryParameter('name', 'of the node; needed, here or in a body', text)],
+      responses: { ...responses, 400: 'No name is given' },
+      async handle(ctx) {
+        const { name } = await parametersOf(ctx)
+        if (typeof name !== 'string' || name === '') throw badRequest('Missing node "name"')
+        await forceLeave(ctx, name)
+      },
+    },
+    {
+      method: 'delete',
+      path: '/cluster/nodes/:name',
+      summary,
+      parameters: [pathParameter('name', 'of the node')],
+      responses,
+      handle: (ctx) => forceLeave(ctx, ctx.params.name as string),
+    },
+  ]
+}
+
+function joinRoute(cluster: ClusterView): Route {
+  const body = objectOf({ address: { ...text, description: '`ip:port` of a node' } })
+  return {
+    method: 'post',
+    path: '/cluster',
+    summary: 'Connects this node to another one',
+    body: { json: body, form: body },
+    responses: {
+      200: { description: 'They are connected' },
+      400: 'No address is given, or none that a node answers at',
+    },
+    async handle(ctx) {
+      const { address } = await parametersOf(ctx)
+      if (typeof address !== 'string' || address === '') throw badRequest('Missing node "address"')
+      await cluster.joinAt(address).catch((error) => {
+        throw badRequest(describeError(error))
+      })
+      sendNothing(ctx)
+    },
+  }
+}

@@ -1,0 +1,79 @@
+// What a node is asked about itself: /health and /ready here, / and /status by each Admin API.
+import type { JsonObject } from '../../../base/json.ts'
+import { send } from '../reply.ts'
+import { booleanSchema, count, jsonResponse, objectOf, type Route, text } from '../route.ts'
+
+/** Connections of the proxy listeners, and requests since the start, with the names of 0.8. */
+export interface ServerCounters {
+  readonly connections_active: number
+  readonly connections_reading: number
+  readonly connections_writing: number
+  readonly connections_waiting: number
+  readonly connections_accepted: number
+  readonly connections_handled: number
+  readonly total_requests: number
+}
+
+export interface Information {
+  /** Troop's version, e.g. `0.1.0`. */
+  readonly version: string
+  readonly hostname: string
+  /** Effective configuration with masked secrets. */
+  readonly configuration: JsonObject
+  readonly status: () => ServerCounters
+  /** Counts the registered nodes that have not left. */
+  readonly countNodes: () => Promise<number>
+  readonly health: () => Health
+}
+
+export interface Health {
+  /** True if the node serves traffic. It can do so from its cache while the datastore is unreachable. */
+  readonly ready: boolean
+  /** Reason if not ready. */
+  readonly reason?: string
+  /** Stored rows that the node can't run; absent if there are none. The node stays ready, or one row would take all nodes out. */
+  readonly closed_rows?: number
+  readonly missing_plugins?: readonly string[]
+  /** `hanging` counts threads that could not be terminated; they keep their connections. */
+  readonly workers: { readonly running: number; readonly wanted: number; readonly hanging: number }
+  readonly datastore: { readonly reachable: boolean }
+  /** Applied position; null before the first load. */
+  readonly position: number | null
+}
+
+/** /health: the process responds. /ready: load balancers may send traffic. */
+export function probeRoutes({ health }: Pick<Information, 'health'>): readonly Route[] {
+  const why = {
+    reason: { ...text, description: 'why it is not ready' },
+    closed_rows: { ...count, description: 'stored rows that it cannot run; `/cluster/problems` names them' },
+    missing_plugins: { type: 'array', items: text, description: 'configured plugins that it does not have' },
+  }
+  const state = {
+    ready: booleanSchema,
+    workers: objectOf({ running: count, wanted: count }),
+    datastore: objectOf({ reachable: booleanSchema }),
+    position: { type: ['integer', 'null'], minimum: 0, description: 'what is applied of the log' },
+  }
+  const ready = objectOf({ ready: booleanSchema }, why)
+  return [
+    {
+      method: 'get',
+      path: '/health',
+      summary: 'Whether the process answers, and what it is like',
+      isOpen: true,
+      responses: { 200: jsonResponse('It does', objectOf(state, why)) },
+      handle: (ctx) => send(ctx, 200, { ...health() }),
+    },
+    {
+      method: 'get',
+      path: '/ready',
+      summary: 'Whether traffic may be sent to this node',
+      isOpen: true,
+      responses: { 200: jsonResponse('It may', ready), 503: jsonResponse('It may not', ready) },
+      handle(ctx) {
+        const { workers: _, datastore: __, position: ___, ...readiness } = health()
+        send(ctx, readiness.ready ? 200 : 503, readiness)
+      },
+    },
+  ]
+}

@@ -1,0 +1,63 @@
+// What a plan changes, field by field, for people and programs. Secrets are masked.
+import type { ReportedChange } from '../base/configuration-change.ts'
+import { isObject, type Json, type Row } from '../base/json.ts'
+import type { Entity, Field } from '../model/schema.ts'
+import { fieldsOf, isSameValue, withoutDefaults } from './comparison.ts'
+import { withoutRandomValues } from './entry.ts'
+import type { Change, Plan } from './plan.ts'
+
+type Difference = readonly [path: string, old: Json, next: Json]
+
+const mask = '******'
+
+/** Set by the gateway, or told by the label. */
+const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']
+
+export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {
+  const { action, kind, label, before, after, entry } = change
+  const row = (entry && after && !before ? withoutRandomValues(entry, after) : (after ?? before)) as Row
+  const name = row[entity.key ?? entity.keyWithin ?? 'name'] ?? null
+  const isSecret = entity.secrets?.includes(entity.key ?? '')
+  const differences = action === 'delete' ? [] : differencesOf({ ...change, after: row }, entity, nameOf)
+  return {
+    ...{ action, entity: kind, id: row.id as string, label },
+    name: kind === 'plugins' ? (row.name as string) : isSecret ? null : (name as string | null),
+    fields: Object.fromEntries(differences.map(([path, old, next]) => [path, { old, new: next }])),
+  }
+}
+
+function differencesOf(
+  { action, before, after = {}, fields }: Change,
+  entity: Entity,
+  nameOf: Plan['nameOf'],
+): Difference[] {
+  const known = fieldsOf(entity, after)
+  const chosen = action === 'create' ? withoutDefaults(known, after) : after
+  const columns =
+    action === 'create' ? Object.keys(chosen).filter((name) => !impliedFields.includes(name)) : fields
+  return columns.flatMap((name) => {
+    const { reference } = known[name] ?? {}
+    if (reference) {
+      const [old, next] = [before?.[name], after[name]].map((id) =>
+        id ? nameOf(reference, id as string) : null,
+      )
+      return [[name, old ?? null, next ?? null]]
+    }
+    const field = entity.secrets?.includes(name) ? { type: 'string' as const, encrypted: true } : known[name]
+    return [...differences(field, name, before?.[name] ?? null, chosen[name] ?? null)]
+  })
+}
+
+function* differences(field: Field | undefined, path: string, old: Json, next: Json): Iterable<Difference> {
+  if (isSameValue(field, old, next)) return
+  if (field?.encrypted) yield [path, old && mask, next && mask]
+  else if (isObject(next) && (isObject(old) || old === null)) {
+    for (const name of new Set([...Object.keys(old ?? {}), ...Object.keys(next)]))
+      yield* differences(
+        field?.values ?? field?.fields?.[name],
+        `${path}.${name}`,
+        old?.[name] ?? null,
+        next[name] ?? null,
+      )
+  } else yield [path, old, next]
+}

@@ -1,0 +1,82 @@
+// Plans, applies and exports configuration files for the Admin API. Results are cheap to copy from a child process: the
+// list of changes stays JSON text.
+import type {
+  ConfigurationReport,
+  ConfigurationRequest,
+  ReportedError,
+} from '../base/configuration-change.ts'
+import type { JsonObject } from '../base/json.ts'
+import { configuredTables } from '../model/stored.ts'
+import type { WriteResult } from '../store/store.ts'
+import type { FilesToApply } from './applied-file.ts'
+import {
+  type Applied,
+  type ConfigurationOptions,
+  type ConvertedFile,
+  GatewayConfiguration,
+} from './configuration.ts'
+import { errorFields } from './error-fields.ts'
+
+export interface ConfigurationResult {
+  readonly report: Omit<ConfigurationReport, 'changes'>
+  readonly changes: Uint8Array
+  /** Undefined if nothing was written. */
+  readonly written: WriteResult | undefined
+}
+
+export interface ConfigurationService {
+  plan(request: ConfigurationRequest): Promise<ConfigurationResult>
+  /** See `GatewayConfiguration.apply`. */
+  apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<ConfigurationResult>
+  export(tags: readonly string[], format: 'kong' | 'deck'): Promise<string>
+  exportApis(): Promise<ConvertedFile>
+  /** The errors of a file in its own form, as Kong reports them. */
+  errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
+}
+
+/** Runs one request in a process that ends with it. */
+export type RunApart = <T>(ask: (service: ConfigurationService) => Promise<T>) => Promise<T>
+
+/** Beyond either, the main thread would stand still for more than 50 ms. Below, starting a process takes longer. */
+const charactersMax = 40_000
+const rowsMax = 2000
+
+export interface ServiceOptions extends ConfigurationOptions {
+  /** Undefined to use this thread for all requests. */
+  readonly runApart?: RunApart | undefined
+}
+
+/** Returns a function that runs requests in this thread, or in a process of their own if they are large. */
+export function createRun(options: ServiceOptions) {
+  const { store, runApart } = options
+  const service = serviceOf(new GatewayConfiguration(options))
+  const isLarge = async (characters: number) => {
+    if (characters > charactersMax) return true
+    const counts = await Promise.all(Object.values(configuredTables).map((table) => store.count(table)))
+    return counts.reduce((sum, count) => sum + count, 0) > rowsMax
+  }
+  /** @param characters  see `charactersOf` */
+  return async <T>(characters: number, ask: (service: ConfigurationService) => Promise<T>): Promise<T> =>
+    runApart && (await isLarge(characters)) ? runApart(ask) : ask(service)
+}
+
+/** Returns the most characters that files can stand for: each alias can repeat all that stands before it. */
+export function charactersOf(files: ConfigurationRequest['files']): number {
+  const aliasesIn = (text: string) =>
+    text.includes('&') ? (text.match(/[\s[{,:]\*[^\s,\]}]/g)?.length ?? 0) : 0
+  return files.reduce((sum, { text }) => sum + text.length * 2 ** aliasesIn(text), 0)
+}
+
+export function serviceOf(configuration: GatewayConfiguration): ConfigurationService {
+  return {
+    plan: async (request) => resultOf({ report: await configuration.plan(request) }),
+    apply: async (...args) => resultOf(await configuration.apply(...args)),
+    export: (tags, format) => configuration.export(tags, format),
+    exportApis: () => configuration.exportApis(),
+    errorFields: async (...args) => errorFields(...args),
+  }
+}
+
+function resultOf({ report: { changes, ...report }, written }: Applied): ConfigurationResult {
+  return { report, changes: Buffer.from(JSON.stringify(changes)), written }
+}

@@ -1,0 +1,270 @@
+// Makes the gateway what files say, in one transaction, and writes it as a file.
+import type {
+  ConfigurationReport,
+  ConfigurationRequest,
+  ReportedError,
+} from '../base/configuration-change.ts'
+import { codeOf } from '../base/errors.ts'
+import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import type { Random } from '../base/random.ts'
+import type { Position } from '../base/stamp.ts'
+import { isStorable } from '../base/text.ts'
+import type { ModelContext } from '../model/model.ts'
+import { configuredTables, tableOf } from '../model/stored.ts'
+import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../store/errors.ts'
+import type { RowChange, Store, StoreTransaction, WriteResult } from '../store/store.ts'
+import type { Entity as StoredEntity } from '../tables/define.ts'
+import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
+import { reportChange } from './change-report.ts'
+import { readGateway } from './declarative.ts'
+import { labelOf } from './entry.ts'
+import { type FileFault, FileInvalid, NotInFile, NotSupported } from './errors.ts'
+import { exportGateway } from './export.ts'
+import type { StoredRows } from './matching.ts'
+import { describeOmissions } from './omissions.ts'
+import { type Change, type Plan, planChanges, writesOf } from './plan.ts'
+import { conflictFault } from './plan-faults.ts'
+import { hashSecrets } from './secrets.ts'
+
+export interface ConfigurationOptions extends ModelContext {
+  readonly store: Store
+  readonly random: Random
+  readonly apis?: ApiSource
+}
+
+/** Another model, which this one can replace. */
+export interface ApiSource {
+  /** Returns the configuration with its warnings. */
+  readonly convert: () => Promise<ConvertedRows>
+  /** Returns how many tokens of applications it has copied. */
+  readonly copyTokens: (rows: StoreTransaction) => Promise<number>
+}
+
+interface ConvertedRows {
+  readonly rows: StoredRows
+  readonly notes: readonly ReportedError[]
+}
+
+/** For each statement. The commit of 20,000 rows takes about 2.5 s of computing. */
+const statementLimitMs = 20_000
+
+export interface Applied {
+  readonly report: ConfigurationReport
+  /** Undefined if nothing was written. */
+  readonly written?: WriteResult
+}
+
+export interface ConvertedFile {
+  readonly config: string
+  readonly notes: readonly ReportedError[]
+}
+
+type Stored = Map<string, Row[]>
+
+interface MadePlan extends Plan {
+  readonly position: Position
+  readonly warnings: ReportedError[]
+}
+
+export class GatewayConfiguration {
+  readonly #options: ConfigurationOptions
+
+  constructor(options: ConfigurationOptions) {
+    this.#options = options
+  }
+
+  async export(tags: readonly string[], format: 'kong' | 'deck'): Promise<string> {
+    const { stored } = await this.#read()
+    return exportGateway({ entities: this.#options.model.entities, stored, tags, format })
+  }
+
+  async exportApis(): Promise<ConvertedFile> {
+    const { rows: stored = new Map(), notes = [] } = (await this.#options.apis?.convert()) ?? {}
+    const { entities } = this.#options.model
+    // Hashes of passwords can depend on the ids, and services know callers by them.
+    const options = { tags: [], format: 'kong', keepsConsumers: true } as const
+    return { config: exportGateway({ entities, stored, ...options }), notes }
+  }
+
+  async plan(request: ConfigurationRequest): Promise<ConfigurationReport> {
+    const made = await this.#plan(request)
+    return Array.isArray(made) ? refusal(made) : this.#report(made)
+  }
+
+  /** @param files  only for `start --apply`, which keeps a record of what it created */
+  async apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<Applied> {
+    const made = await this.#plan(request, files?.before.created)
+    if (Array.isArray(made)) return { report: refusal(made) }
+    const writes = writesOf(made)
+    const changes = writes.map(({ kind, before, after }): RowChange => {
+      return { entity: tableOf(kind), before, after }
+    })
+    const since = request.planned_at ?? made.position
+    const { store, apis } = this.#options
+    // Not after the commit: the nodes need the processor then, and other writes wait for them.
+    const planned = this.#report(made)
+    let tokens = 0
+    try {
+      const written = await store.write(
+        actor,
+        async (rows) => {
+          if (files && (changes.length > 0 || files.before.digest !== files.digest))
+            await replaceAppliedFile(rows, files, made.created)
+          if (changes.length > 0) await rows.writeAll(changes, since)
+          if (request.api_tokens && apis) tokens = await apis.copyTokens(rows)
+        },
+        { timeoutMs: statementLimitMs },
+      )
+      const outcome = changes.length + tokens > 0 ? 'saved' : 'unchanged'
+      // There can be millions of tokens, and a plan does not need them.
+      return {
+        report: { ...planned, outcome, position: written.stamp.position },
+        written: { ...written, rows: [] },
+      }
+    } catch (error) {
+      const reason = this.#explain(error, writes)
+      if (reason) return { report: refusal([reason]) }
+      if (codeOf(error) !== 'outcome-unknown') throw error
+      const message = 'the datastore went away during the commit'
+      const unknown = errorOf({
+        code: 'outcome-unknown',
+        message,
+        hint: 'apply it again: that writes only what is missing',
+      })
+      return { report: { ...planned, outcome: 'unknown', position: null, errors: [unknown] } }
+    }
+  }
+
+  /** @returns  errors if the files cannot be applied */
+  async #plan(
+    request: ConfigurationRequest,
+    created?: readonly string[],
+  ): Promise<MadePlan | ReportedError[]> {
+    const { model, clock, random } = this.#options
+    const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
+    const { environment, env, skip_unknown: skipsUnknown } = request
+    const read = await readGateway(files, { model, environment, fillsAll: env }).catch((error) => {
+      if (error instanceof FileInvalid) return { entries: [], errors: [error], warnings: [], omissions: [] }
+      throw error
+    })
+    const { entries } = read
+    const isSkipped = (error: FileFault) => skipsUnknown && error instanceof NotSupported
+    const errors = read.errors.filter((error) => !isSkipped(error))
+    if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
+    // The datastore answers the others below.
+    const found = read.warnings.filter((warning) => !(warning instanceof NotInFile))
+    const [first] = files
+    if (entries.length === 0) {
+      const message = 'there are no entities in what was read, so nothing was deleted either'
+      return [errorOf({ code: 'file-invalid', message, file: first?.name ?? null })]
+    }
+
+    const selections = new Set(entries.map(({ header }) => [...header.tags].sort().join()))
+    if (selections.size > 1) {
+      const message = 'files with different select_tags cannot be applied at once'
+      return [errorOf({ code: 'file-invalid', message, hint: 'apply one after the other' })]
+    }
+
+    const unstorable = entries.find(({ fields }) => !isStorableValue(fields))
+    if (unstorable) {
+      const message = 'a text holds a character that cannot be stored: NUL or half a surrogate pair'
+      return [errorOf(conflictFault({ entry: unstorable, message }, '').toJSON())]
+    }
+
+    const { stored, position } = await this.#read()
+    const tags = [...new Set([...request.tags, ...entries.flatMap(({ header }) => header.tags)])]
+    const scope = { prune: request.prune, tags, created }
+    const startMs = clock.monotonic()
+    const compared = await hashSecrets(entries, stored, model.secrets)
+    const seconds = Math.round((clock.monotonic() - startMs) / 1000)
+    const plan = planChanges({ entities: model.entities, entries, stored, scope, nowMs: clock.now(), random })
+    const conflicts = plan.conflicts.map((conflict) => conflictFault(conflict, first?.name ?? ''))
+    if (conflicts.length > 0) return conflicts.map((fault) => errorOf(fault.toJSON()))
+    const slow = errorOf({
+      code: 'secrets-hashed',
+      message: `it takes ${seconds} s to compare or hash ${compared} passwords`,
+      hint: 'an exported file has their hashes, which takes less',
+    })
+    const warnings = [...describeOmissions(read.omissions, plan), ...found]
+    const told = warnings.map((fault) => errorOf(fault.toJSON()))
+    return { ...plan, position, warnings: seconds > 0 ? [...told, slow] : told }
+  }
+
+  /** All rows of the model, from one snapshot. */
+  async #read(): Promise<{ readonly stored: Stored; readonly position: Position }> {
+    const stored: Stored = new Map(Object.keys(configuredTables).map((kind) => [kind, []]))
+    const lists = new Map(
+      Object.entries(configuredTables).map(([kind, { name }]) => [name, stored.get(kind)]),
+    )
+    const tables = Object.values(configuredTables).map((table): StoredEntity => ({ ...table, whole: true }))
+    const { stamp } = await this.#options.store.scan(tables, ({ name }, rows) => {
+      lists.get(name)?.push(...rows)
+    })
+    return { stored, position: stamp.position }
+  }
+
+  #report(plan: MadePlan): ConfigurationReport {
+    const { entities } = this.#options.model
+    const count = (action: string) => plan.changes.filter((change) => change.action === action).length
+    return {
+      ...{ outcome: 'planned', position: plan.position, applied: null, nodes: null, lagging: [] },
+      ...{ create: count('create'), update: count('update'), delete: count('delete'), keep: plan.kept },
+      changes: plan.changes.flatMap((change) => {
+        const entity = entities.get(change.kind)
+        return entity ? [reportChange(change, entity, plan.nameOf)] : []
+      }),
+      errors: [],
+      warnings: plan.warnings,
+    }
+  }
+
+  /** Why the transaction was refused: others have written since the plan was made. */
+  #explain(error: unknown, writes: readonly Change[]): ReportedError | undefined {
+    const hint = 'run the command again for a new plan'
+    const code = 'rows-changed'
+    if (error instanceof RowsChanged) {
+      const { event } = error
+      if (!event) return errorOf({ code, message: 'the plan is too old to be compared', hint })
+      const kind = String(event.entity).replace('gateway_', '')
+      const entity = this.#options.model.entities.get(kind)
+      const fields = (event.new ?? event.old ?? {}) as JsonObject
+      const label = entity ? labelOf({ entity, fields, references: new Map() }) : kind
+      const verb = { create: 'created', delete: 'deleted' }[String(event.operation)] ?? 'changed'
+      const at = new Date(Number(event.at)).toISOString()
+      const message = `the plan is out of date: ${event.actor ?? 'someone'} ${verb} ${label} at ${at}`
+      return errorOf({ code, message, hint, entity: label })
+    }
+    if (error instanceof StillReferenced)
+      return errorOf({ code, message: `the plan is out of date: ${error.message}`, hint })
+    if (!(error instanceof AlreadyExists || error instanceof DoesNotExist)) return undefined
+    const values = error instanceof AlreadyExists ? error.values : { [error.attribute]: error.value }
+    const { table } = (error.cause as { cause?: { table?: string } }).cause ?? {}
+    const entry = writes.find(
+      ({ kind, after }) =>
+        tableOf(kind).name === table &&
+        Object.entries(values).every(([name, value]) => (after?.[name] ?? null) === value),
+    )?.entry
+    const [field, ...others] = Object.keys(values)
+    const message = `the plan is out of date: ${error.message}`
+    const conflict = { message, ...(entry && { entry }), ...(field && others.length === 0 && { field }) }
+    return errorOf({ ...conflictFault(conflict, '').toJSON(), code, hint })
+  }
+}
+
+function isStorableValue(value: Json): boolean {
+  if (typeof value === 'string') return isStorable(value)
+  if (typeof value !== 'object' || value === null) return true
+  if (!isObject(value)) return (value as readonly Json[]).every(isStorableValue)
+  for (const name in value) if (!isStorable(name) || !isStorableValue(value[name] as Json)) return false
+  return true
+}
+
+export function refusal(errors: readonly ReportedError[]): ConfigurationReport {
+  const counts = { create: 0, update: 0, delete: 0, keep: 0 }
+  const nodes = { position: null, applied: null, nodes: null, lagging: [] }
+  return { outcome: 'refused', ...nodes, ...counts, changes: [], errors: [...errors], warnings: [] }
+}
+
+function errorOf(given: Partial<ReportedError> & Pick<ReportedError, 'code' | 'message'>): ReportedError {
+  return { hint: null, file: null, line: null, entity: null, field: null, ...given }
+}

@@ -1,0 +1,115 @@
+// Reads the files that describe a gateway, in the dialects of Kong and decK. Nothing here asks a datastore.
+import { nextTurn } from '../base/event-loop.ts'
+import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import type { GatewayModel } from '../model/model.ts'
+import { Completion } from './completion.ts'
+import { findDuplicates } from './duplicates.ts'
+import { EntryCollector, otherKinds } from './entries.ts'
+import type { Entry, Omission } from './entry.ts'
+import { checkEqualRoutes } from './equal-routes.ts'
+import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
+import { headerFields, readHeader } from './header.ts'
+import { kinds } from './matching.ts'
+import { refuseOmissions } from './omissions.ts'
+import { checkPathPatterns } from './path-patterns.ts'
+import { type Environment, Placeholders } from './placeholders.ts'
+import { type Member, membersOf, merge } from './places.ts'
+import { Report } from './report.ts'
+import { checkStandIns } from './stand-ins.ts'
+import { checkUpstreamHosts } from './upstream-hosts.ts'
+import { type InputFile, readValues } from './values.ts'
+
+/** Takes about 20 ms. A node has other things to do meanwhile. */
+const entriesAtOnce = 200
+
+export interface ReadOptions {
+  readonly model: GatewayModel
+  readonly environment: Environment
+  /** Whether `$X` and `${X}` are filled from the environment, besides decK's `${{ env "DECK_X" }}`. */
+  readonly fillsAll?: boolean
+}
+
+export interface GatewayFiles {
+  /** All are complete if there are no errors. */
+  readonly entries: readonly Entry[]
+  readonly errors: readonly FileFault[]
+  /** Among them references that the datastore has to answer. */
+  readonly warnings: readonly FileFault[]
+  /** What the errors with the code `not-supported` are about, each use on its own. */
+  readonly omissions: readonly Omission[]
+}
+
+/** @param files  several are one gateway */
+export async function readGateway(
+  files: readonly InputFile[],
+  { model, environment, fillsAll = false }: ReadOptions,
+): Promise<GatewayFiles> {
+  const report = new Report()
+  const placeholders = new Placeholders(environment, fillsAll)
+  const allKinds = [...kinds, ...otherKinds]
+  const roots = files.flatMap((file) => readRoot(file, allKinds, placeholders, report))
+
+  const collector = new EntryCollector(model, report)
+  const shared = roots.reduce<JsonObject>((all, { value }) => merge(all, value as JsonObject, true), {})
+  for (const root of roots) {
+    const value = merge(root.value as JsonObject, shared, true)
+    const header = readHeader({ ...root, value }, allKinds, report)
+    for (const [name, list] of membersOf(root.value))
+      if (allKinds.includes(name as string)) collector.add(name as string, list, header)
+  }
+
+  const { entries, omissions } = collector
+  const completion = new Completion(model, report, entries)
+  for (const [number, entry] of entries.entries()) {
+    if (number % entriesAtOnce === entriesAtOnce - 1) await nextTurn()
+    await completion.complete(entry)
+  }
+  findDuplicates(entries, report)
+  checkUpstreamHosts(entries, report)
+  checkPathPatterns(entries, report)
+  checkEqualRoutes(entries, report)
+  checkStandIns(entries, report)
+  for (const fault of refuseOmissions(omissions)) report.addFault(fault)
+  const { faults } = report
+  return {
+    entries,
+    omissions,
+    errors: faults.filter((fault) => !(fault instanceof FileWarning)),
+    warnings: faults.filter((fault) => fault instanceof FileWarning),
+  }
+}
+
+/** @returns  nothing for a file that is not about a gateway */
+function readRoot(
+  file: InputFile,
+  kinds: readonly string[],
+  placeholders: Placeholders,
+  report: Report,
+): Member[] {
+  try {
+    const root = readValues(file, placeholders, report)
+    const purpose = otherPurpose(root.value, kinds)
+    if (purpose === undefined) return [root]
+    const hint = purpose === settings ? `to check these: troop check -c ${file.name}` : undefined
+    throw new FileInvalid(`${file.name} ${purpose}`, { file: file.name }, hint)
+  } catch (error) {
+    if (!(error instanceof FileInvalid)) throw error
+    report.addFault(error)
+    return []
+  }
+}
+
+const settings = 'holds the settings of a node, not services and routes'
+const settingNames =
+  /_listen(_ssl)?$|^(nginx|postgres|database|cassandra|cluster|workers|working_dir|custom_plugins)$/
+
+/** Says what a file is instead: others are called kong.yml as well. */
+function otherPurpose(root: Json, kinds: readonly string[]): string | undefined {
+  if (root === null) return 'is empty'
+  if (!isObject(root)) return 'must have names at its top, such as "services:"'
+  const names = Object.keys(root)
+  if (names.some((name) => name in headerFields || kinds.includes(name))) return undefined
+  if (names.includes('apiVersion')) return 'holds manifests for Kubernetes, not services and routes'
+  if (names.some((name) => settingNames.test(name))) return settings
+  return `has ${names.slice(0, 3).join(', ')} at its top, and no services, routes or the like`
+}

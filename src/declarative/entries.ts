@@ -1,0 +1,102 @@
+// Makes one list of what stands in lists of files and of entities. From here on there is one form, whatever the dialect.
+
+import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { misspelt } from '../base/text.ts'
+import { Fault } from '../model/fault.ts'
+import type { GatewayModel } from '../model/model.ts'
+import type { Entity } from '../model/schema.ts'
+import type { Entry, Omission } from './entry.ts'
+import type { Header } from './header.ts'
+import { kinds } from './matching.ts'
+import { type Member, mapOf, membersOf, merge } from './places.ts'
+import type { Report } from './report.ts'
+import { entitiesMax } from './values.ts'
+
+/** Entities of Kong and decK that the model lacks, or that plugins make. */
+export const otherKinds: readonly string[] = [
+  ...['oauth2_tokens', 'oauth2_authorization_codes', 'sessions'],
+  ...['mtls_auth_credentials', 'filter_chains', 'groups', 'consumer_groups', 'partials', 'licenses'],
+  ...['rbac_roles', 'workspaces'],
+]
+
+/** For people, for `#withDefaults`, and for Kong 1. */
+const remarks = ['_comment', '_ignore', '_config', 'run_on']
+
+export class EntryCollector {
+  readonly entries: Entry[] = []
+  readonly omissions: Omission[] = []
+  readonly #report: Report
+  readonly #entities: ReadonlyMap<string, Entity>
+  /** For each entity those that can stand in it, with the field that refers to it. */
+  readonly #children: ReadonlyMap<string, ReadonlyMap<string, string>>
+
+  constructor(model: GatewayModel, report: Report) {
+    this.#report = report
+    this.#entities = new Map([...model.entities].filter(([kind]) => kinds.includes(kind)))
+    this.#children = childrenOf(this.#entities)
+  }
+
+  add(kind: string, list: Member, header: Header, parent?: readonly [field: string, parent: Entry]): void {
+    const entity = this.#entities.get(kind)
+    if (!entity) this.omissions.push({ group: 'lists', name: kind, source: list, parent: parent?.[1] })
+    else if (list.value !== null && !Array.isArray(list.value))
+      this.#report.add(list, `${kind} must be a list`, 'begin each entity with -')
+    if (!entity || !Array.isArray(list.value)) return
+    for (const item of membersOf(list.value).values()) {
+      if (isObject(item.value)) this.#addEntry(entity, item, header, parent)
+      else this.#report.add(item, `each of the ${kind} must have fields, such as "${entity.key ?? 'id'}: …"`)
+    }
+  }
+
+  #addEntry(
+    entity: Entity,
+    item: Member,
+    header: Header,
+    parent?: readonly [field: string, parent: Entry],
+  ): void {
+    // One more than can be: the others are not looked at.
+    if (this.entries.length > entitiesMax) return
+    if (this.entries.length === entitiesMax) this.#report.add(item, `more than ${entitiesMax} entities`)
+    const source = { ...item, value: this.#withDefaults(entity.name, item.value as JsonObject, header) }
+    const { name } = source.value
+    const isNamed = entity.variants?.by === 'name' && typeof name === 'string'
+    if (isNamed && entity.variants?.shapeOf(name) instanceof Fault) {
+      const meant = misspelt(name, entity.variants.names ?? [])
+      const member = membersOf(source.value).get('name') ?? source
+      const group = entity.name as 'plugins' | 'vaults'
+      // An error that cannot be skipped: a route must not lose its authentication by a typing mistake.
+      if (meant) this.#report.add(member, `no plugin is called ${name}`, `did you mean ${meant}?`)
+      else this.omissions.push({ group, name, source, parent: parent?.[1] })
+      return
+    }
+    const entry: Entry = { entity, fields: {}, references: new Map(parent && [parent]), source, header }
+    this.entries.push(entry)
+    const fields: [string, Json][] = []
+    for (const [name, member] of membersOf(source.value)) {
+      const field = this.#children.get(entity.name)?.get(name as string)
+      if (field !== undefined) this.add(name as string, member, header, [field, entry])
+      else if (otherKinds.includes(name as string) && !Object.hasOwn(entity.fields, name))
+        this.omissions.push({ group: 'lists', name: name as string, source: member, parent: entry })
+      else if (!remarks.includes(name as string)) fields.push([name as string, member.value])
+    }
+    entry.fields = Object.fromEntries(fields)
+  }
+
+  /** decK's way to share fields: `_info.defaults` by kind, and `_plugin_configs` by name. */
+  #withDefaults(kind: string, own: JsonObject, { defaults, pluginConfigs }: Header): JsonObject {
+    const name = membersOf(own).get('_config')
+    const config = name && membersOf(pluginConfigs).get(name.value as string)
+    if (name && !config) this.#report.add(name, `_plugin_configs does not have ${name.value}`)
+    const shared = config && mapOf(new Map([['config', config]]))
+    const usual = defaults[kind.replace(/s$/, '')]
+    return [shared, usual].filter(isObject).reduce((all, base) => merge(all, base, true), own)
+  }
+}
+
+function childrenOf(entities: ReadonlyMap<string, Entity>): Map<string, Map<string, string>> {
+  const children = new Map([...entities.keys()].map((kind) => [kind, new Map<string, string>()]))
+  for (const { name, fields } of entities.values())
+    for (const [field, { reference }] of Object.entries(fields))
+      if (reference !== undefined) children.get(reference)?.set(name, field)
+  return children
+}

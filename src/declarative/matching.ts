@@ -1,0 +1,257 @@
+// Finds the stored row of each entry of a file, and the id that the entry will have. Kind by kind, parents first, since
+// a child is recognised by its parent's stored id:
+//
+// 1. by the id that the file gives. So two entries can exchange their names.
+// 2. by what is unique: for a plugin its name and what it is for, then the instance name.
+// 3. Entries without a name get an id derived from their fields, and are found by it the next time.
+//
+// An id in the file wins over the stored one, since configurations of plugins may refer to it.
+import type { Json, JsonObject, Row } from '../base/json.ts'
+import type { Entity } from '../model/schema.ts'
+import { configuredTables } from '../model/stored.ts'
+import { canonicalText } from './comparison.ts'
+import { deriveId } from './entity-ids.ts'
+import type { Entry, Outside } from './entry.ts'
+
+/** By the entity's name. Rows as Postgres has them, a reference being an id. */
+export type StoredRows = ReadonlyMap<string, readonly Row[]>
+
+export interface Match {
+  /** Undefined for a new entity. */
+  readonly stored: Row | undefined
+  /** Differs from the stored one if the file gives another. */
+  readonly id: string
+}
+
+/** In the order that references need. */
+export const kinds = Object.keys(configuredTables)
+
+/** What tells entries without a unique value apart. Equal ones are counted. */
+const describingFields: Readonly<Record<string, readonly string[]>> = {
+  routes: ['service', 'protocols', 'methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations'],
+  certificates: ['cert'],
+  ca_certificates: ['cert_digest'],
+  keyauth_credentials: ['consumer'],
+  jwt_secrets: ['consumer'],
+  oauth2_credentials: ['consumer'],
+}
+
+/** Their key can change or be generated, so no id is derived from it. */
+const withoutName = ['keyauth_credentials', 'jwt_secrets', 'oauth2_credentials']
+
+/** What ids are derived from that a name alone does not tell apart. */
+const identifyingFields: Readonly<Record<string, readonly string[]>> = {
+  plugins: ['name', 'route', 'service', 'consumer'],
+  acls: ['consumer', 'group'],
+  targets: ['upstream', 'target'],
+  keys: ['kid', 'set'],
+  vaults: ['prefix'],
+  basicauth_credentials: ['username'],
+  hmacauth_credentials: ['username'],
+}
+
+/** Gives a row to an entry, unless either has another one. */
+type Take = (entry: Entry, row: Row | undefined) => void
+
+export class Matching {
+  readonly #entities: ReadonlyMap<string, Entity>
+  readonly #stored: StoredRows
+  readonly #matches = new Map<Entry, Match>()
+  /** New ids of stored rows, by kind and old id. */
+  readonly #movedIds = new Map<string, string>()
+  readonly #indexes = new Map<string, ReadonlyMap<Json | undefined, Row>>()
+
+  constructor(entities: ReadonlyMap<string, Entity>, entries: readonly Entry[], stored: StoredRows) {
+    this.#entities = entities
+    this.#stored = stored
+    const byKind = Map.groupBy(entries, ({ entity }) => entity.name)
+    const snis = byKind.get('snis') ?? []
+    for (const kind of kinds) this.#matchKind(kind, byKind.get(kind) ?? [], snis)
+  }
+
+  of(entry: Entry): Match {
+    return this.#matches.get(entry) as Match
+  }
+
+  get hasMovedIds(): boolean {
+    return this.#movedIds.size > 0
+  }
+
+  /** The id that a stored row will have. */
+  finalId(kind: string, storedId: string): string {
+    return this.#movedIds.get(`${kind} ${storedId}`) ?? storedId
+  }
+
+  /** Returns the id that the referenced entity will have; undefined without a reference. */
+  referenceOf(entry: Entry, field: string): string | undefined {
+    const storedId = this.#storedReference(entry, field)
+    return storedId && this.finalId(entry.entity.fields[field]?.reference as string, storedId)
+  }
+
+  #matchKind(kind: string, entries: readonly Entry[], snis: readonly Entry[]): void {
+    const free = new Map((this.#stored.get(kind) ?? []).map((row) => [row.id as string, row]))
+    const found = new Map<Entry, Row>()
+    const take = (entry: Entry, row: Row | undefined) => {
+      if (row && !found.has(entry) && free.delete(row.id as string)) found.set(entry, row)
+    }
+    for (const entry of entries) take(entry, free.get(entry.fields.id as string))
+    for (const fields of uniqueKeys(this.#entity(kind))) {
+      if (free.size === 0) break
+      const rows = new Map(free.values().map((row) => [keyOf(fields.map((field) => row[field])), row]))
+      for (const entry of entries) {
+        const key = keyOf(fields.map((field) => this.#valueOf(entry, field)))
+        if (key !== undefined) take(entry, rows.get(key))
+      }
+    }
+    const derived = this.#deriveIds(entries, found)
+    if (kind === 'certificates') this.#matchCertificates(entries, snis, derived, free, take)
+    this.#chooseIds(kind, entries, derived, free, found)
+  }
+
+  /** By their text, and renewed ones by the server names that they are for. */
+  #matchCertificates(
+    entries: readonly Entry[],
+    snis: readonly Entry[],
+    derived: ReadonlyMap<Entry, string>,
+    free: ReadonlyMap<string, Row>,
+    take: Take,
+  ): void {
+    const served = new Map(
+      (this.#stored.get('snis') ?? []).map((sni) => [sni.name, sni.certificate as string]),
+    )
+    const named = snis.flatMap(({ fields, references }) => {
+      const row = free.get(served.get(fields.name as string) ?? '')
+      const certificate = references.get('certificate')
+      return row && certificate && 'entity' in certificate ? [[certificate, row] as const] : []
+    })
+    const isSame = (entry: Entry, row: Row | undefined) => row?.cert === entry.fields.cert
+    // The same certificate may be stored several times.
+    for (const [entry, row] of named) if (isSame(entry, row)) take(entry, row)
+    for (const entry of entries) {
+      const row = free.get(derived.get(entry) ?? '')
+      if (isSame(entry, row)) take(entry, row)
+    }
+    const rows = Map.groupBy([...free.values()].sort(byId), ({ cert }) => cert)
+    for (const entry of entries)
+      take(
+        entry,
+        rows.get(entry.fields.cert as string)?.find(({ id }) => free.has(id as string)),
+      )
+    for (const [entry, row] of named) take(entry, row)
+  }
+
+  /** For entries without an id in the file or a stored row. Another one may have the derived id. */
+  #deriveIds(entries: readonly Entry[], found: ReadonlyMap<Entry, Row>): ReadonlyMap<Entry, string> {
+    const counts = new Map<string, number>()
+    const derived = entries.flatMap((entry) => {
+      if (entry.fields.id) return []
+      const name = this.#nameOf(entry)
+      if (name !== undefined)
+        return found.has(entry) ? [] : [[entry, deriveId(entry.entity.name, name)] as const]
+      const text = this.#describe(entry)
+      const count = counts.get(text) ?? 0
+      counts.set(text, count + 1)
+      return [[entry, deriveId(entry.entity.name, `${text}:${count}`)] as const]
+    })
+    return new Map(derived)
+  }
+
+  #chooseIds(
+    kind: string,
+    entries: readonly Entry[],
+    derived: ReadonlyMap<Entry, string>,
+    free: ReadonlyMap<string, Row>,
+    found: ReadonlyMap<Entry, Row>,
+  ): void {
+    const idOf = (entry: Entry) => (entry.fields.id ?? found.get(entry)?.id) as string | undefined
+    const taken = new Set(entries.map(idOf))
+    const stored = new Set((this.#stored.get(kind) ?? []).map(({ id }) => id))
+    for (const entry of entries) {
+      let id = idOf(entry)
+      if (id !== undefined) {
+        this.#set(entry, found.get(entry), id)
+        continue
+      }
+      id = derived.get(entry) as string
+      const isOwn = this.#nameOf(entry) === undefined
+      while (taken.has(id) || (stored.has(id) && !(isOwn && free.has(id)))) id = deriveId(kind, id)
+      taken.add(id)
+      this.#set(entry, free.get(id), id)
+    }
+  }
+
+  #set(entry: Entry, stored: Row | undefined, id: string): void {
+    this.#matches.set(entry, { stored, id })
+    if (stored && stored.id !== id) this.#movedIds.set(`${entry.entity.name} ${stored.id}`, id)
+  }
+
+  /** What Kong derives the id from; undefined for an entity that it gives a random one. */
+  #nameOf(entry: Entry): string | undefined {
+    const { entity, fields, source } = entry
+    const kind = entity.name
+    const written = (field: string) => {
+      const text = (source.value as JsonObject)[field]
+      return typeof text === 'string' ? text : (this.referenceOf(entry, field) ?? fields[field] ?? '')
+    }
+    const identifying = identifyingFields[kind]
+    if (identifying) return [kind, '*', ...identifying.map(written)].join(':')
+    if (withoutName.includes(kind)) return undefined
+    return entity.key === undefined ? undefined : ((fields[entity.key] ?? undefined) as string | undefined)
+  }
+
+  #describe(entry: Entry): string {
+    const { entity, fields } = entry
+    const values = (describingFields[entity.name] ?? []).map((field) =>
+      canonicalText(entity.fields[field], this.referenceOf(entry, field) ?? fields[field]),
+    )
+    // A key that is generated must not take the place of one that was given.
+    return `${fields[entity.key ?? 'key'] ? 'given:' : ''}${values.join()}`
+  }
+
+  /** As the datastore has it now. */
+  #valueOf(entry: Entry, field: string): Json | undefined {
+    return entry.entity.fields[field]?.type === 'foreign'
+      ? this.#storedReference(entry, field)
+      : entry.fields[field]
+  }
+
+  /** The stored id of the other entity; its new one if it is not stored yet. */
+  #storedReference(entry: Entry, field: string): string | undefined {
+    const other = entry.references.get(field)
+    if (other === undefined) return undefined
+    if ('entity' in other) {
+      const { stored, id } = this.of(other)
+      return (stored?.id as string | undefined) ?? id
+    }
+    return this.#index(other).get(other.value)?.id as string | undefined
+  }
+
+  /** The stored rows by the field that a reference names. */
+  #index({ kind, by }: Outside): ReadonlyMap<Json | undefined, Row> {
+    const name = `${kind} ${by}`
+    const known = this.#indexes.get(name)
+    if (known) return known
+    const index = new Map((this.#stored.get(kind) ?? []).map((row) => [row[by], row] as const))
+    this.#indexes.set(name, index)
+    return index
+  }
+
+  #entity(kind: string): Entity {
+    return this.#entities.get(kind) as Entity
+  }
+}
+
+/** Groups of fields whose values no two rows share, besides the id. */
+export function uniqueKeys({ fields, uniqueTogether = [] }: Entity): readonly (readonly string[])[] {
+  const alone = Object.keys(fields).filter((field) => fields[field]?.unique)
+  return [...uniqueTogether, ...alone.map((field) => [field])]
+}
+
+/** @returns  undefined for an unset value, which is not unique; only plugins have unset ones beside a name */
+export function keyOf(values: readonly (Json | undefined)[]): string | undefined {
+  return values.length === 1 && values[0] == null ? undefined : JSON.stringify(values)
+}
+
+function byId(a: Row, b: Row): number {
+  return (a.id as string) < (b.id as string) ? -1 : 1
+}

@@ -1,0 +1,37 @@
+import {
+  dependsOnConsumer,
+  hashPassword,
+  isDigest,
+  isHashed,
+  isOldHash,
+  isOldPassword,
+  isPassword,
+} from '../../tables/password-hash.ts'
+import { credential, required, text } from '../fields.ts'
+import type { Entity } from '../schema.ts'
+
+/** User names and passwords by which the basic-auth plugin knows consumers. */
+export const basicauthCredentials: Entity = {
+  name: 'basicauth_credentials',
+  key: 'username',
+  paths: { all: 'basic-auths', owned: 'basic-auth' },
+  lookups: ['username', 'id'],
+  hashed: {
+    name: 'password',
+    isUsed: () => true,
+    isHash: isHashed,
+    isForeignHash: isOldHash,
+    hash: hashPassword,
+    async isSecretOf({ password, consumer }, text, isHash) {
+      const stored = password as string
+      if (isHash) return text === stored || (await isDigest(text, stored))
+      return isOldPassword(text, stored, consumer as string) || isPassword(text, stored, consumer as string)
+    },
+    dependsOnConsumer,
+  },
+  fields: {
+    ...credential,
+    username: text({ ...required, unique: true }),
+    password: text({ ...required, encrypted: true }),
+  },
+}

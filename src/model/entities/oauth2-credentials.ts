@@ -1,0 +1,47 @@
+import type { JsonObject } from '../../base/json.ts'
+import { hashSecret, isSecret, isSecretHash } from '../../tables/secret-hash.ts'
+import { Fault, RecordFaults } from '../fault.ts'
+import { credential, flag, list, required, text } from '../fields.ts'
+import { redirectUri } from '../formats.ts'
+import type { Entity } from '../schema.ts'
+
+/** Applications of consumers that get tokens from the oauth2 plugin. */
+export const oauth2Credentials: Entity = {
+  name: 'oauth2_credentials',
+  key: 'client_id',
+  paths: { all: 'oauth2', owned: 'oauth2' },
+  // Tokens refer to the id.
+  lookups: ['client_id', 'id'],
+  hashed: {
+    name: 'client_secret',
+    isUsed: ({ hash_secret }) => hash_secret === true || hash_secret === 'true',
+    isHash: isSecretHash,
+    hash: hashSecret,
+    isSecretOf: async ({ client_secret: stored }, secret) =>
+      secret === stored || (typeof stored === 'string' && isSecret(secret, stored)),
+  },
+  fields: {
+    ...credential,
+    name: text(required),
+    client_id: text({ auto: true, required: false, unique: true }),
+    client_secret: text({ auto: true, required: false, encrypted: true }),
+    hash_secret: flag(false),
+    client_type: text({ ...required, default: 'confidential', one_of: ['confidential', 'public'] }),
+    redirect_uris: list(text({ format: redirectUri }), { required: false }),
+  },
+  checkOthers: async (given) => checkSecret(given),
+}
+
+/** A generated secret that is stored as a hash could never be used. */
+function checkSecret({
+  hash_secret,
+  client_secret: secret,
+  client_type,
+}: JsonObject): RecordFaults | undefined {
+  const isLost =
+    hash_secret === true ? secret === undefined && client_type !== 'public' : isSecretHash(secret)
+  if (!isLost) return undefined
+  const faults = new RecordFaults()
+  faults.whole.push(new Fault('all-or-none', ['hash_secret', 'client_secret']))
+  return faults
+}

@@ -1,0 +1,76 @@
+// Finds secrets that are placeholders which nobody has filled, such as `${KEY}`. Whoever guesses such a text gets in.
+import { isObject, type Row } from '../base/json.ts'
+import { RecordFaults } from './fault.ts'
+import { chooseShape } from './model.ts'
+import type { Entity, Fields } from './schema.ts'
+import { needsSecret } from './unusable-secrets.ts'
+
+export interface PlaceholderSecret {
+  /** For example `['key']` or `['config', 'secret']`. */
+  readonly path: readonly string[]
+  readonly text: string
+  /** False if it may be a real password. */
+  readonly isCertain: boolean
+}
+
+/** Nobody chooses these as a secret: `${KEY}`, `${key:-none}`, `$(KEY)`, `{{ key }}` and `${{ env "KEY" }}`. */
+const certain: readonly RegExp[] = [
+  /^\$\{[A-Za-z_][\w.]*(?:[:?-][^}]*)?\}$/,
+  /^\$\([A-Z_]\w*\)$/,
+  /^\$?\{\{.*\}\}$/,
+]
+
+/** Each of them contains one of these. */
+export const placeholderStarts = ['${', '$(', '{{']
+
+/** These are narrow, since passwords such as `pa$$word`, `$ecret` and `a${b}c` are what they seem. */
+const likely: readonly RegExp[] = [
+  /^\$[A-Z_][A-Z\d_]*$/,
+  /^\$[a-z]+(?:_[a-z\d]+)+$/,
+  /^\$\{[A-Za-z_][^}]*\}$/,
+  /\$\{[A-Z_][A-Z\d_]+\}/,
+  /\{\{ [^{}]+ \}\}/,
+]
+
+/** Whoever knows these secrets gets past the plugin. Those of other plugins are for servers that Troop calls. */
+const admittingPlugins: readonly unknown[] = ['session', 'oauth2', 'standard-webhooks']
+
+/** @param row  with its defaults */
+export function findPlaceholderSecrets(entity: Entity, row: Row): PlaceholderSecret[] {
+  if (!admits(entity, row)) return []
+  const shape = chooseShape(entity, row, undefined)
+  return shape instanceof RecordFaults ? [] : findInRecord(shape.fields, row, [], entity.secrets)
+}
+
+function findInRecord(
+  fields: Fields,
+  record: Row,
+  outer: readonly string[],
+  secrets: readonly string[] = [],
+): PlaceholderSecret[] {
+  return Object.entries(fields).flatMap(([name, field]) => {
+    const [value, path] = [record[name], [...outer, name]]
+    if (field.fields && isObject(value)) return findInRecord(field.fields, value, path)
+    const isSecret = field.encrypted ?? secrets.includes(name)
+    if (!isSecret || typeof value !== 'string' || !looksLikePlaceholder(value)) return []
+    return [{ path, text: value, isCertain: isPlaceholder(value) }]
+  })
+}
+
+/** Whether the secrets of a row let callers in. */
+export function admits(entity: Entity, row: Row): boolean {
+  if (entity.name === 'plugins') return admittingPlugins.includes(row.name)
+  return ('consumer' in entity.fields || entity.name === 'oauth2_tokens') && needsSecret(row)
+}
+
+export function isPlaceholder(text: string): boolean {
+  return matchesAny(certain, text)
+}
+
+export function looksLikePlaceholder(text: string): boolean {
+  return isPlaceholder(text) || matchesAny(likely, text)
+}
+
+function matchesAny(patterns: readonly RegExp[], text: string): boolean {
+  return patterns.some((pattern) => pattern.test(text.trim()))
+}

@@ -1,0 +1,105 @@
+// The rows of Kong 3's entities as Postgres, caches and events have them: flat, a column for each field. A reference is
+// the id of the other row, and a credential that expires has the time when it does.
+import type { Json, Row } from '../base/json.ts'
+import type { Field as Column, Entity as StoredEntity } from '../tables/define.ts'
+import { entitiesWith } from './entities/entities.ts'
+import type { Entity, Field, FieldType } from './schema.ts'
+
+const columnTypes: Readonly<Record<FieldType, Column['type']>> = {
+  string: 'string',
+  integer: 'number',
+  number: 'number',
+  boolean: 'boolean',
+  array: 'array',
+  set: 'array',
+  map: 'table',
+  record: 'table',
+  foreign: 'id',
+}
+
+const entities = entitiesWith([])
+
+/** By the names of the entities, in the order that references need. */
+export const gatewayTables = Object.fromEntries(
+  Object.entries(entities).map(([name, entity]) => [name, storedEntity(entity)]),
+) as Readonly<Record<keyof typeof entities, StoredEntity>>
+
+/** Tables of entities that are configuration, and so can stand in files. */
+export const configuredTables: Readonly<Record<string, StoredEntity>> = Object.fromEntries(
+  Object.entries(gatewayTables).filter(
+    ([name]) => !(entities[name as keyof typeof entities] as Entity).isIssued,
+  ),
+)
+
+export const storedEntities: readonly StoredEntity[] = Object.values(gatewayTables)
+
+export function storedEntity(entity: Entity): StoredEntity {
+  const { key, lookups = [], whole, uniqueTogether, expires, isLogged } = entity
+  const name = tableNameOf(entity.name)
+  const columns = columnsOf(entity).map(
+    ([column, field]) => [column, columnOf(entity, column, field)] as const,
+  )
+  const isUnique = (field: string) => field === 'id' || entity.fields[field]?.unique === true
+  return {
+    name,
+    fields: { ...Object.fromEntries(columns), ...(expires && { expires_at: { type: 'timestamp' } }) },
+    lookups: lookups.map((by) => ({ prefix: `${name}_${by}`, by: [by], many: !isUnique(by) })),
+    ...(whole && { whole }),
+    ...(uniqueTogether?.[0] && { once: uniqueTogether[0] }),
+    ...(key !== undefined && { alias: key }),
+    ...(expires && { expires: 'expires_at' }),
+    ...(isLogged === false && { logged: false }),
+  }
+}
+
+/** @param nowMs  a `ttl` counts from it */
+export function toStored(entity: Entity, row: Row, nowMs: number): Row {
+  const stored: Record<string, Json> = {}
+  for (const [name, { type }] of columnsOf(entity)) {
+    const value = row[name] ?? null
+    stored[name] = type === 'foreign' && value !== null ? ((value as Row).id as string) : value
+  }
+  if (entity.expires) stored.expires_at = row.ttl ? nowMs + Number(row.ttl) * 1000 : null
+  return stored
+}
+
+/** @param nowMs  a `ttl` is what is left then */
+export function fromStored(entity: Entity, stored: Row, nowMs: number): Row {
+  const row: Record<string, Json> = {}
+  for (const [name, { type }] of columnsOf(entity)) {
+    const value = stored[name] ?? null
+    row[name] = type === 'foreign' && value !== null ? { id: value } : value
+  }
+  const { expires_at } = stored
+  if (entity.expires) row.ttl = expires_at ? Math.ceil((Number(expires_at) - nowMs) / 1000) : null
+  return row
+}
+
+function tableNameOf(entity: string): string {
+  return `gateway_${entity}`
+}
+
+function columnsOf({ fields }: Entity): readonly (readonly [name: string, field: Field])[] {
+  return Object.entries(fields).filter(([, { transient }]) => !transient)
+}
+
+function columnOf({ secrets }: Entity, name: string, field: Field): Column {
+  const { type, uuid, unique, reference, required, on_delete, encrypted, abstract } = field
+  return {
+    type: uuid ? 'id' : columnTypes[type],
+    ...(unique && { unique }),
+    ...(reference !== undefined && {
+      references: tableNameOf(reference),
+      // Rows that cannot be without the other one go with it.
+      restricts: !required && on_delete !== 'cascade',
+    }),
+    ...((encrypted || secrets?.includes(name)) && { secret: true }),
+    // Its values may be secrets, so events show their names alone.
+    ...(abstract && { fields: {} }),
+  }
+}
+
+/** @param entity  its name in the model */
+export function tableOf(entity: string): StoredEntity {
+  return gatewayTables[entity as keyof typeof gatewayTables]
+}

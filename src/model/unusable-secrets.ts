@@ -1,0 +1,91 @@
+// Finds stored secrets that let nobody in, because a reference to a vault stands in their place and has no value. Writes
+// refuse most of them, but older versions did not, and only a node knows its variables.
+import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import { isMeantAsReference, takesNoReference } from '../tables/reference-text.ts'
+import { checkConstraints } from './constraints.ts'
+import { sharedSecret } from './fields.ts'
+import { isVaultReference } from './formats.ts'
+import type { VaultValue } from './vault-values.ts'
+
+export interface UnusableSecret {
+  /** For example `secret`, or `redis.password` in a configuration. */
+  readonly field: string
+  /** Continues a sentence that begins with the field. */
+  readonly reason: string
+}
+
+/**
+ * The columns in which a reference can be seen, by the name that the tables of both models have without `gateway_`. A hash
+ * hides it; the plugins refuse its text when a client sends it.
+ */
+export const secretColumns: Readonly<Record<string, readonly string[]>> = {
+  keyauth_credentials: ['key'],
+  hmacauth_credentials: ['secret'],
+  jwt_secrets: ['secret'],
+  oauth2_credentials: ['client_secret'],
+  oauth2_tokens: ['access_token', 'refresh_token'],
+}
+
+const tablesWithVaults = ['gateway_hmacauth_credentials', 'gateway_jwt_secrets']
+
+/**
+ * Says why a stored credential lets nobody in. Returns undefined if its secrets work, and for rows of other tables.
+ *
+ * @param table  as in Postgres, e.g. `gateway_jwt_secrets` or `keyauth_credentials`
+ * @param read   returns what a reference stands for on this node, see `readReference`
+ */
+export function findUnusableCredential(
+  table: string,
+  row: Row,
+  read: (reference: string) => VaultValue,
+): UnusableSecret | undefined {
+  const field = secretColumns[table.replace(/^gateway_/, '')]?.find((name) => isMeantAsReference(row[name]))
+  if (field === undefined || !needsSecret(row)) return undefined
+  const text = row[field] as string
+  if (!tablesWithVaults.includes(table) || !isVaultReference(text)) return { field, reason: takesNoReference }
+  const { variable, value } = read(text)
+  if (value !== undefined && !checkConstraints(sharedSecret, value)) return undefined
+  const source =
+    variable === undefined ? 'a vault that does not exist' : `$${variable}, which has no valid value`
+  return { field, reason: `refers to ${source}` }
+}
+
+/** Public keys of jwt and public clients of oauth2 work without their secret. */
+export function needsSecret({ algorithm = 'HS256', client_type }: Row): boolean {
+  return String(algorithm).startsWith('HS') && client_type !== 'public'
+}
+
+/** What the field tables of both models say about secrets. */
+interface SecretFields {
+  readonly [name: string]: {
+    readonly type: string
+    readonly encrypted?: boolean
+    readonly secret?: boolean
+    readonly fields?: SecretFields
+  }
+}
+
+/**
+ * Says which secret of a plugin's configuration is missing.
+ * @param filled  `stored` with the values of vaults, and null where there is none
+ */
+export function findUnusableSetting(
+  fields: SecretFields,
+  stored: JsonObject,
+  filled: JsonObject,
+): UnusableSecret | undefined {
+  for (const [name, { encrypted, secret, fields: innerFields }] of Object.entries(fields)) {
+    const [written, value] = [stored[name], filled[name]]
+    const reason = encrypted || secret ? whyUnusable(written, value) : undefined
+    if (reason !== undefined) return { field: name, reason }
+    if (!innerFields || !isObject(written) || !isObject(value)) continue
+    const inner = findUnusableSetting(innerFields, written, value)
+    if (inner) return { ...inner, field: `${name}.${inner.field}` }
+  }
+  return undefined
+}
+
+function whyUnusable(written: Json | undefined, value: Json | undefined): string | undefined {
+  if (isMeantAsReference(value)) return takesNoReference
+  return !value && isMeantAsReference(written) ? `has no valid value for ${written}` : undefined
+}

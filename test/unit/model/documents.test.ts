@@ -1,0 +1,101 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import type { Json, JsonObject } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { schemaDocument } from '../../../src/model/document.ts'
+import { Fault } from '../../../src/model/fault.ts'
+import { record, text, when } from '../../../src/model/fields.ts'
+import { LuaPattern } from '../../../src/model/lua-pattern.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import { pluginTypeOf } from '../../../src/plugins/plugin-type.ts'
+import { gatewayPlugins } from '../../../src/plugins/plugins.ts'
+import { requireContract } from '../../support/contract-folder.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
+import { readSchemaDocument } from '../../support/schema-document.ts'
+
+describe('schema documents', () => {
+  it('are the tables without their functions and faults', () => {
+    const pattern = new LuaPattern('^%u+$')
+    const document = schemaDocument({
+      fields: {
+        a: text({ format: () => undefined, match_none: [{ pattern, fault: new Fault('pattern', '') }] }),
+        b: record({ c: text({ default: 'd' }) }, { default: { fields: ['e'] } }),
+      },
+      entity_checks: [when('a', { match: pattern }, 'b', { eq: null })],
+    })
+    expect(document).to.deep.equal({
+      fields: [
+        { a: { type: 'string', match_none: [{ pattern: '^%u+$' }] } },
+        {
+          b: {
+            type: 'record',
+            required: true,
+            fields: [{ c: { type: 'string', default: 'd' } }],
+            default: { fields: ['e'] },
+          },
+        },
+      ],
+      entity_checks: [
+        {
+          conditional: {
+            if_field: 'a',
+            if_match: { match: '^%u+$' },
+            then_field: 'b',
+            then_match: { eq: null },
+          },
+        },
+      ],
+    })
+  })
+
+  it("equal Kong's, apart from the order of fields", function () {
+    const folder = requireContract(this, 'v3/schemas')
+    const read = (path: string) => JSON.parse(readFileSync(join(folder, path), 'utf8')) as JsonObject
+    const plugins = readdirSync(join(folder, 'plugins')).map((file) => ({
+      name: file.replace('.json', ''),
+      ...readSchemaDocument(read(`plugins/${file}`)),
+    }))
+    const model = new GatewayModel({ plugins, clock: new ManualClock(), random: systemRandom })
+    for (const name of model.entities.keys())
+      expect(sortFields(model.entityDocument(name) ?? null), name).to.deep.equal(
+        sortFields(withOwnReferences(name, read(`${name}.json`))),
+      )
+    for (const { name } of plugins)
+      expect(sortFields(model.pluginDocument(name) ?? null), name).to.deep.equal(
+        sortFields(read(`plugins/${name}.json`)),
+      )
+    for (const plugin of gatewayPlugins.filter(({ schema }) => schema))
+      expect(sortFields(schemaDocument(pluginTypeOf(plugin))), plugin.name).to.deep.equal(
+        sortFields(read(`plugins/${plugin.name}.json`)),
+      )
+  })
+
+  for (const plugin of gatewayPlugins)
+    it(`of ${plugin.name} equals Kong's`, function () {
+      const folder = requireContract(this, 'v3/schemas/plugins')
+      const document = JSON.parse(readFileSync(join(folder, `${plugin.name}.json`), 'utf8')) as JsonObject
+      expect(sortFields(schemaDocument(pluginTypeOf(plugin)))).to.deep.equal(sortFields(document))
+    })
+})
+
+function sortFields(value: Json, name = ''): Json {
+  if (Array.isArray(value)) {
+    const members = value.map((member) => sortFields(member))
+    const nameOf = (field: Json) => Object.keys(field as JsonObject)[0] as string
+    return /fields$/.test(name) ? members.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1)) : members
+  }
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([member, inner]) => [member, sortFields(inner, member)]),
+  )
+}
+
+/** Kong 3.9 takes no reference to a vault as the secret of jwt and hmac-auth. */
+function withOwnReferences(entity: string, document: JsonObject): JsonObject {
+  if (entity !== 'jwt_secrets' && entity !== 'hmacauth_credentials') return document
+  const fields = (document.fields as readonly JsonObject[]).map((field) =>
+    field.secret ? { secret: { ...(field.secret as JsonObject), referenceable: true } } : field,
+  )
+  return { ...document, fields }
+}

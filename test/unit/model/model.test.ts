@@ -1,0 +1,438 @@
+import { expect } from 'chai'
+import type { Json, JsonObject, Row } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { checkRecord } from '../../../src/model/check.ts'
+import { caCertificates } from '../../../src/model/entities/ca-certificates.ts'
+import type { PluginType } from '../../../src/model/entities/plugins.ts'
+import { Fault, type RecordFaults } from '../../../src/model/fault.ts'
+import { integer, record, text } from '../../../src/model/fields.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import type { Entity } from '../../../src/model/schema.ts'
+import { storedEntities } from '../../../src/model/stored.ts'
+import { MemoryStore } from '../../../src/testing/memory-store.ts'
+import { certificate, certificateKey, rootCertificate, sitesCertificate } from '../../support/certificate.ts'
+import { type GatewayAdmin, startGatewayAdmin } from '../../support/gateway-admin.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
+
+/** Limits per name, each with a former place for its address. */
+const limiter: PluginType = {
+  name: 'limiter',
+  fields: {
+    config: record(
+      {
+        limits: {
+          type: 'map',
+          keys: text(),
+          values: record({ minute: integer(1, 9), hour: integer(1, 9) }),
+        },
+        redis: record({ host: text(), port: integer(0, 65_535, { default: 6379 }) }),
+        secret: text({ auto: true }),
+      },
+      {
+        shorthand_fields: {
+          redis_host: { type: 'string', deprecation: { replaced_with: [{ path: ['redis', 'host'] }] } },
+        },
+      },
+    ),
+  },
+}
+
+const terminator: PluginType = {
+  name: 'terminator',
+  fields: {
+    config: record(
+      { body: text(), content_type: text() },
+      {
+        check: ({ body, content_type }: JsonObject) =>
+          body === null && content_type !== null
+            ? new Fault('plugin', 'content_type requires a body')
+            : undefined,
+      },
+    ),
+    consumer: { type: 'foreign', reference: 'consumers', eq: null },
+  },
+}
+
+describe('the gateway model', () => {
+  let clock: ManualClock
+  let admin: GatewayAdmin
+
+  beforeEach(async () => {
+    clock = new ManualClock()
+    clock.advance(1_750_000_000_123)
+    const store = new MemoryStore({ entities: storedEntities, clock })
+    admin = await startGatewayAdmin({ store, plugins: [limiter, terminator], clock })
+    await ask('PUT /services/x', { host: 'a.test' })
+    await ask('PUT /consumers/x')
+  })
+  afterEach(() => admin.stop())
+
+  async function ask(request: string, input?: JsonObject, isForm = false): Promise<[number, JsonObject]> {
+    const [method = '', path = ''] = request.split(' ')
+    const body = isForm ? new URLSearchParams(input as Record<string, string>) : JSON.stringify(input ?? {})
+    const headers = isForm ? {} : { 'content-type': 'application/json' }
+    const response = await fetch(admin.origin + path, { method, ...(method !== 'GET' && { body, headers }) })
+    const text = await response.text()
+    return [response.status, text === '' ? {} : JSON.parse(text)]
+  }
+
+  /** Checks a row of an entity that has no table yet. */
+  async function prepare(name: string, input: JsonObject, old?: Row): Promise<Row | RecordFaults> {
+    const model = new GatewayModel({ plugins: [], clock, random: systemRandom })
+    const prepared = await model.prepare(model.entities.get(name) as Entity, { input, ...(old && { old }) })
+    return prepared.kind === 'valid' ? prepared.row : prepared.faults
+  }
+
+  /** What is wrong with each field; `null` where the write is taken. */
+  async function faultsOf(request: string, input?: JsonObject, isForm?: boolean): Promise<Json> {
+    const [status, { fields = null }] = await ask(request, input, isForm)
+    return status < 300 ? null : fields
+  }
+
+  async function messageOf(request: string, input?: JsonObject): Promise<Json | undefined> {
+    return (await ask(request, input))[1].message
+  }
+
+  describe('rows', () => {
+    it('have every field, unset ones as null', async () => {
+      const [status, { id, ...row }] = await ask('POST /services', { host: 'a' })
+      expect([status, row]).to.deep.equal([
+        201,
+        {
+          created_at: 1_750_000_000,
+          updated_at: 1_750_000_000,
+          tags: null,
+          name: null,
+          protocol: 'http',
+          host: 'a',
+          port: 80,
+          path: null,
+          retries: 5,
+          connect_timeout: 60_000,
+          write_timeout: 60_000,
+          read_timeout: 60_000,
+          enabled: true,
+          client_certificate: null,
+          ca_certificates: null,
+          tls_verify: null,
+          tls_verify_depth: null,
+        },
+      ])
+      expect(id).to.match(/^[\da-f-]{36}$/)
+    })
+
+    it('have all fields of records within maps', async () => {
+      const [, { config }] = await ask('POST /plugins', {
+        name: 'limiter',
+        config: { limits: { a: { hour: 1 } } },
+      })
+      expect((config as JsonObject).limits).to.deep.equal({ a: { hour: 1, minute: null } })
+    })
+
+    it('keep null where there is a default, unless the field is required', async () => {
+      expect((await ask('PATCH /services/x', { retries: null }))[1].retries).to.equal(null)
+      expect(await faultsOf('PATCH /services/x', { port: null })).to.deep.equal({
+        port: 'required field missing',
+      })
+    })
+
+    it('are merged by PATCH within records, and not within lists', async () => {
+      const healthchecks = { active: { healthy: { successes: 2, http_statuses: [200] } } }
+      const old = (await prepare('upstreams', { name: 'x' })) as Row
+      const row = (await prepare('upstreams', { healthchecks }, old)) as Row
+      const { active, passive } = row.healthchecks as { active: JsonObject; passive: JsonObject }
+      expect(active.healthy).to.deep.equal({ interval: 0, successes: 2, http_statuses: [200] })
+      expect([active.timeout, passive.type]).to.deep.equal([1, 'http'])
+    })
+
+    it('keep their id and the time when they were made', async () => {
+      const [, before] = await ask('GET /services/x')
+      clock.advance(5000)
+      const [, after] = await ask('PATCH /services/x', { id: null, updated_at: 5, retries: 1 })
+      expect(after).to.deep.equal({ ...before, retries: 1, updated_at: 1_750_000_005 })
+    })
+
+    it('take an empty object as an empty list, and sets without repetitions', async () => {
+      const [, { tags, hosts }] = await ask('POST /routes', {
+        paths: ['/a'],
+        hosts: {},
+        tags: ['b', 'a', 'b'],
+      })
+      expect({ tags, hosts }).to.deep.equal({ tags: ['b', 'a'], hosts: [] })
+    })
+  })
+
+  describe('faults', () => {
+    it('are found by PATCH as by POST', async () => {
+      expect(await faultsOf('PATCH /services/x', { colour: 1 })).to.deep.equal({ colour: 'unknown field' })
+      expect(await faultsOf('PATCH /services/x', { protocol: 'tcp', path: '/a' })).to.deep.equal({
+        '@entity': ["failed conditional validation given value of field 'protocol'"],
+        path: 'value must be null',
+      })
+    })
+
+    it('name fields that JavaScript objects have from birth', async () => {
+      const input = JSON.parse('{"host":"a","constructor":1,"__proto__":{"port":1}}')
+      expect(await messageOf('POST /services', input)).to.equal(
+        '2 schema violations (__proto__: unknown field; constructor: unknown field)',
+      )
+    })
+
+    it('are told in lines below the second level', async () => {
+      const upstream = { name: 'x', healthchecks: { active: { type: 'udp' } } }
+      expect(await messageOf('POST /schemas/upstreams/validate', upstream)).to.equal(
+        'schema violation (healthchecks.active: {\n' +
+          '  type = "expected one of: tcp, http, https, grpc, grpcs"\n' +
+          '})',
+      )
+    })
+
+    it('begin with those of the whole entity', async () => {
+      expect(await messageOf('PATCH /services/x', { tls_verify: false })).to.equal(
+        "2 schema violations (failed conditional validation given value of field 'protocol'; " +
+          'tls_verify: value must be null)',
+      )
+    })
+
+    it('of a condition replace those of the field', async () => {
+      expect(await faultsOf('PATCH /services/x', { tls_verify: 'no' })).to.have.property(
+        'tls_verify',
+        'value must be null',
+      )
+    })
+
+    it('count an empty text as a text that is too short', async () => {
+      expect(await faultsOf('PATCH /services/x', { name: '' })).to.deep.equal({
+        name: 'length must be at least 1',
+      })
+    })
+
+    it('say that one of several fields is needed although one of them is wrong', async () => {
+      expect(await faultsOf('PATCH /consumers/x', { username: '' })).to.deep.equal({
+        '@entity': ["when updating, at least one of these fields must be non-empty: 'custom_id', 'username'"],
+        username: 'length must be at least 1',
+      })
+    })
+
+    it('name nothing else while the kind of an entity is unknown', async () => {
+      const input = { instance_name: 'a b', colour: 1 }
+      expect(await faultsOf('POST /plugins', input)).to.deep.equal({ name: 'required field missing' })
+      expect(await faultsOf('POST /routes', { ...input, protocols: ['x'] })).to.deep.equal({
+        protocols: 'unknown type: x',
+      })
+    })
+
+    it('of a whole record stand in its place', async () => {
+      const input = { name: 'terminator', config: { content_type: 'a/b' } }
+      expect(await faultsOf('POST /plugins', input)).to.deep.equal({ config: 'content_type requires a body' })
+    })
+
+    it('of a map stand in its place, those of a list at their elements', async () => {
+      const input = { paths: ['/a', 1], headers: { a: ['1'], b: '1' } }
+      expect(await faultsOf('POST /routes', input)).to.deep.equal({
+        paths: [null, 'expected a string'],
+        headers: 'expected an array',
+      })
+      expect(await messageOf('POST /routes', { paths: ['/a', 1] })).to.equal(
+        'schema violation (paths.2: expected a string)',
+      )
+    })
+
+    it('are found without a look at other rows', async () => {
+      expect(await ask('POST /schemas/plugins/validate', { name: 'limiter' })).to.deep.equal([
+        200,
+        { message: 'schema validation successful' },
+      ])
+      const route = { paths: ['/'], service: { id: '00000000-0000-4000-8000-000000000000' } }
+      expect(await faultsOf('POST /schemas/routes/validate', route)).to.equal(null)
+    })
+  })
+
+  describe('input', () => {
+    it('sets protocol, host, port and path by url', async () => {
+      const cases: [string, Json[]][] = [
+        ['https://a.test/b?c', ['https', 'a.test', 443, '/b']],
+        ['http://a.test:443', ['http', 'a.test', 443, null]],
+        ['//a.test:443/', ['https', 'a.test', 443, '/']],
+        ['grpc://u:p@[::1]:9', ['grpc', '[::1]', 9, null]],
+      ]
+      for (const [url, expected] of cases) {
+        const [, { protocol, host, port, path }] = await ask('POST /services', { url, port: 1 })
+        expect([protocol, host, port, path], url).to.deep.equal(expected)
+      }
+      expect(await messageOf('POST /services', { url: 'invalid url' })).to.equal(
+        '2 schema violations (host: required field missing; path: should start with: /)',
+      )
+    })
+
+    it('converts the texts of forms alone', async () => {
+      const form = { host: 'a', port: '0x10', enabled: 'false', path: '', tags: 'a' }
+      const [, { port, enabled, path, tags }] = await ask('POST /services', form, true)
+      expect([port, enabled, path, tags]).to.deep.equal([16, false, null, ['a']])
+      expect(await faultsOf('POST /services', { host: 'a', port: '1' })).to.deep.equal({
+        port: 'expected an integer',
+      })
+      expect(await faultsOf('POST /services', { host: 'a', port: 'x' }, true)).to.deep.equal({
+        port: 'expected an integer',
+      })
+    })
+
+    it('names other rows by any unique field', async () => {
+      const [, { id }] = await ask('GET /services/x')
+      const [, route] = await ask('POST /routes', { paths: ['/'], service: { name: 'x' } })
+      expect(route.service).to.deep.equal({ id })
+      expect(await messageOf('POST /routes', { paths: ['/'], service: { name: 'y' } })).to.equal(
+        'foreign key unresolved (service.name: the foreign key cannot be resolved with ' +
+          `'{name="y"}' for an existing 'services' entity)`,
+      )
+      for (const service of [{}, 'x', { name: null }, { protocol: 'http' }])
+        expect(
+          await faultsOf('POST /routes', { paths: ['/'], service }),
+          JSON.stringify(service),
+        ).to.deep.equal({
+          service: { id: 'missing primary key' },
+        })
+    })
+
+    it('takes former names, and shows them beside the present ones', async () => {
+      const write = (config: JsonObject) => ask('PUT /plugins/a', { name: 'limiter', config })
+      const [, { config }] = await write({ redis_host: 'a' })
+      const { redis, redis_host, secret } = config as JsonObject
+      expect([redis, redis_host]).to.deep.equal([{ host: 'a', port: 6379 }, 'a'])
+      expect(secret).to.have.length(32)
+      expect((await write({ redis_host: 'a', redis: { host: 'b' } }))[1].fields).to.deep.equal({
+        redis_host:
+          'both deprecated and new field are used but their values mismatch: redis_host = a vs redis.host = b',
+      })
+      const changed = await ask('PATCH /plugins/a', { config: { redis_host: 'c' } })
+      expect(changed[1].config).to.deep.include({ redis: { host: 'c', port: 6379 }, redis_host: 'c' })
+    })
+  })
+
+  describe('entities', () => {
+    it('choose the algorithm of an upstream by what is hashed, and the reverse', async () => {
+      const cases: [JsonObject, Json[]][] = [
+        [{ hash_on: 'ip' }, ['consistent-hashing', 'ip']],
+        [{ slots: 10 }, ['consistent-hashing', 'ip']],
+        [{ algorithm: 'latency' }, ['latency', 'none']],
+        [{ hash_on: 'none' }, ['round-robin', 'none']],
+      ]
+      let row = (await prepare('upstreams', { name: 'x' })) as Row
+      for (const [input, expected] of cases) {
+        row = (await prepare('upstreams', input, row)) as Row
+        expect([row.algorithm, row.hash_on], JSON.stringify(input)).to.deep.equal(expected)
+      }
+    })
+
+    it('refuse fields that the protocols of a route have no use for', async () => {
+      const cases: [JsonObject, JsonObject][] = [
+        [{ protocols: ['tcp'], paths: ['/'], sources: [{ port: 1 }] }, { paths: streamText('paths') }],
+        [
+          { protocols: ['grpc'], paths: ['/'], strip_path: true },
+          { strip_path: "cannot set 'strip_path' when 'protocols' is 'grpc' or 'grpcs'" },
+        ],
+        [
+          { protocols: ['http'], paths: ['/'], snis: ['a'] },
+          {
+            '@entity': [
+              "'snis' can only be set when 'protocols' is 'grpcs', 'https', 'tls' or 'tls_passthrough'",
+            ],
+            snis: 'length must be 0',
+          },
+        ],
+        [
+          { protocols: ['http', 'tcp'], paths: ['/'] },
+          { protocols: "these sets are mutually exclusive: ('http', 'https'), ('tcp', 'tls', 'udp')" },
+        ],
+      ]
+      for (const [input, expected] of cases)
+        expect(await faultsOf('POST /routes', input), JSON.stringify(input)).to.deep.equal(expected)
+      expect((await ask('POST /routes', { protocols: ['grpc'], paths: ['/'] }))[1].strip_path).to.equal(false)
+    })
+
+    it('refuse routes that match nothing, and expressions that need more than linear time', async () => {
+      const cases: [JsonObject, string][] = [
+        [{}, "must set one of 'methods', 'hosts', 'headers', 'paths', 'snis' when 'protocols' is 'https'"],
+        [
+          { protocols: ['http'] },
+          "must set one of 'methods', 'hosts', 'headers', 'paths' when 'protocols' is 'http'",
+        ],
+        [{ protocols: ['tls_passthrough'] }, "must set snis when 'protocols' is 'tls_passthrough'"],
+        [
+          { paths: ['~/(a)\\1'] },
+          'Router Expression failed validation: error: backreferences are not supported',
+        ],
+      ]
+      for (const [input, expected] of cases)
+        expect(await faultsOf('POST /routes', input)).to.deep.equal({ '@entity': [expected] })
+    })
+
+    it('store targets with a port, and IPv6 addresses in full', async () => {
+      const cases = {
+        'a.test': 'a.test:8000',
+        '10.0.0.1:0': '10.0.0.1:0',
+        '::1': '[0000:0000:0000:0000:0000:0000:0000:0001]:8000',
+        '[::ffff:1.2.3.4]:80': '[0000:0000:0000:0000:0000:ffff:0102:0304]:80',
+      }
+      const upstream = { id: '00000000-0000-4000-8000-000000000000' }
+      for (const [target, expected] of Object.entries(cases))
+        expect(await prepare('targets', { target, upstream })).to.include({ target: expected })
+      for (const target of ['a.test:65536', 'a b', '1.2.3.400', 'http://a', ':::', 'a..b', 'a-'])
+        expect(await faultsOf('POST /schemas/targets/validate', { target, upstream }), target).to.deep.equal({
+          target: `Invalid target ('${target}'); not a valid hostname or ip address`,
+        })
+    })
+
+    it('compare certificates with their keys, unless a vault has them', async () => {
+      const refused = { cert: sitesCertificate, key: certificateKey }
+      expect(await faultsOf('POST /certificates', refused)).to.deep.equal({
+        '@entity': ['certificate does not match key'],
+      })
+      expect(await faultsOf('POST /certificates', { cert: certificate, key: certificateKey })).to.equal(null)
+      const snis = ['a.test', 'b.test', 'a.test']
+      const repeated = { cert: certificate, key: certificateKey, snis }
+      expect(await faultsOf('POST /certificates', repeated)).to.deep.equal({ snis: 'a.test is duplicated' })
+      const inVault = { cert: '{vault://env/cert}', key: '{vault://env/key}' }
+      expect(await faultsOf('POST /certificates', inVault)).to.equal(null)
+    })
+
+    it('refuse a number that JSON cannot write', () => {
+      const faults = checkRecord({ fields: { limit: { type: 'number' } } }, JSON.parse('{"limit": 1e999}'), {
+        isUpdate: false,
+      })
+      expect(faults?.at('limit')).to.deep.equal(new Fault('type', 'number'))
+    })
+
+    it('refuse an authority whose time is over', () => {
+      const faultsAt = (nowMs: number) =>
+        checkRecord(caCertificates, { cert: rootCertificate }, { isUpdate: false, nowMs })?.whole
+      expect(faultsAt(Date.UTC(2100, 0))).to.equal(undefined)
+      expect(faultsAt(Date.UTC(2200, 0))).to.deep.equal([new Fault('certificate-expired')])
+    })
+
+    it('refuse a plugin for protocols that its route or service does not have', async () => {
+      await ask('PUT /routes/r', { paths: ['/'], protocols: ['http'], service: { name: 'x' } })
+      const write = (input: JsonObject) => faultsOf('POST /plugins', { name: 'limiter', ...input })
+      const [route, service, protocols] = [{ name: 'r' }, { name: 'x' }, ['https']]
+      expect(await write({ route, protocols })).to.deep.equal({
+        protocols: "must match the associated route's protocols",
+      })
+      expect(await write({ service, protocols })).to.deep.equal({
+        protocols: "must match the protocols of at least one route pointing to this Plugin's service",
+      })
+      expect(await write({ service, protocols: ['http', 'https'] })).to.equal(null)
+      expect(await write({ name: 'terminator', consumer: { username: 'x' } })).to.deep.equal({
+        consumer: 'value must be null',
+      })
+    })
+
+    it('are deleted without a trace of whether they existed, except under a parent', async () => {
+      expect(await ask('DELETE /services/none')).to.deep.equal([204, {}])
+      expect(await ask('DELETE /services/x/routes/none')).to.deep.equal([404, { message: 'Not found' }])
+    })
+  })
+})
+
+function streamText(field: string): string {
+  return `cannot set '${field}' when 'protocols' is 'tcp', 'tls', 'tls_passthrough' or 'udp'`
+}

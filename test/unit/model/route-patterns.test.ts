@@ -1,0 +1,56 @@
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { schemaViolation } from '../../../src/model/errors.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import type { Entity } from '../../../src/model/schema.ts'
+
+const model = new GatewayModel({ plugins: [], clock: systemClock, random: systemRandom })
+
+/** Returns the text of the refusal, or the warnings. */
+async function write(input: JsonObject): Promise<string | string[]> {
+  const prepared = await model.prepare(model.entities.get('routes') as Entity, { input })
+  if (prepared.kind === 'valid') return prepared.warnings.map(({ message }) => message)
+  return String(schemaViolation(prepared.faults).body.message)
+}
+
+describe('the patterns of a route', () => {
+  const refused = {
+    '[^/]{1,2048}$': 'repetitions are limited to 1000',
+    '(?:[a-z]{1,255}\\.){1,5}': 'repetitions are limited to 1000',
+    '(?x) a': 'Perl syntax',
+    '\\p{Letter}': 'invalid character class',
+    'a\\Z': 'invalid escape',
+    '\\h': 'invalid escape',
+    '(?<n>a)(?<n>b)': 'duplicate',
+    'a)|(b': 'unexpected )',
+    '[a-z&&[^b]]': 'operators',
+    '[[a-c][x-z]]': 'brackets within brackets',
+    '\\<a': 'edge of a word',
+    '\\d{,3}': 'write {0,3}',
+    '(?=a)': 'look-around',
+  }
+  for (const [regex, reason] of Object.entries(refused))
+    it(`are refused with ${regex}, which the router can't run as it is meant`, async () => {
+      expect(await write({ paths: [`~/${regex}`] }))
+        .to.be.a('string')
+        .that.includes(reason)
+      expect(await write({ headers: { v: [`~*${regex}`] } }))
+        .to.be.a('string')
+        .that.includes(reason)
+    })
+
+  it('may have brackets and dashes that mean the same in Kong', async () => {
+    for (const regex of ['[\\w\\[\\]]+', '[^[]', '[a-z_-]--', '[[:alpha:]-]', '[+--]', 'a++', '\\\\<'])
+      expect(await write({ paths: [`~/${regex}`] }), regex).to.deep.equal([])
+  })
+
+  it('get a warning if no path can match them', async () => {
+    expect(await write({ paths: ['/search?q', '~/caf%C3%A9', '~/a%2fb', '~/a%2Fb?'] })).to.deep.equal([
+      '/search?q never matches: a path ends before ? and #',
+      '%C3 never matches, as paths are compared in decoded form: write the character itself',
+      '%2f never matches, as paths are compared in decoded form: write %2F',
+    ])
+  })
+})

@@ -1,0 +1,58 @@
+import { expect } from 'chai'
+import type { Row } from '../../../src/base/json.ts'
+import { record, text } from '../../../src/model/fields.ts'
+import { findUnusableCredential, findUnusableSetting } from '../../../src/model/unusable-secrets.ts'
+import { readReference } from '../../../src/model/vault-values.ts'
+
+const known = '{vault://env/known}'
+const takesNone = 'cannot be a vault reference: give the secret itself'
+
+describe('findUnusableCredential', () => {
+  const read = (reference: string) => readReference(reference, () => undefined, { KNOWN: 'k', EMPTY: '' })
+  const find = (table: string, row: Row) => findUnusableCredential(table, row, read)
+
+  it('names a secret that takes no reference, in both models', () => {
+    for (const [table, field] of [
+      ['gateway_keyauth_credentials', 'key'],
+      ['gateway_oauth2_credentials', 'client_secret'],
+      ['gateway_oauth2_tokens', 'refresh_token'],
+      ['keyauth_credentials', 'key'],
+      ['jwt_secrets', 'secret'],
+    ] as const)
+      expect(find(table, { [field]: known }), table).to.deep.equal({ field, reason: takesNone })
+  })
+
+  it('names the variable or the vault that a reference lacks', () => {
+    for (const [secret, reason] of [
+      ['{vault://env/none}', 'refers to $NONE, which has no valid value'],
+      ['{vault://env/empty}', 'refers to $EMPTY, which has no valid value'],
+      ['{vault://hcv/known}', 'refers to a vault that does not exist'],
+    ] as const)
+      expect(find('gateway_hmacauth_credentials', { secret })).to.deep.equal({ field: 'secret', reason })
+  })
+
+  it('finds nothing in credentials that work', () => {
+    const none = '{vault://env/none}'
+    for (const [table, row] of [
+      ['gateway_jwt_secrets', { algorithm: 'HS256', secret: known }],
+      ['gateway_jwt_secrets', { algorithm: 'RS256', secret: none }],
+      ['gateway_oauth2_credentials', { client_type: 'public', client_secret: none }],
+      ['gateway_keyauth_credentials', { key: 'plain' }],
+      ['gateway_acls', { group: none }],
+    ] as const)
+      expect(find(table, row), JSON.stringify(row)).to.equal(undefined)
+  })
+})
+
+describe('findUnusableSetting', () => {
+  const fields = { host: text(), login: record({ password: text({ encrypted: true, referenceable: true }) }) }
+  const stored = { host: known, login: { password: known } }
+
+  it('names an inner secret without a value, and no field that is no secret', () => {
+    expect(findUnusableSetting(fields, stored, { ...stored, login: { password: null } })).to.deep.equal({
+      field: 'login.password',
+      reason: `has no valid value for ${known}`,
+    })
+    expect(findUnusableSetting(fields, stored, { ...stored, login: { password: 'k' } })).to.equal(undefined)
+  })
+})
