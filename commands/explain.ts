@@ -1,11 +1,11 @@
 import { Args, Flags } from '@oclif/core'
+import { loadConfig } from '../src/config/config.ts'
 import {
   type RequestExplanation,
   type RequestQuestion,
   requestExplanation,
   requestQuestion,
-} from '../src/base/request-explanation.ts'
-import { loadConfig } from '../src/config/config.ts'
+} from '../src/reports/request-explanation.ts'
 import { postToAdmin } from './admin-client.ts'
 import { explainArguments } from './curl.ts'
 import { QuestionInvalid } from './errors.ts'

@@ -1,5 +1,5 @@
 // Who uses the ports that a node needs.
-import { listeningProcess, processName } from '../src/base/process.ts'
+import { listeningProcess, processName } from '../src/base/os/process.ts'
 import type { TakenPort } from '../src/node/errors.ts'
 import { tableLines } from './table.ts'
 

@@ -46,7 +46,7 @@ function handleEarlySignals(): void {
 
 /** oclif reads both from /etc/passwd, and throws if the user is missing there. */
 async function describeUser(): Promise<void> {
-  const { homeDir } = await import('./base/home.ts')
+  const { homeDir } = await import('./base/os/home.ts')
   process.env.HOME ||= homeDir()
   process.env.SHELL ||= '/bin/sh'
 }

@@ -31,7 +31,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   admin: ['base', 'entities', 'store', 'gateway', 'gateway-file', 'admin-server'],
   kong08: ['base', 'entities', 'store', 'catalog', 'plugins', 'proxy', 'gateway', 'admin-server'],
   // Runs in the browser, so it takes only files without imports of Node.
-  page: ['base (types)', 'base/cluster-activity.ts', 'base/json.ts', 'base/text.ts'],
+  page: ['base (types)', 'reports/cluster-activity.ts', 'base/json.ts', 'base/text.ts'],
   control: ['base', 'rpc'],
   dev: ['base', 'config', 'control', 'node'],
   node: [

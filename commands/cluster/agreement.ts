@@ -1,5 +1,5 @@
 // Whether all nodes serve the newest configuration, in one sentence.
-import type { MemberPosition } from '../../src/base/node-reports.ts'
+import type { MemberPosition } from '../../src/reports/node-reports.ts'
 import { agoCell } from '../cells.ts'
 
 export interface Agreement {

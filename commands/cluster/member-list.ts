@@ -1,7 +1,7 @@
 // Formats the member list, and finds changes in it.
 
 import { parseAddress } from '../../src/base/address.ts'
-import type { MemberPosition } from '../../src/base/node-reports.ts'
+import type { MemberPosition } from '../../src/reports/node-reports.ts'
 import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, fittingLines, tableLines, unknownCell } from '../table.ts'

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core'
 import { systemClock } from '../../src/base/clock.ts'
-import type { MemberPosition } from '../../src/base/node-reports.ts'
 import type { ControlClient } from '../../src/control/control.ts'
+import type { MemberPosition } from '../../src/reports/node-reports.ts'
 import { untilInterrupted } from '../interrupt.ts'
 import { LiveLines } from '../live-lines.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'

@@ -1,5 +1,5 @@
 // Formats the log positions of all members.
-import type { ClusterPositions, MemberPosition } from '../../src/base/node-reports.ts'
+import type { ClusterPositions, MemberPosition } from '../../src/reports/node-reports.ts'
 import { agoCell, countCell, tookCell } from '../cells.ts'
 import { type Column, tableLines } from '../table.ts'
 

@@ -1,5 +1,5 @@
 // Formats the reachability between nodes.
-import type { NodeReachability } from '../../src/base/node-reports.ts'
+import type { NodeReachability } from '../../src/reports/node-reports.ts'
 import { tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, tableLines } from '../table.ts'

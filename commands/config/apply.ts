@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core'
-import type { ConfigurationRequest } from '../../src/base/configuration-change.ts'
 import { splitList } from '../../src/base/list.ts'
 import { contentsOf, nameAll, readFiles } from '../../src/declarative/input-files.ts'
+import type { ConfigurationRequest } from '../../src/reports/configuration-change.ts'
 import { ApplyingCommand, applyFlags } from './applying-command.ts'
 import { filesArgument } from './input-files.ts'
 

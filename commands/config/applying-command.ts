@@ -9,7 +9,7 @@ import {
   type ConfigurationRequest,
   configurationReport,
   type ReportedError,
-} from '../../src/base/configuration-change.ts'
+} from '../../src/reports/configuration-change.ts'
 import { type AdminAccess, askAdmin } from '../admin-client.ts'
 import { AdminFailed } from '../errors.ts'
 import { isTerminal, Printer } from '../printer.ts'

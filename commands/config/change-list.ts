@@ -1,6 +1,7 @@
 // Tells what a plan changes, a complete line for each field, and what came of it.
-import type { ConfigurationReport, ReportedChange } from '../../src/base/configuration-change.ts'
+
 import type { Json } from '../../src/base/json.ts'
+import type { ConfigurationReport, ReportedChange } from '../../src/reports/configuration-change.ts'
 import type { Paint } from '../printer.ts'
 import { pairLines } from '../table.ts'
 

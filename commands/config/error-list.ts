@@ -1,6 +1,7 @@
 // Prints what is wrong in files, for people, editors and CI systems.
-import type { ReportedError } from '../../src/base/configuration-change.ts'
+
 import { describeFault } from '../../src/declarative/errors.ts'
+import type { ReportedError } from '../../src/reports/configuration-change.ts'
 import type { Printer } from '../printer.ts'
 
 /** @param outcome  begins the last line, for example `Nothing was changed: ` */

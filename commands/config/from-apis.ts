@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import type { ReportedError } from '../../src/base/configuration-change.ts'
+import type { ReportedError } from '../../src/reports/configuration-change.ts'
 import { askAdmin } from '../admin-client.ts'
 import { ApplyingCommand, applyFlags } from './applying-command.ts'
 import { hasEntities, outputFlag, writeConfig } from './output-file.ts'

@@ -1,8 +1,8 @@
 // An address of an upstream as the main thread sees it: with its probes.
 import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../base/clock.ts'
-import type { AddressFailure, Outage } from '../base/cluster-activity.ts'
 import type { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
+import type { AddressFailure, Outage } from '../reports/cluster-activity.ts'
 import { AddressMemory } from './address-memory.ts'
 import type { Outcome, Report } from './health.ts'
 import { probe } from './probe.ts'

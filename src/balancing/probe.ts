@@ -5,7 +5,7 @@ import tls, { type ConnectionOptions } from 'node:tls'
 import { parseAddress } from '../base/address.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
-import { isOutOfFiles } from '../base/open-files.ts'
+import { isOutOfFiles } from '../base/os/open-files.ts'
 import { type Outcome, outcomeOf, success } from './health.ts'
 import type { ProbeSettings } from './upstream-settings.ts'
 

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import type { Json, Row } from '../base/json.ts'
 import type { Logger } from '../base/logger.ts'
-import type { ConsistencyReport } from '../base/node-reports.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import { Throttle } from '../base/throttle.ts'
 import {
@@ -17,6 +16,7 @@ import {
 } from '../cache/cache.ts'
 import type { LogEvent, RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
+import type { ConsistencyReport } from '../reports/node-reports.ts'
 import type { StampedReader } from '../store/store.ts'
 import type { Entity, Lookup } from '../tables/define.ts'
 import {

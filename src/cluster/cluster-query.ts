@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import { codeOf, describeError } from '../base/errors.ts'
+import type { Position, Stamp } from '../base/stamp.ts'
 import {
   type ClusterPositions,
   type MemberPosition,
@@ -10,8 +11,7 @@ import {
   nodeLoad,
   type PeerRoundTrip,
   peerRoundTrip,
-} from '../base/node-reports.ts'
-import type { Position, Stamp } from '../base/stamp.ts'
+} from '../reports/node-reports.ts'
 import type { Member } from './membership/member.ts'
 import type { RegisteredNode } from './membership/registry.ts'
 import type { Peer } from './transport/transport.ts'

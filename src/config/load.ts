@@ -1,7 +1,7 @@
 // Reads a configuration. The environment overrides the file, which overrides the defaults.
 import { access, constants, readFile } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
-import { homeDir } from '../base/home.ts'
+import { homeDir } from '../base/os/home.ts'
 import { decodeText } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationMissing, ConfigurationUnparsable } from './errors.ts'
 import { type ParsedSource, parseEnvironment, parseFile, shown, withoutLogin } from './parse.ts'

@@ -12,13 +12,13 @@ import {
   type NodeReachability,
   type NodeReply,
   nodeReachability,
-} from '../base/node-reports.ts'
+} from '../reports/node-reports.ts'
 import {
   type RequestExplanation,
   type RequestQuestion,
   requestExplanation,
-} from '../base/request-explanation.ts'
-import { rowProblem } from '../base/row-problem.ts'
+} from '../reports/request-explanation.ts'
+import { rowProblem } from '../reports/row-problem.ts'
 import { RpcConnection } from '../rpc/rpc.ts'
 import { ControlAway } from './errors.ts'
 import { readControlAccess } from './token.ts'

@@ -2,7 +2,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { z } from 'zod'
-import { ifExists } from '../base/if-exists.ts'
+import { ifExists } from '../base/os/if-exists.ts'
 import type { Random } from '../base/random.ts'
 import { ControlRefused } from './errors.ts'
 

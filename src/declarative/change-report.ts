@@ -1,7 +1,8 @@
 // What a plan changes, field by field, for people and programs. Secrets are masked.
-import type { ReportedChange } from '../base/configuration-change.ts'
+
 import { isObject, type Json, type Row } from '../base/json.ts'
 import type { Entity, Field } from '../model/schema.ts'
+import type { ReportedChange } from '../reports/configuration-change.ts'
 import { fieldsOf, isSameValue, withoutDefaults } from './comparison.ts'
 import { withoutRandomValues } from './entry.ts'
 import type { Change, Plan } from './plan.ts'

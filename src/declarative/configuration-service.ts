@@ -1,12 +1,13 @@
 // Plans, applies and exports configuration files for the Admin API. Results are cheap to copy from a child process: the
 // list of changes stays JSON text.
+
+import type { JsonObject } from '../base/json.ts'
+import { configuredTables } from '../model/stored.ts'
 import type {
   ConfigurationReport,
   ConfigurationRequest,
   ReportedError,
-} from '../base/configuration-change.ts'
-import type { JsonObject } from '../base/json.ts'
-import { configuredTables } from '../model/stored.ts'
+} from '../reports/configuration-change.ts'
 import type { WriteResult } from '../store/store.ts'
 import type { FilesToApply } from './applied-file.ts'
 import {

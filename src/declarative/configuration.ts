@@ -1,9 +1,5 @@
 // Makes the gateway what files say, in one transaction, and writes it as a file.
-import type {
-  ConfigurationReport,
-  ConfigurationRequest,
-  ReportedError,
-} from '../base/configuration-change.ts'
+
 import { codeOf } from '../base/errors.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
@@ -11,6 +7,11 @@ import type { Position } from '../base/stamp.ts'
 import { isStorable } from '../base/text.ts'
 import type { ModelContext } from '../model/model.ts'
 import { configuredTables, tableOf } from '../model/stored.ts'
+import type {
+  ConfigurationReport,
+  ConfigurationRequest,
+  ReportedError,
+} from '../reports/configuration-change.ts'
 import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../store/errors.ts'
 import type { RowChange, Store, StoreTransaction, WriteResult } from '../store/store.ts'
 import type { Entity as StoredEntity } from '../tables/define.ts'

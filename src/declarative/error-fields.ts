@@ -1,6 +1,7 @@
 // The errors of a file as Kong reports them: in the form of the file, lists with null for what has none, or by entity.
-import type { ReportedError } from '../base/configuration-change.ts'
+
 import { isObject, type Json, type JsonObject, setMember } from '../base/json.ts'
+import type { ReportedError } from '../reports/configuration-change.ts'
 import { FileInvalid } from './errors.ts'
 import { kinds } from './matching.ts'
 import { Placeholders } from './placeholders.ts'

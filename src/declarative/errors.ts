@@ -1,6 +1,7 @@
 // What is wrong in a file, each with its place. Callers skip some, and warn of others.
-import type { ReportedError } from '../base/configuration-change.ts'
+
 import { TroopError } from '../base/errors.ts'
+import type { ReportedError } from '../reports/configuration-change.ts'
 
 export interface FaultPlace {
   readonly file: string

@@ -2,9 +2,9 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import type { ConfigurationRequest } from '../base/configuration-change.ts'
 import { codeOf } from '../base/errors.ts'
 import { decodeText, nearest } from '../base/text.ts'
+import type { ConfigurationRequest } from '../reports/configuration-change.ts'
 import { FileInvalid, FileMissing } from './errors.ts'
 import { variablesIn } from './placeholders.ts'
 

@@ -3,11 +3,11 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock, withTimeout } from '../base/clock.ts'
 import { describeError, TroopError } from '../base/errors.ts'
-import type { MemberPosition } from '../base/node-reports.ts'
-import { lockHolderPid } from '../base/pid-lock-file.ts'
+import { lockHolderPid } from '../base/os/pid-lock-file.ts'
 import { launch, startTimeoutMs } from '../node/background-launch.ts'
 import { NodeClient } from '../node/node-client.ts'
 import { readName, type WorkingDir, workingDirAt } from '../node/working-dir.ts'
+import type { MemberPosition } from '../reports/node-reports.ts'
 import { shellWord } from './shell.ts'
 
 export interface LocalNodeOptions {

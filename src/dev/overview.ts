@@ -1,6 +1,6 @@
 // Collects the status of the local cluster's nodes for the terminal.
 import { systemClock } from '../base/clock.ts'
-import type { MemberPosition } from '../base/node-reports.ts'
+import type { MemberPosition } from '../reports/node-reports.ts'
 import type { LocalNode } from './local-node.ts'
 
 /** Undefined and null stand for unknown. */

@@ -7,7 +7,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { Config } from '../config/config.ts'
 import { Database, type DatabaseOptions } from '../database/database.ts'
-import { defaultEmbeddedDir, EmbeddedPostgres } from '../database/embedded.ts'
+import { defaultEmbeddedDir, EmbeddedPostgres } from '../database/embedded/embedded.ts'
 import {
   findNarrowEncoding,
   type MigrationModule,

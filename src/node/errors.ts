@@ -1,7 +1,8 @@
 // Errors of starting and stopping a node, and of its threads.
-import type { ReportedError } from '../base/configuration-change.ts'
+
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { describeFault, FileFault } from '../declarative/errors.ts'
+import type { ReportedError } from '../reports/configuration-change.ts'
 
 /** The working directory is invalid, full, or not accessible. */
 export class WorkingDirUnusable extends TroopError {

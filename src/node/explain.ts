@@ -1,7 +1,7 @@
 // Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of real requests.
 import type { Row } from '../base/json.ts'
-import type { RequestExplanation, RequestQuestion } from '../base/request-explanation.ts'
 import { gatewayTables } from '../model/stored.ts'
+import type { RequestExplanation, RequestQuestion } from '../reports/request-explanation.ts'
 import { DoesNotExist } from '../store/errors.ts'
 import type { Store } from '../store/store.ts'
 import { consumer as apiConsumer } from '../tables/consumer.ts'

@@ -1,11 +1,6 @@
 // Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files change.
 import { createHash } from 'node:crypto'
 import type { LogView } from '../admin/server/log-view.ts'
-import {
-  type ConfigurationRequest,
-  configurationRequest,
-  type ReportedError,
-} from '../base/configuration-change.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logger.ts'
 import type { DeliveryReport } from '../cluster/delivery/acknowledgements.ts'
@@ -15,6 +10,11 @@ import { describeFault } from '../declarative/errors.ts'
 import { contentsOf, type NamedFile } from '../declarative/input-files.ts'
 import type { PluginType } from '../model/entities/plugins.ts'
 import { GatewayModel } from '../model/model.ts'
+import {
+  type ConfigurationRequest,
+  configurationRequest,
+  type ReportedError,
+} from '../reports/configuration-change.ts'
 import type { Store, WriteResult } from '../store/store.ts'
 import type { SystemServices } from './datastore.ts'
 import { FilesRefused } from './errors.ts'

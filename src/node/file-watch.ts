@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises'
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
-import { findWriter } from '../base/process.ts'
+import { findWriter } from '../base/os/process.ts'
 import { type NamedFile, readFiles } from '../declarative/input-files.ts'
 import { FilesRefused } from './errors.ts'
 

@@ -6,8 +6,7 @@ import type { MonitoredUpstream } from '../balancing/monitored-upstream.ts'
 import { formatAddress } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
 import { Histogram } from '../base/histogram.ts'
-import { LoopDelay, loopDelayBoundsMs } from '../base/loop-delay.ts'
-import { openFiles, openFilesMax } from '../base/open-files.ts'
+import { openFiles, openFilesMax } from '../base/os/open-files.ts'
 import type { MemberStatus } from '../cluster/membership/member.ts'
 import type { Database } from '../database/database.ts'
 import { SeriesTable } from '../plugins/prometheus/series-table.ts'
@@ -16,6 +15,7 @@ import { familyGroups } from './metric-families.ts'
 import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
 import type { ProblemMonitor } from './problems/problem-monitor.ts'
 import type { WorkerPool } from './worker-pool.ts'
+import { LoopDelay, loopDelayBoundsMs } from './workers/loop-delay.ts'
 
 export interface MetricsDeps {
   readonly agent: Agent

@@ -1,8 +1,8 @@
 // The node that runs in a working directory. Commands use its control port, or signals if it does not respond.
 import { systemClock } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
-import { lockHolderPid } from '../base/pid-lock-file.ts'
-import { sendSignal } from '../base/process.ts'
+import { lockHolderPid } from '../base/os/pid-lock-file.ts'
+import { sendSignal } from '../base/os/process.ts'
 import { type ControlClient, connectControl } from '../control/control.ts'
 import { WouldNotStop } from './errors.ts'
 import { type WorkingDir, workingDirAt } from './working-dir.ts'

@@ -2,10 +2,10 @@
 // have not changed for days, so the node writes them again.
 import { mkdir, rm, stat } from 'node:fs/promises'
 import type { Clock, Timer } from '../base/clock.ts'
-import { ifExists } from '../base/if-exists.ts'
 import { LogThrottle } from '../base/log-throttle.ts'
 import type { Logger } from '../base/logger.ts'
-import type { PidLockFile } from '../base/pid-lock-file.ts'
+import { ifExists } from '../base/os/if-exists.ts'
+import type { PidLockFile } from '../base/os/pid-lock-file.ts'
 import type { Random } from '../base/random.ts'
 import { type ControlAccess, writeControlAccess } from '../control/token.ts'
 import { acquirePidFile, type WorkingDir } from './working-dir.ts'

@@ -2,7 +2,7 @@
 // of the connections. An exclusive bind detects that.
 import { type Address, formatAddress } from '../base/address.ts'
 import { codeOf } from '../base/errors.ts'
-import { canBind, tryPort } from '../base/port.ts'
+import { canBind, tryPort } from '../base/os/port.ts'
 import { PortTaken, type TakenPort } from './errors.ts'
 
 /**

@@ -2,11 +2,11 @@
 import { z } from 'zod'
 import type { Purge, ResponseCache, StoredResponse } from '../admin/kong3/routes/response-cache.ts'
 import type { Clock, Timer } from '../base/clock.ts'
-import type { NodeReply } from '../base/node-reports.ts'
 import type { SharedCache } from '../base/shared-cache.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Answers } from '../cluster/cluster-query.ts'
 import { readResponse } from '../plugins/proxy-cache/cached-response.ts'
+import type { NodeReply } from '../reports/node-reports.ts'
 
 /** Wire format: fields may only be added. */
 const purgeParams = z.object({

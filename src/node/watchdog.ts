@@ -1,7 +1,7 @@
 // Detects workers that block in an endless loop or system call. If the whole process was stopped or lacks CPU time, no
 // worker is to blame; cluster/delivery/heartbeat.ts has what a node does after a pause.
 import type { Clock, Timer } from '../base/clock.ts'
-import type { ThreadTimes } from '../base/process.ts'
+import type { ThreadTimes } from '../base/os/process.ts'
 
 export interface ThreadSample {
   /** Grows ten times per second while the event loop runs. */

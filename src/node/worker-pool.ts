@@ -5,8 +5,6 @@ import { backoffMs } from '../base/backoff.ts'
 import { withTimeout } from '../base/clock.ts'
 import { Histogram } from '../base/histogram.ts'
 import type { LogFields, Logger } from '../base/logger.ts'
-import { loopDelayBoundsMs } from '../base/loop-delay.ts'
-import type { RequestExplanation } from '../base/request-explanation.ts'
 import { SharedCache, sharedCacheBuffer } from '../base/shared-cache.ts'
 import { SharedCounters, sumArrays } from '../base/shared-counters.ts'
 import { type CacheCounters, cacheCounterNames } from '../cache/cache.ts'
@@ -24,6 +22,7 @@ import {
   SubjectSlots,
   subjectCountersLength,
 } from '../proxy/subject-counters.ts'
+import type { RequestExplanation } from '../reports/request-explanation.ts'
 import { localCountersBuffer, releaseLocks } from './counters/local-counters.ts'
 import type { SystemServices } from './datastore.ts'
 import { WorkerFailed } from './errors.ts'
@@ -38,6 +37,7 @@ import type {
   WorkerStats,
 } from './worker-protocol.ts'
 import { WorkerThread } from './worker-thread.ts'
+import { loopDelayBoundsMs } from './workers/loop-delay.ts'
 
 export interface WorkerPoolOptions {
   readonly count: number

@@ -1,10 +1,7 @@
 // Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
 import type { BalancingEnd } from '../balancing/balancing.ts'
 import type { Address } from '../base/address.ts'
-import type { RefusedRequest } from '../base/cluster-activity.ts'
 import type { LogFields, LogLevel } from '../base/logger.ts'
-import type { RequestExplanation } from '../base/request-explanation.ts'
-import type { CountsEntry } from '../base/traffic-counts.ts'
 import type { LinkEnd } from '../catalog/worker-link.ts'
 import type { PublicConfig } from '../config/config.ts'
 import type { KeyPair } from '../plugins/plugin.ts'
@@ -12,7 +9,10 @@ import type { PluginVersions } from '../plugins/plugins.ts'
 import type { SeriesGrowth } from '../plugins/prometheus/series-table.ts'
 import type { UpstreamTlsContextOptions } from '../proxy/outbound/upstream-tls-context.ts'
 import type { ExplainedRequest } from '../proxy/request-explainer.ts'
+import type { CountsEntry } from '../proxy/stats/traffic-counts.ts'
 import type { SubjectKind } from '../proxy/subject-counters.ts'
+import type { RefusedRequest } from '../reports/cluster-activity.ts'
+import type { RequestExplanation } from '../reports/request-explanation.ts'
 
 export interface ProxyAddresses {
   readonly plain: Address
@@ -39,7 +39,7 @@ export interface WorkerStats {
   readonly subjects: Readonly<Record<SubjectKind, SharedArrayBuffer>>
   /** Counters of its own cache (L1), see cache/cache.ts. */
   readonly cache: SharedArrayBuffer
-  /** Histogram with the bounds of base/loop-delay.ts. */
+  /** Histogram with the bounds of node/workers/loop-delay.ts. */
   readonly loopDelay: SharedArrayBuffer
 }
 
@@ -81,7 +81,7 @@ export interface WorkerActivity {
 
 /** Methods of a worker that the agent calls, one after the other except for `close`. */
 export interface WorkerMethods {
-  /** Resolves once it can serve requests, with the thread's name (base/process.ts). */
+  /** Resolves once it can serve requests, with the thread's name (base/os/process.ts). */
   prepare(): Promise<string | undefined>
   /** Listens, and returns the bound addresses. */
   open(listen: ProxyAddresses): Promise<ProxyAddresses>

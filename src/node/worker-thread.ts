@@ -4,9 +4,7 @@ import { Worker } from 'node:worker_threads'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import { Histogram } from '../base/histogram.ts'
 import type { Logger } from '../base/logger.ts'
-import { loopDelayBoundsMs } from '../base/loop-delay.ts'
-import { threadTimes } from '../base/process.ts'
-import type { RequestExplanation } from '../base/request-explanation.ts'
+import { threadTimes } from '../base/os/process.ts'
 import type { AgentCatalog } from '../catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../catalog/worker-link.ts'
 import type { CountBatch } from '../plugins/counting/batch.ts'
@@ -17,6 +15,7 @@ import {
   pluginActivityBytes,
 } from '../proxy/plugin-activity-tracker.ts'
 import type { ExplainedRequest } from '../proxy/request-explainer.ts'
+import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AgentMethods } from './agent-client.ts'
 import { WorkerFailed } from './errors.ts'
 import type { RowWriter } from './row-writer.ts'
@@ -30,6 +29,7 @@ import type {
   WorkerMethods,
   WorkerSetup,
 } from './worker-protocol.ts'
+import { loopDelayBoundsMs } from './workers/loop-delay.ts'
 
 export interface WorkerThreadOptions {
   readonly catalog: AgentCatalog
@@ -64,7 +64,7 @@ export class WorkerThread implements WatchedThread {
   readonly #prepared: Promise<string | undefined>
   readonly #loopDelay: Histogram
   readonly #pluginActivity: PluginActivityTracker
-  /** See base/process.ts. */
+  /** See base/os/process.ts. */
   #name: string | undefined
   #isListening = false
 

@@ -5,12 +5,9 @@ import { systemClock } from '../base/clock.ts'
 import { Deadline } from '../base/deadline.ts'
 import { Histogram } from '../base/histogram.ts'
 import type { Logger } from '../base/logger.ts'
-import { LoopDelay, loopDelayBoundsMs } from '../base/loop-delay.ts'
-import { currentThread } from '../base/process.ts'
+import { currentThread } from '../base/os/process.ts'
 import { systemRandom } from '../base/random.ts'
-import type { RequestExplanation } from '../base/request-explanation.ts'
 import { SharedCache } from '../base/shared-cache.ts'
-import { BusiestCounts } from '../base/traffic-counts.ts'
 import { WorkerCatalog } from '../catalog/worker-catalog.ts'
 import type { PublicConfig } from '../config/config.ts'
 import { api } from '../kong08/entities/api.ts'
@@ -33,7 +30,9 @@ import { createProxy, type Gateway } from '../proxy/proxy.ts'
 import { RecentRefusals } from '../proxy/recent-refusals.ts'
 import type { ExplainedRequest } from '../proxy/request-explainer.ts'
 import { RouteTables } from '../proxy/routing/route-tables.ts'
+import { BusiestCounts } from '../proxy/stats/traffic-counts.ts'
 import { forEachKind, SubjectCounters, type SubjectKind, SubjectSlots } from '../proxy/subject-counters.ts'
+import type { RequestExplanation } from '../reports/request-explanation.ts'
 import { createAgentClient } from './agent-client.ts'
 import { LocalCounters } from './counters/local-counters.ts'
 import { routePlugins } from './plugins.ts'
@@ -45,6 +44,7 @@ import type {
   WorkerMethods,
   WorkerSetup,
 } from './worker-protocol.ts'
+import { LoopDelay, loopDelayBoundsMs } from './workers/loop-delay.ts'
 
 class ProxyWorker implements WorkerMethods {
   readonly #setup: WorkerSetup

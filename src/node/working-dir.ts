@@ -1,8 +1,8 @@
 // The working directory of a node, which only one node can use at a time.
 import { access, constants, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifExists } from '../base/if-exists.ts'
-import { lockHolderPid, PidLockFile, takeoverLockPath } from '../base/pid-lock-file.ts'
+import { ifExists } from '../base/os/if-exists.ts'
+import { lockHolderPid, PidLockFile, takeoverLockPath } from '../base/os/pid-lock-file.ts'
 import type { Random } from '../base/random.ts'
 import { NodeRunning, WorkingDirUnusable } from './errors.ts'
 

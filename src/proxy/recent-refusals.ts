@@ -1,10 +1,10 @@
 // The last requests that were refused or have failed. Recording is cheap, since floods consist of such requests.
 import { formatAddress } from '../base/address.ts'
-import type { RefusedRequest } from '../base/cluster-activity.ts'
 import { TroopError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
-import { referenceTo } from '../base/reference.ts'
 import { Refusal } from '../plugins/plugin.ts'
+import type { RefusedRequest } from '../reports/cluster-activity.ts'
+import { referenceTo } from '../reports/reference.ts'
 import { UpstreamFailed } from './errors.ts'
 import type { IncomingRequest } from './request.ts'
 import type { AttemptRecord } from './upstream.ts'

@@ -4,8 +4,8 @@ import type { LogView } from '../admin/server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
 import { silentLogger } from '../base/logger.ts'
 import { systemRandom } from '../base/random.ts'
-import { figuresOf } from '../base/traffic-counts.ts'
 import type { AdminOptions } from '../kong08/admin/admin.ts'
+import { figuresOf } from '../proxy/stats/traffic-counts.ts'
 
 const emptyLog: LogView = {
   read: async () => ({ events: [], until: 0, head: emptyLog.applied(), firstKept: 0, digest: null }),

@@ -1,8 +1,8 @@
 // Lists with `search` and `sort`, and the counts of tags.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { figuresOf } from '../../src/base/traffic-counts.ts'
 import { record } from '../../src/model/fields.ts'
+import { figuresOf } from '../../src/proxy/stats/traffic-counts.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'

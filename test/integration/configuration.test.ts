@@ -1,9 +1,9 @@
 // Files applied by the Admin API, on Postgres.
 import { expect } from 'chai'
-import type { ConfigurationReport } from '../../src/base/configuration-change.ts'
 import { OutcomeUnknown } from '../../src/database/errors.ts'
 import { record, text } from '../../src/model/fields.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
+import type { ConfigurationReport } from '../../src/reports/configuration-change.ts'
 import { isPassword } from '../../src/tables/password-hash.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { rootCertificate } from '../support/certificate.ts'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { type RequestExplanation, requestQuestion } from '../../src/base/request-explanation.ts'
 import { definePlugin, Refusal } from '../../src/plugins/plugin.ts'
+import { type RequestExplanation, requestQuestion } from '../../src/reports/request-explanation.ts'
 import { TestGateway } from '../support/gateway.ts'
 
 const badge = definePlugin({

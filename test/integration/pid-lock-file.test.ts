@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { lockHolderPid, PidLockFile, takeoverLockPath } from '../../src/base/pid-lock-file.ts'
+import { lockHolderPid, PidLockFile, takeoverLockPath } from '../../src/base/os/pid-lock-file.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { requireProgram } from '../support/program.ts'
 

@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
 import { silentLogger } from '../../src/base/logger.ts'
-import type { ConsistencyReport } from '../../src/base/node-reports.ts'
 import type { AgentCatalog } from '../../src/catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../src/catalog/worker-link.ts'
+import type { ConsistencyReport } from '../../src/reports/node-reports.ts'
 import {
   api,
   create,

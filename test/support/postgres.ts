@@ -9,7 +9,7 @@ import { Kysely, PostgresDialect } from 'kysely'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { EmbeddedServer } from '../../src/database/embedded-server.ts'
+import { EmbeddedServer } from '../../src/database/embedded/embedded-server.ts'
 import { migrateUp, ownModules } from '../../src/database/migrate.ts'
 import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
 

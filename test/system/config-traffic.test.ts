@@ -1,10 +1,10 @@
 // Configuration files as people have them, on a node: each route answers its requests.
 import { expect } from 'chai'
 import { parse } from 'yaml'
-import type { ConfigurationReport } from '../../src/base/configuration-change.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { pluginTypes } from '../../src/node/plugins.ts'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
+import type { ConfigurationReport } from '../../src/reports/configuration-change.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { kongFiles } from '../support/kong-files.ts'
 import { NodeGroup } from '../support/node-group.ts'

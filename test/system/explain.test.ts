@@ -1,6 +1,6 @@
 // What a whole node says about requests, to clients of its Admin API and on the command line.
 import { expect } from 'chai'
-import type { RequestExplanation } from '../../src/base/request-explanation.ts'
+import type { RequestExplanation } from '../../src/reports/request-explanation.ts'
 import { CommandLine } from '../support/command-line.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 

@@ -1,7 +1,7 @@
 // Kong 3.9's Admin API as a Koa app (docs/admin-api.md). The model checks and completes rows, the database has the last
 // word, and a write is on all nodes before its response is sent.
 import type Koa from 'koa'
-import { packageFile } from '../../base/version.ts'
+import { packageFile } from '../../base/os/version.ts'
 import type { ServiceOptions } from '../../declarative/configuration-service.ts'
 import { GatewayModel, type ModelOptions } from '../../model/model.ts'
 import {

@@ -2,7 +2,6 @@
 // one if a plugin of it works for APIs alone: its route would serve requests that the plugin refuses.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ReportedError } from '../../base/configuration-change.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { messageParts } from '../../model/errors.ts'
 import type { GatewayModel } from '../../model/model.ts'
@@ -11,6 +10,7 @@ import { configuredTables } from '../../model/stored.ts'
 import { findUnusableCredential } from '../../model/unusable-secrets.ts'
 import { pemOf } from '../../plugins/jwt/public-key.ts'
 import type { Plugin } from '../../plugins/plugin.ts'
+import type { ReportedError } from '../../reports/configuration-change.ts'
 import type { Store } from '../../store/store.ts'
 import { coreEntities } from '../entities/entities.ts'
 import { ApiRoutes, serviceFields, type Timeouts } from './api-routes.ts'

@@ -1,5 +1,5 @@
 // Notes about a conversion: settings without an equivalent, and settings with another meaning.
-import type { ReportedError } from '../../base/configuration-change.ts'
+import type { ReportedError } from '../../reports/configuration-change.ts'
 
 export interface Note {
   /** Of what is converted, for example `request_path`. */

@@ -1,6 +1,12 @@
 // Asks all nodes about their activity, and merges the replies for the Admin API.
 import type { ActivityView, ChangePage } from '../../admin/server/routes/activity.ts'
 import type { Clock } from '../../base/clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import type { Member } from '../../cluster/membership/member.ts'
+import type { Transaction, TransactionPage, TransactionRequest } from '../../event-log/transactions.ts'
+import { latencyBoundsMs } from '../../proxy/proxy-counters.ts'
+import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
 import {
   errorShareMax,
   type MemberList,
@@ -15,14 +21,8 @@ import {
   type Traffic,
   type Unanswered,
   type UpstreamList,
-} from '../../base/cluster-activity.ts'
-import { describeProblem } from '../../base/row-problem.ts'
-import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../base/traffic-counts.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
-import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
-import type { Member } from '../../cluster/membership/member.ts'
-import type { Transaction, TransactionPage, TransactionRequest } from '../../event-log/transactions.ts'
-import { latencyBoundsMs } from '../../proxy/proxy-counters.ts'
+} from '../../reports/cluster-activity.ts'
+import { describeProblem } from '../../reports/row-problem.ts'
 import {
   type ActivityMethod,
   type ActivityQuestion,

@@ -8,7 +8,7 @@ import {
   requestsIn,
   routeCountsLength,
   sumCounts,
-} from '../../base/traffic-counts.ts'
+} from '../../proxy/stats/traffic-counts.ts'
 
 export const minuteMs = 60_000
 const minutesMax = 60

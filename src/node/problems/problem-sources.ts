@@ -1,9 +1,9 @@
 // What a node with given settings and plugins checks, and what load balancers hear of the result.
 import type { Health } from '../../admin/server/routes/information.ts'
 import { describeError } from '../../base/errors.ts'
-import type { RowProblem } from '../../base/row-problem.ts'
 import type { Config } from '../../config/config.ts'
 import type { KeyPair, Plugin } from '../../plugins/plugin.ts'
+import type { RowProblem } from '../../reports/row-problem.ts'
 import type { CertificateOwner } from '../certificates.ts'
 import type { ProblemSources } from './problem-monitor.ts'
 import { endOf, type Finding, rowChecks } from './row-checks.ts'

@@ -1,8 +1,8 @@
 // The form of a row, with the bar that saves it.
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Change, ChangeList } from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
+import type { Change, ChangeList } from '../../reports/cluster-activity.ts'
 import { useAction, WriteFailure } from '../parts/buttons.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { read } from '../state/admin-client.ts'

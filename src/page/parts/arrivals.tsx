@@ -1,5 +1,5 @@
 // When each node had a change: a line breaks at the write, and goes on when the node has it.
-import type { Change, MemberDetails } from '../../base/cluster-activity.ts'
+import type { Change, MemberDetails } from '../../reports/cluster-activity.ts'
 import { now } from '../state/clock.ts'
 import { nodes } from '../state/cluster.ts'
 import { nodeName } from '../words/node-name.ts'

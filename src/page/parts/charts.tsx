@@ -1,5 +1,5 @@
 // Requests, errors and latency of the last hour.
-import { hasManyErrors, type Traffic, type TrafficMinute } from '../../base/cluster-activity.ts'
+import { hasManyErrors, type Traffic, type TrafficMinute } from '../../reports/cluster-activity.ts'
 import { now } from '../state/clock.ts'
 import { amount, minuteOf } from '../words/numbers.ts'
 

@@ -1,6 +1,6 @@
 // The response to a write: which nodes have it, as its headers say, and after how many ms.
 import type { ComponentChildren } from 'preact'
-import type { Change, ChangeList } from '../../base/cluster-activity.ts'
+import type { Change, ChangeList } from '../../reports/cluster-activity.ts'
 import { read } from '../state/admin-client.ts'
 import { reloadViews } from '../state/cluster.ts'
 import { href } from '../state/place.ts'

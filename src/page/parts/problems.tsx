@@ -1,5 +1,5 @@
 // Stored rows that nodes cannot run, and certificates that end.
-import type { ProblemList } from '../../base/cluster-activity.ts'
+import type { ProblemList } from '../../reports/cluster-activity.ts'
 import { kindOfEntity } from '../kinds.ts'
 import { read } from '../state/admin-client.ts'
 import { nodes, revision } from '../state/cluster.ts'

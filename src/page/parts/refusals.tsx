@@ -1,5 +1,5 @@
 // The requests that were refused or have failed last, a row for each kind. Each leads to its explanation.
-import type { RefusalList, RefusedRequest } from '../../base/cluster-activity.ts'
+import type { RefusalList, RefusedRequest } from '../../reports/cluster-activity.ts'
 import { read } from '../state/admin-client.ts'
 import { live, useHeld, useLoad } from '../state/loading.ts'
 import { href } from '../state/place.ts'

@@ -1,6 +1,6 @@
 // The state of the cluster, which all views share. One event stream reports changes and failures at once; polls bring the numbers.
 import { batch, computed, effect, signal } from '@preact/signals'
-import type { MemberDetails, MemberList, MemberState, ShownEvent } from '../../base/cluster-activity.ts'
+import type { MemberDetails, MemberList, MemberState, ShownEvent } from '../../reports/cluster-activity.ts'
 import { asFailure, denial, read, request, token } from './admin-client.ts'
 import { after, now, Repeater } from './clock.ts'
 import { readEvents } from './event-stream.ts'

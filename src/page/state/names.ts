@@ -1,7 +1,7 @@
 // The names of rows that others refer to by id. Views ask while they render; missing names are read together afterwards.
 import { signal } from '@preact/signals'
-import type { ShownEvent } from '../../base/cluster-activity.ts'
 import type { Json } from '../../base/json.ts'
+import type { ShownEvent } from '../../reports/cluster-activity.ts'
 import { idOf, type Kind, kindOfTable } from '../kinds.ts'
 import { type RowList, read } from './admin-client.ts'
 

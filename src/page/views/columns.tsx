@@ -1,7 +1,7 @@
 // The columns of each list, after the name.
 import type { ComponentChildren } from 'preact'
-import type { RouteTraffic, UpstreamSummary } from '../../base/cluster-activity.ts'
 import type { Json, Row } from '../../base/json.ts'
+import type { RouteTraffic, UpstreamSummary } from '../../reports/cluster-activity.ts'
 import { services } from '../kinds.ts'
 import { Time } from '../parts/reading.tsx'
 import { ownNode } from '../state/cluster.ts'

@@ -1,7 +1,7 @@
 // One row: its form, and after a write the nodes that have it.
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { type Change, hasManyErrors } from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
+import { type Change, hasManyErrors } from '../../reports/cluster-activity.ts'
 import { Draft } from '../forms/draft.ts'
 import { Editor, type Saved } from '../forms/editor.ts'
 import { Form, readLastChange } from '../forms/form.tsx'

@@ -1,6 +1,6 @@
 // What would happen to a request. Nothing is sent.
 import { useLayoutEffect, useState } from 'preact/hooks'
-import type { RequestExplanation } from '../../base/request-explanation.ts'
+import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { Failure, Reading } from '../parts/reading.tsx'
 import { Refusals } from '../parts/refusals.tsx'
 import { RequestFailed, request } from '../state/admin-client.ts'

@@ -6,7 +6,7 @@ import type {
   ExplainedPlugin,
   Reference,
   RequestExplanation,
-} from '../../base/request-explanation.ts'
+} from '../../reports/request-explanation.ts'
 import { Reading, Section, Time } from '../parts/reading.tsx'
 import { href, place } from '../state/place.ts'
 import { ago, capitalized, listed } from '../words/numbers.ts'

@@ -1,7 +1,11 @@
 // The plan of configuration files, and their errors.
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ConfigurationReport, ReportedChange, ReportedError } from '../../base/configuration-change.ts'
+import type {
+  ConfigurationReport,
+  ReportedChange,
+  ReportedError,
+} from '../../reports/configuration-change.ts'
 import { DiffLines } from '../parts/diff.tsx'
 import { Section } from '../parts/reading.tsx'
 import { differenceOf } from '../words/differences.ts'

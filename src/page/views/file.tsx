@@ -1,9 +1,9 @@
 // Applies configuration files, as `troop config apply` does: first the plan, then one transaction.
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
-import type { ConfigurationReport } from '../../base/configuration-change.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { decodeText } from '../../base/text.ts'
+import type { ConfigurationReport } from '../../reports/configuration-change.ts'
 import { EndButton, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import { Bones, Failure, Reading } from '../parts/reading.tsx'

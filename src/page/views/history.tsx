@@ -1,6 +1,6 @@
 // Every change that the log keeps. The chosen one stands above the list.
 import { useEffect, useState } from 'preact/hooks'
-import type { Change, ChangeList, ShownEvent } from '../../base/cluster-activity.ts'
+import type { Change, ChangeList, ShownEvent } from '../../reports/cluster-activity.ts'
 import { readFields, valueAt } from '../forms/schema.ts'
 import { kindOfTable, pathOf, plugins } from '../kinds.ts'
 import {

@@ -1,12 +1,13 @@
 // The list of routes, or of another entity.
+
+import type { Row } from '../../base/json.ts'
 import {
   errorShareMax,
   hasManyErrors,
   type RouteTrafficList,
   type Traffic,
   type UpstreamList,
-} from '../../base/cluster-activity.ts'
-import type { Row } from '../../base/json.ts'
+} from '../../reports/cluster-activity.ts'
 import { type Kind, listedKinds, pathOf, routes, upstreams } from '../kinds.ts'
 import { Failure, Pending, Reading } from '../parts/reading.tsx'
 import { useVisibleRows } from '../parts/visible-rows.ts'

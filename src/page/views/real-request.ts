@@ -1,6 +1,6 @@
 // A request that was really made, as the link of a refusal describes it. What became of it counts for more than a simulation,
 // which lacks its headers and knows nothing of connections and limits.
-import type { ExplainedPlugin, RequestExplanation } from '../../base/request-explanation.ts'
+import type { ExplainedPlugin, RequestExplanation } from '../../reports/request-explanation.ts'
 import type { Place } from '../state/place.ts'
 import type { RequestFailure } from '../words/request-failure.ts'
 

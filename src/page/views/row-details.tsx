@@ -1,6 +1,7 @@
 // What the views of a route, a consumer and a key show besides their forms.
-import type { Traffic } from '../../base/cluster-activity.ts'
+
 import type { Row } from '../../base/json.ts'
+import type { Traffic } from '../../reports/cluster-activity.ts'
 import { consumers, credentials, pathOf } from '../kinds.ts'
 import { Code } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'

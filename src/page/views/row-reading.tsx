@@ -1,7 +1,7 @@
 // The sentence about one row: its name, what it belongs to, and how its requests fare.
 import type { ComponentChildren } from 'preact'
-import { hasManyErrors, type RecentTraffic, type RouteTrafficList } from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
+import { hasManyErrors, type RecentTraffic, type RouteTrafficList } from '../../reports/cluster-activity.ts'
 import { idOf, type Kind, pathOf, plugins, referencedKinds, services, upstreams } from '../kinds.ts'
 import { Reading } from '../parts/reading.tsx'
 import { read } from '../state/admin-client.ts'

@@ -1,6 +1,7 @@
 // What the search field finds, and the commands that it offers. A command only opens a form.
-import type { Change, ChangeList } from '../../base/cluster-activity.ts'
+
 import type { Row } from '../../base/json.ts'
+import type { Change, ChangeList } from '../../reports/cluster-activity.ts'
 import { readPluginNames } from '../forms/schema.ts'
 import {
   certificates,

@@ -1,7 +1,7 @@
 // The first steps on an empty gateway: a service, a route to it, and a request.
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Traffic } from '../../base/cluster-activity.ts'
 import type { Row } from '../../base/json.ts'
+import type { Traffic } from '../../reports/cluster-activity.ts'
 import { Code, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import { Bones, Reading, Section } from '../parts/reading.tsx'

@@ -1,5 +1,5 @@
 // A line and the figures for each target of an upstream.
-import type { Outage, TargetState } from '../../base/cluster-activity.ts'
+import type { Outage, TargetState } from '../../reports/cluster-activity.ts'
 import { now } from '../state/clock.ts'
 import { href } from '../state/place.ts'
 import { amount, counted, duration, minuteOf, percent, whole } from '../words/numbers.ts'

@@ -1,6 +1,6 @@
 // The last changes on each node: a row for each node, a column for each change, the newest at the right.
 import { useEffect, useState } from 'preact/hooks'
-import type { Change, MemberDetails } from '../../base/cluster-activity.ts'
+import type { Change, MemberDetails } from '../../reports/cluster-activity.ts'
 import { chooseLines, hasChange, lagOf, Mark } from '../parts/arrivals.tsx'
 import { Section, Time } from '../parts/reading.tsx'
 import { failedNodes, lateNodes } from '../state/cluster.ts'

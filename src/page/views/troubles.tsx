@@ -1,4 +1,6 @@
 // What is wrong with stored rows, routes and targets, for the first view.
+
+import type { Row } from '../../base/json.ts'
 import {
   hasManyErrors,
   type RefusedRequest,
@@ -6,8 +8,7 @@ import {
   type RouteTrafficList,
   type UpstreamList,
   type UpstreamSummary,
-} from '../../base/cluster-activity.ts'
-import type { Row } from '../../base/json.ts'
+} from '../../reports/cluster-activity.ts'
 import { kindOfEntity, pathOf, routes } from '../kinds.ts'
 import { describeProblem, nounOf, type Problem, readProblems } from '../parts/problems.tsx'
 import { Section } from '../parts/reading.tsx'

@@ -1,6 +1,7 @@
 // The targets of an upstream: which take requests, and why the others are out.
-import type { TargetList, TargetState } from '../../base/cluster-activity.ts'
+
 import type { Row } from '../../base/json.ts'
+import type { TargetList, TargetState } from '../../reports/cluster-activity.ts'
 import { pathOf, upstreams } from '../kinds.ts'
 import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
 import { read } from '../state/admin-client.ts'

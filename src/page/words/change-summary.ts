@@ -1,6 +1,7 @@
 // A change in a few words.
-import type { Change, ShownEvent } from '../../base/cluster-activity.ts'
+
 import type { Row } from '../../base/json.ts'
+import type { Change, ShownEvent } from '../../reports/cluster-activity.ts'
 import { type Kind, kindOfTable, plugins, referencedKinds } from '../kinds.ts'
 import { nameOf } from '../state/names.ts'
 import { differencesOf } from './differences.ts'

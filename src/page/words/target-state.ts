@@ -1,5 +1,5 @@
 // The state of a target's address, in words.
-import { hasManyErrors, type TargetState } from '../../base/cluster-activity.ts'
+import { hasManyErrors, type TargetState } from '../../reports/cluster-activity.ts'
 
 export function labelOf({ address, target }: TargetState): string {
   return address ?? target

@@ -7,7 +7,7 @@ import type { LookupFunction } from 'node:net'
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { isOutOfFiles } from '../../base/open-files.ts'
+import { isOutOfFiles } from '../../base/os/open-files.ts'
 import { type Hosts, parseHosts, parseSearch, type Search, searchCandidates } from './resolver-files.ts'
 
 export interface HostResolverOptions {

@@ -1,7 +1,7 @@
 // Why a route takes a request, which others almost did, and what they lacked, in words.
 import type { Clock } from '../../base/clock.ts'
-import { referenceTo } from '../../base/reference.ts'
-import type { CloseMatch, Reference } from '../../base/request-explanation.ts'
+import { referenceTo } from '../../reports/reference.ts'
+import type { CloseMatch, Reference } from '../../reports/request-explanation.ts'
 import type { RivalMatch } from '../match.ts'
 import { matchedHost } from './conditions.ts'
 import { Explanation, type LosingRoute, type NearMiss } from './explanation.ts'

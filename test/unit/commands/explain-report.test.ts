@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { explanationLines } from '../../../commands/explain-report.ts'
 import { paintFor } from '../../../commands/printer.ts'
 import { widthOf } from '../../../commands/wrap.ts'
-import type { ExplainedPlugin, RequestExplanation } from '../../../src/base/request-explanation.ts'
+import type { ExplainedPlugin, RequestExplanation } from '../../../src/reports/request-explanation.ts'
 
 const named = (name: string) => ({ id: `id of ${name}`, name })
 const plugin = (name: string, outcome: string, reason: string | null = null): ExplainedPlugin => ({

@@ -7,11 +7,15 @@ import { expect } from 'chai'
 import { formatAddress } from '../../../src/base/address.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logger.ts'
-import type { ClusterPositions, ConsistencyReport, NodeReachability } from '../../../src/base/node-reports.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { type ControlMethods, connectControl, type NodeStatus } from '../../../src/control/control.ts'
 import { type ControlServer, createControlServer } from '../../../src/control/server.ts'
 import { makeToken, readControlAccess, writeControlAccess } from '../../../src/control/token.ts'
+import type {
+  ClusterPositions,
+  ConsistencyReport,
+  NodeReachability,
+} from '../../../src/reports/node-reports.ts'
 import { encodeFrame } from '../../../src/rpc/wire.ts'
 
 const status: NodeStatus = {

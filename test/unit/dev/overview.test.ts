@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import type { MemberPosition } from '../../../src/base/node-reports.ts'
 import { type ObservedNode, Overview } from '../../../src/dev/overview.ts'
+import type { MemberPosition } from '../../../src/reports/node-reports.ts'
 
 describe('status of a local cluster', () => {
   /** What all that run say of the members. */

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import type { NodeReply } from '../../../src/base/node-reports.ts'
 import { SharedCache, sharedCacheBuffer } from '../../../src/base/shared-cache.ts'
 import { StoredResponses } from '../../../src/node/stored-responses.ts'
+import type { NodeReply } from '../../../src/reports/node-reports.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 
 const key = SharedCache.keyOf('a')

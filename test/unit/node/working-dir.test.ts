@@ -4,7 +4,7 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { lockHolderPid } from '../../../src/base/pid-lock-file.ts'
+import { lockHolderPid } from '../../../src/base/os/pid-lock-file.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { acquirePidFile, loadOrCreateName, prepareWorkingDir } from '../../../src/node/working-dir.ts'
 

@@ -1,6 +1,5 @@
 // The whole configuration at once: /config in Kong's form, /config/plan and /config/apply for files of any dialect.
 import type { RouterContext } from '@koa/router'
-import { type ConfigurationRequest, configurationRequest } from '../../../base/configuration-change.ts'
 import { isObject, type Json } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import {
@@ -10,6 +9,7 @@ import {
   type ServiceOptions,
 } from '../../../declarative/configuration-service.ts'
 import { describeFault } from '../../../declarative/errors.ts'
+import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
 import { readBody } from '../../server/body.ts'
 import { type DeliveryOptions, deliver } from '../../server/delivery.ts'
 import { badRequest } from '../../server/errors.ts'

@@ -4,7 +4,7 @@ import {
   type RequestExplanation,
   type RequestQuestion,
   requestQuestion,
-} from '../../../base/request-explanation.ts'
+} from '../../../reports/request-explanation.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'

@@ -1,5 +1,7 @@
 // What all nodes are doing, asked by the one that answers: their changes, traffic, refused requests and targets.
 import type { RouterContext } from '@koa/router'
+import type { Json, JsonObject } from '../../../base/json.ts'
+import type { Transaction, TransactionPage, TransactionRequest } from '../../../event-log/transactions.ts'
 import type {
   Change,
   MemberList,
@@ -11,9 +13,7 @@ import type {
   Traffic,
   Unanswered,
   UpstreamList,
-} from '../../../base/cluster-activity.ts'
-import type { Json, JsonObject } from '../../../base/json.ts'
-import type { Transaction, TransactionPage, TransactionRequest } from '../../../event-log/transactions.ts'
+} from '../../../reports/cluster-activity.ts'
 import { ValidationError } from '../../../tables/errors.ts'
 import { isUuid } from '../../../tables/uuid.ts'
 import { parseFlag, parseInteger, parsePosition } from '../event-query.ts'

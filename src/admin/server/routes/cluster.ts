@@ -1,8 +1,8 @@
 // /cluster: lists members and their positions, removes a node, joins another one.
 import type { RouterContext } from '@koa/router'
 import { describeError } from '../../../base/errors.ts'
-import type { ClusterPositions } from '../../../base/node-reports.ts'
 import { isStorable } from '../../../base/text.ts'
+import type { ClusterPositions } from '../../../reports/node-reports.ts'
 import { badRequest, notFound } from '../errors.ts'
 import { send, sendNothing } from '../reply.ts'
 import { parametersOf } from '../request.ts'

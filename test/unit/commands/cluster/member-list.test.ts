@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { findName } from '../../../../commands/cluster/agreement.ts'
 import { MemberDiff, memberLines, memberReport } from '../../../../commands/cluster/member-list.ts'
 import { positionLines } from '../../../../commands/cluster/position-list.ts'
-import type { MemberPosition } from '../../../../src/base/node-reports.ts'
+import type { MemberPosition } from '../../../../src/reports/node-reports.ts'
 
 function member(name: string, given: Partial<MemberPosition> = {}): MemberPosition {
   return {

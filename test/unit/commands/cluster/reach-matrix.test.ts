@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { brokenLinks, reachLines } from '../../../../commands/cluster/reach-matrix.ts'
-import type { NodeReachability } from '../../../../src/base/node-reports.ts'
+import type { NodeReachability } from '../../../../src/reports/node-reports.ts'
 
 const paint = (_: unknown, text: string) => text
 const node = (name: string, links: NodeReachability['links']): NodeReachability => ({

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { describeVerifyReport, isConsistent } from '../../../../commands/cluster/verify-report.ts'
-import type { ConsistencyReport } from '../../../../src/base/node-reports.ts'
+import type { ConsistencyReport } from '../../../../src/reports/node-reports.ts'
 
 const audit: ConsistencyReport = {
   position: 4711,

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { BusiestCounts, countsOf, requestsIn } from '../../../../src/base/traffic-counts.ts'
 import { minuteMs, TrafficSamples } from '../../../../src/node/activity/traffic-samples.ts'
+import { BusiestCounts, countsOf, requestsIn } from '../../../../src/proxy/stats/traffic-counts.ts'
 
 describe('traffic samples', () => {
   const [one, other] = ['00000000-0000-4000-8000-00000000000a', '00000000-0000-4000-8000-000000000000']

@@ -1,7 +1,7 @@
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { expect } from 'chai'
-import { findAccount, mayEnter, requireOwnName } from '../../../src/database/embedded-account.ts'
+import { findAccount, mayEnter, requireOwnName } from '../../../../src/database/embedded/embedded-account.ts'
 
 describe('the account of the embedded server', () => {
   const passwd = [

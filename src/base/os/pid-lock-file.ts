@@ -2,10 +2,10 @@
 // the file open, so a crash needs no cleanup.
 import type { BigIntStats } from 'node:fs'
 import { type FileHandle, link, open, rename, rm, stat } from 'node:fs/promises'
-import { codeOf, TroopError } from './errors.ts'
+import { codeOf, TroopError } from '../errors.ts'
+import type { Random } from '../random.ts'
 import { ifExists } from './if-exists.ts'
 import { hasOpenForWriting, isRunning, sameFile } from './process.ts'
-import type { Random } from './random.ts'
 
 /** After that many changes of the owner during an attempt, the lock counts as taken. */
 const attemptsMax = 10

@@ -1,5 +1,5 @@
 // Counts of requests by status and latency, for all requests of a node, for each route, or for each target.
-import type { TrafficFigures } from './cluster-activity.ts'
+import type { TrafficFigures } from '../../reports/cluster-activity.ts'
 
 /** Errors, client errors, then the requests in each bucket of latency. Wire format. */
 export type Counts = readonly number[]

@@ -3,11 +3,11 @@
 import { access, chmod, cp, mkdir, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { codeOf } from '../base/errors.ts'
-import { ifExists } from '../base/if-exists.ts'
-import type { Random } from '../base/random.ts'
+import { codeOf } from '../../base/errors.ts'
+import { ifExists } from '../../base/os/if-exists.ts'
+import type { Random } from '../../base/random.ts'
+import { NoEmbeddedPostgres } from '../errors.ts'
 import { type Account, findBlockedDir, mayEnter } from './embedded-account.ts'
-import { NoEmbeddedPostgres } from './errors.ts'
 
 /** Contains `bin/` (initdb, pg_ctl, postgres), `lib/` and `share/`. */
 export interface Binaries {

@@ -1,6 +1,6 @@
 // What the gateway would do with a request, as the Admin API and the command line tell it. Members are only ever added.
 import { z } from 'zod'
-import { isObject, type Json, type JsonObject } from './json.ts'
+import { isObject, type Json, type JsonObject } from '../base/json.ts'
 
 /** RFC 9110, 5.6.2. */
 const token = /^[\w!#$%&'*+.^`|~-]+$/

@@ -1,7 +1,7 @@
 // Files that a gateway is to be like, and what that changes, as the Admin API and the command line tell it. Members are
 // only ever added.
 import { z } from 'zod'
-import type { Json } from './json.ts'
+import type { Json } from '../base/json.ts'
 
 export const configurationRequest = z.object({
   files: z.array(z.object({ name: z.string(), text: z.string() })).min(1),

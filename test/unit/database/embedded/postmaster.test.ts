@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { parsePostmaster } from '../../../src/database/postmaster.ts'
+import { parsePostmaster } from '../../../../src/database/embedded/postmaster.ts'
 
 const lines = ['4711', '/data', '1700000000', '5433', '', '127.0.0.1', '  123456     65537', 'ready   ', '']
 

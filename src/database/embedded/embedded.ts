@@ -1,14 +1,14 @@
 // The embedded Postgres server. All nodes on a machine that use the same directory share it: the first one starts it,
 // the last one stops it.
 import { join } from 'node:path'
-import { backoffMs } from '../base/backoff.ts'
-import { codeOf } from '../base/errors.ts'
-import { homeDir } from '../base/home.ts'
-import type { Logger } from '../base/logger.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { codeOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/logger.ts'
+import { homeDir } from '../../base/os/home.ts'
+import { EmbeddedPostgresFailed, WaitInterrupted } from '../errors.ts'
 import { findBlockedDir, serverAccount } from './embedded-account.ts'
 import { exists } from './embedded-binaries.ts'
 import { EmbeddedServer, type ServerAddress, type ServerOptions } from './embedded-server.ts'
-import { EmbeddedPostgresFailed, WaitInterrupted } from './errors.ts'
 import { Lease } from './lease.ts'
 import { withLockFile } from './lock-file.ts'
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { Histogram } from '../../../src/base/histogram.ts'
-import { LoopDelay, loopDelayBoundsMs } from '../../../src/base/loop-delay.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { Histogram } from '../../../../src/base/histogram.ts'
+import { LoopDelay, loopDelayBoundsMs } from '../../../../src/node/workers/loop-delay.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
 
 describe('event-loop delay', () => {
   it('is measured from the due time of each sample', () => {

@@ -1,8 +1,8 @@
 // Binds TCP ports.
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type ListenOptions, type Server } from 'node:net'
-import type { Address } from './address.ts'
-import type { Logger } from './logger.ts'
+import type { Address } from '../address.ts'
+import type { Logger } from '../logger.ts'
 
 /** Opens the port of a server, and returns the bound address. @throws the system's error, e.g. `EADDRINUSE` */
 export async function listen(server: Server, options: ListenOptions, logger: Logger): Promise<Address> {

@@ -3,8 +3,8 @@
 import { readFile, realpath, stat } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { dirname } from 'node:path'
-import { ifExists } from '../base/if-exists.ts'
-import { NoEmbeddedPostgres } from './errors.ts'
+import { ifExists } from '../../base/os/if-exists.ts'
+import { NoEmbeddedPostgres } from '../errors.ts'
 
 export interface Account {
   readonly name: string

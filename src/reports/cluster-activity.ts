@@ -1,8 +1,8 @@
 // Responses of the Admin API about the running cluster, as the page reads them. Members are only ever added. Times are
 // milliseconds since 1970.
-import type { Row } from './json.ts'
+import type { Row } from '../base/json.ts'
+import type { Position } from '../base/stamp.ts'
 import type { RowProblem } from './row-problem.ts'
-import type { Position } from './stamp.ts'
 
 export type MemberState = {
   readonly name: string

@@ -1,4 +1,4 @@
-import { codeOf } from './errors.ts'
+import { codeOf } from '../errors.ts'
 
 /** Waits for a file operation. Returns undefined if the file does not exist. */
 export async function ifExists<T>(operation: Promise<T>): Promise<T | undefined> {

@@ -1,10 +1,10 @@
 // A lock between processes on one machine, so that only one node initialises or starts the embedded server. Without
 // it, the rename of a complete data directory and postmaster.pid still prevent damage.
 
-import type { Clock } from '../base/clock.ts'
-import { lockHolderPid, PidLockFile } from '../base/pid-lock-file.ts'
-import type { Random } from '../base/random.ts'
-import { EmbeddedPostgresFailed, WaitInterrupted } from './errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import { lockHolderPid, PidLockFile } from '../../base/os/pid-lock-file.ts'
+import type { Random } from '../../base/random.ts'
+import { EmbeddedPostgresFailed, WaitInterrupted } from '../errors.ts'
 
 export interface LockFileOptions {
   readonly path: string

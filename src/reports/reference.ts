@@ -1,5 +1,5 @@
 // How reports name a row. Workers use this file, so it must not load the schemas of the reports.
-import type { Row } from './json.ts'
+import type { Row } from '../base/json.ts'
 import type { Reference } from './request-explanation.ts'
 
 export function referenceTo({ id, name }: Row): Reference {

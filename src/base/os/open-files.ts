@@ -1,6 +1,6 @@
 // File descriptors of this process, from /proc on Linux (proc(5)).
 import { readdirSync, readFileSync, statSync } from 'node:fs'
-import { codeOf } from './errors.ts'
+import { codeOf } from '../errors.ts'
 
 /** Undefined if unknown or unlimited. Node raises the soft limit to the hard one at its start. */
 export function openFilesMax(): number | undefined {

@@ -1,9 +1,9 @@
 // Tracks the users of the embedded server by a shared advisory lock. It belongs to a connection, so it ends with the
 // process. A node that can lock it exclusively when it leaves was the last user.
 import pg from 'pg'
-import { codeOf } from '../base/errors.ts'
+import { codeOf } from '../../base/errors.ts'
+import { Session } from '../session.ts'
 import type { ServerAddress } from './embedded-server.ts'
-import { Session } from './session.ts'
 
 /** In the database `postgres`, which has no other advisory locks. */
 const key = 0x74726f6f

@@ -1,6 +1,6 @@
 // Measures event-loop delay: how late a thread handles a request or message.
-import type { Clock, Timer } from './clock.ts'
-import type { Histogram } from './histogram.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Histogram } from '../../base/histogram.ts'
 
 /** In ms. Timers are accurate to about 1 ms, and a delay of seconds is a fault. */
 export const loopDelayBoundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000]

@@ -16,14 +16,14 @@ import {
   writeFile,
 } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import type { Clock } from '../base/clock.ts'
-import { ifExists } from '../base/if-exists.ts'
-import { canBind } from '../base/port.ts'
-import { sendSignal } from '../base/process.ts'
-import type { Random } from '../base/random.ts'
+import type { Clock } from '../../base/clock.ts'
+import { ifExists } from '../../base/os/if-exists.ts'
+import { canBind } from '../../base/os/port.ts'
+import { sendSignal } from '../../base/os/process.ts'
+import type { Random } from '../../base/random.ts'
+import { EmbeddedPostgresFailed, NoEmbeddedPostgres, WaitInterrupted } from '../errors.ts'
 import { type Account, findBlockedDir, requireOwnName, serverAccount } from './embedded-account.ts'
 import { type Binaries, binariesFor, program } from './embedded-binaries.ts'
-import { EmbeddedPostgresFailed, NoEmbeddedPostgres, WaitInterrupted } from './errors.ts'
 import { pidFileIn, readPostmaster, removeStalePid } from './postmaster.ts'
 
 export interface ServerOptions {

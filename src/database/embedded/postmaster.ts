@@ -1,8 +1,8 @@
 // Reads `postmaster.pid`, by which a Postgres server marks its data directory as used.
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifExists } from '../base/if-exists.ts'
-import { hasWorkingDir, isRunning, processName } from '../base/process.ts'
+import { ifExists } from '../../base/os/if-exists.ts'
+import { hasWorkingDir, isRunning, processName } from '../../base/os/process.ts'
 
 export interface Postmaster {
   readonly pid: number

@@ -5,7 +5,7 @@ import {
   quantileOf,
   routeBoundsMs,
   routesMax,
-} from '../../../src/base/traffic-counts.ts'
+} from '../../../../src/proxy/stats/traffic-counts.ts'
 
 describe('counts of routes', () => {
   it('tell errors from client errors, and estimate the latency', () => {

@@ -2,7 +2,7 @@
 // means unknown: without /proc, or without permission.
 import { type BigIntStats, readFileSync, readlinkSync } from 'node:fs'
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
-import { codeOf } from './errors.ts'
+import { codeOf } from '../errors.ts'
 
 /** True for processes of all users, false for zombies. */
 export async function isRunning(pid: number): Promise<boolean> {
