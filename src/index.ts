@@ -5,9 +5,7 @@ export type { Clock } from './base/clock.ts'
 export type { Json, JsonObject, Row } from './base/json.ts'
 export type { Logger } from './base/logger.ts'
 export type { View } from './catalog/catalog.ts'
-export type { ConfigOf } from './plugins/config-type.ts'
-export { type CounterTable, counterTable } from './plugins/counter-table.ts'
-export { identifyOwner } from './plugins/identity.ts'
+export type { ConfigOf } from './plugin-api/config-type.ts'
 export {
   type AccessTools,
   type Ask,
@@ -33,8 +31,10 @@ export {
   type Tally,
   type Where,
   type Writer,
-} from './plugins/plugin.ts'
-export { queryValues } from './plugins/query.ts'
+} from './plugin-api/plugin.ts'
+export { identifyOwner } from './plugin-kit/auth/identity.ts'
+export { type CounterTable, counterTable } from './plugin-kit/limits/counter-table.ts'
+export { queryValues } from './plugin-kit/query.ts'
 export {
   commonFields,
   consumerField,

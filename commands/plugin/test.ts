@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
-import { offeringModule } from '../../src/plugins/module-hooks.ts'
+import { offeringModule } from '../../src/plugin-api/module-hooks.ts'
 import { NothingToTest } from '../errors.ts'
 import { TroopCommand } from '../troop-command.ts'
 

@@ -10,7 +10,7 @@ import type { Clock } from '../base/clock.ts'
 import { http } from '../base/http.ts'
 import type { Logger } from '../base/logger.ts'
 import { listen } from '../base/os/port.ts'
-import type { KeyPair } from '../plugins/plugin.ts'
+import type { KeyPair } from '../plugin-api/plugin.ts'
 import { createTlsServer, setCertificate } from '../proxy/inbound/tls-server.ts'
 import { AdminClients, type AdminLimits, adminLimits } from './admin-clients.ts'
 

@@ -1,7 +1,7 @@
 // The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the log.
 
-import type { CountBatch } from '../plugins/counting/batch.ts'
-import type { Writer } from '../plugins/plugin.ts'
+import type { Writer } from '../plugin-api/plugin.ts'
+import type { CountBatch } from '../plugin-kit/limits/batch.ts'
 import { CountersAway, WriteFailed } from './errors.ts'
 import { byEntity, type RowWriter } from './row-writer.ts'
 import { type CallFailure, type ThreadPort, ThreadRpc } from './thread-rpc.ts'

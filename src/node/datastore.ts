@@ -16,7 +16,7 @@ import {
   ownModules,
   requirePostgres15,
 } from '../database/migrate.ts'
-import type { Plugin } from '../plugins/plugin.ts'
+import type { Plugin } from '../plugin-api/plugin.ts'
 
 export interface SystemServices {
   readonly clock: Clock

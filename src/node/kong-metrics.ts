@@ -2,7 +2,7 @@
 import { kongVersion } from '../admin/kong3/routes/information.ts'
 import type { Health } from '../balancing/monitored-upstream.ts'
 import { Histogram } from '../base/histogram.ts'
-import type { SeriesMetric } from '../plugins/plugin.ts'
+import type { SeriesMetric } from '../plugin-api/plugin.ts'
 import { seriesMetrics } from '../plugins/prometheus/metrics.ts'
 import type { Counter } from '../proxy/proxy-counters.ts'
 import type { Family, FamilyGroup, MetricsSnapshot } from './metrics-snapshot.ts'

@@ -5,8 +5,8 @@ import { plugin } from '../kong08/entities/plugin.ts'
 import { shippedPlugins } from '../kong08/plugins/plugins.ts'
 import type { PluginType } from '../model/entities/plugins.ts'
 import { gatewayTables, storedEntities } from '../model/stored.ts'
-import type { Plugin } from '../plugins/plugin.ts'
-import { pluginTypeOf } from '../plugins/plugin-type.ts'
+import type { Plugin } from '../plugin-api/plugin.ts'
+import { pluginTypeOf } from '../plugin-api/plugin-type.ts'
 import {
   gatewayPlugins,
   loadPlugins as load,

@@ -7,7 +7,7 @@ import type { Logger } from '../base/logger.ts'
 import { threadTimes } from '../base/os/process.ts'
 import type { AgentCatalog } from '../catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../catalog/worker-link.ts'
-import type { CountBatch } from '../plugins/counting/batch.ts'
+import type { CountBatch } from '../plugin-kit/limits/batch.ts'
 import type { SeriesTable } from '../plugins/prometheus/series-table.ts'
 import {
   type PluginActivity,

@@ -1,7 +1,7 @@
 // Runs the `access` phase of the plugins that apply to a request.
 import type { Row } from '../base/json.ts'
 import type { View } from '../catalog/catalog.ts'
-import { andThen } from '../plugins/plugin.ts'
+import { andThen } from '../plugin-api/plugin.ts'
 import type { Match } from './match.ts'
 import { emptyChain, type PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'

@@ -5,7 +5,7 @@ import { codeOf, TroopError } from '../base/errors.ts'
 import { http } from '../base/http.ts'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
-import { Refusal } from '../plugins/plugin.ts'
+import { Refusal } from '../plugin-api/plugin.ts'
 import type { GatewayResponse } from './request.ts'
 
 /**

@@ -1,6 +1,6 @@
 // The configuration of a plugin for people to read: without secrets.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
-import type { Plugin } from '../plugins/plugin.ts'
+import type { Plugin } from '../plugin-api/plugin.ts'
 import { mask, maskTable } from '../tables/masks.ts'
 
 type SchemaFields = NonNullable<Plugin['schema']>['fields']

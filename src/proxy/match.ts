@@ -1,7 +1,7 @@
 // The interfaces between the proxy and a model (Kong 3, Kong 0.8): routing, matches, headers and error pages. The matching itself: routing/route-routing.ts for routes, kong08/routing/router.ts for APIs.
 import type { JsonObject, Row } from '../base/json.ts'
 import type { View } from '../catalog/catalog.ts'
-import type { KeyPair, Refusal } from '../plugins/plugin.ts'
+import type { KeyPair, Refusal } from '../plugin-api/plugin.ts'
 import type { PeerTrust } from './client-address.ts'
 import type { RefusalPage } from './errors.ts'
 import type { Headers } from './headers.ts'

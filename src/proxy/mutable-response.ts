@@ -1,5 +1,5 @@
 // The response that plugins see and change.
-import type { BodyChange, BodyPipe, PluginResponse } from '../plugins/plugin.ts'
+import type { BodyChange, BodyPipe, PluginResponse } from '../plugin-api/plugin.ts'
 import { decodeWhole, isEncoded, requireKnownCoding } from './content-coding.ts'
 import { readContentFields, removeContentFields } from './content-fields.ts'
 import type { Headers } from './headers.ts'

@@ -1,7 +1,7 @@
 // A body that plugins change chunk by chunk. It is read no faster than the receiver takes it, and never buffered as a
 // whole.
 import { pipeline, Readable } from 'node:stream'
-import type { BodyLimit, BodyPipe } from '../plugins/plugin.ts'
+import type { BodyLimit, BodyPipe } from '../plugin-api/plugin.ts'
 import { createDecoder, isEncoded } from './content-coding.ts'
 import { BodyRefused, UpstreamFailed } from './errors.ts'
 

@@ -1,7 +1,7 @@
 // The open plugins of one worker, and the order in which they run (docs/plugins.md). Each phase gets the `config` of
 // the row that applies: routing/plugin-scopes.ts selects it for a route, kong08/routing/api-plugins.ts for an API.
 import type { JsonObject, Row } from '../base/json.ts'
-import type { Phases, Plugin, PluginHost, VaultValues } from '../plugins/plugin.ts'
+import type { Phases, Plugin, PluginHost, VaultValues } from '../plugin-api/plugin.ts'
 import { PluginFailed, RowUnusable } from './errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
 import { completeConfig, fillConfig, findConfigFault, notInstalled } from './stored-config.ts'

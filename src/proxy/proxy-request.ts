@@ -1,7 +1,7 @@
 // The request that plugins see and change before it goes upstream.
 import type { Scheme } from '../base/forwarded-proto.ts'
 import type { Row } from '../base/json.ts'
-import type { BodyLimit, BodyPipe, PluginRequest, ResponseObserver } from '../plugins/plugin.ts'
+import type { BodyLimit, BodyPipe, PluginRequest, ResponseObserver } from '../plugin-api/plugin.ts'
 import { BufferedBody, heldBytesMaxDefault, streamOf } from './buffered-body.ts'
 import { removeContentFields } from './content-fields.ts'
 import { BodyRefused, bodyTooLarge } from './errors.ts'

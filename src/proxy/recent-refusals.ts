@@ -2,7 +2,7 @@
 import { formatAddress } from '../base/address.ts'
 import { TroopError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
-import { Refusal } from '../plugins/plugin.ts'
+import { Refusal } from '../plugin-api/plugin.ts'
 import type { RefusedRequest } from '../reports/cluster-activity.ts'
 import { referenceTo } from '../reports/reference.ts'
 import { UpstreamFailed } from './errors.ts'

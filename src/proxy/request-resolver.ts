@@ -5,7 +5,7 @@ import type { LogThrottle } from '../base/log-throttle.ts'
 import type { LogFields, Logger } from '../base/logger.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Catalog, View } from '../catalog/catalog.ts'
-import { andThen, Refusal } from '../plugins/plugin.ts'
+import { andThen, Refusal } from '../plugin-api/plugin.ts'
 import { AccessPhase } from './access-phase.ts'
 import type { ClientAddress } from './client-address.ts'
 import {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../base/json.ts'
 import { fillRow } from '../model/row.ts'
 import { findUnusableSetting } from '../model/unusable-secrets.ts'
-import type { Plugin, VaultValues } from '../plugins/plugin.ts'
+import type { Plugin, VaultValues } from '../plugin-api/plugin.ts'
 import { trimTable } from '../tables/trimming.ts'
 
 export interface ConfigFault {

@@ -13,7 +13,7 @@ import {
   type Plugin,
   type PluginHost,
   type Writer,
-} from '../plugins/plugin.ts'
+} from '../plugin-api/plugin.ts'
 import { SeriesTable } from '../plugins/prometheus/series-table.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'

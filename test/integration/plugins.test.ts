@@ -13,7 +13,7 @@ describe('plugin loader', () => {
 
   before(async () => {
     directory = await mkdtemp(join(tmpdir(), 'troop-plugins-'))
-    const contract = pathToFileURL(resolve('src/plugins/plugin.ts')).href
+    const contract = pathToFileURL(resolve('src/plugin-api/plugin.ts')).href
     const make = `import { definePlugin } from ${JSON.stringify(contract)}\n`
     const files: Record<string, string> = {
       'good.mjs': `${make}export default definePlugin({ name: 'good', phases: {} })`,

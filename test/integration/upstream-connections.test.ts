@@ -2,7 +2,7 @@
 
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
-import { definePlugin } from '../../src/plugins/plugin.ts'
+import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import type { UpstreamFailed } from '../../src/proxy/errors.ts'
 import type { Timeouts } from '../../src/proxy/outbound/timeouts.ts'
 import { type Counter, ProxyCounters } from '../../src/proxy/proxy-counters.ts'

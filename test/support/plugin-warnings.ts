@@ -2,7 +2,7 @@
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { describeWarning, findWarnings } from '../../src/model/warnings.ts'
-import type { Plugin } from '../../src/plugins/plugin.ts'
+import type { Plugin } from '../../src/plugin-api/plugin.ts'
 
 export function pluginWarnings({ schema }: Plugin, config: JsonObject): string[] {
   return findWarnings(schema?.fields ?? {}, { config }, systemClock.now()).map(describeWarning)

@@ -14,7 +14,7 @@ import { root } from '../support/sources.ts'
 /** A plugin that does to its thread what the request asks for. */
 const holding = `
   import { execFileSync } from 'node:child_process'
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugins/plugin.ts'))}
+  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
   import { isMainThread } from 'node:worker_threads'
   if (isMainThread) process.on('SIGUSR2', () => { throw new Error('as asked') })
   const wait = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)

@@ -13,7 +13,7 @@ import { TcpProxy } from '../support/tcp-proxy.ts'
 
 /** A plugin that ends its thread when a request says so. */
 const fragile = `
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugins/plugin.ts'))}
+  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
   export const plugin = definePlugin({
     name: 'fragile',
     phases: {

@@ -12,7 +12,7 @@ import { root } from '../support/sources.ts'
 
 /** Ends the thread that it runs on when a request says so. */
 const fragile = `
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugins/plugin.ts'))}
+  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
   export const plugin = definePlugin({
     name: 'fragile',
     phases: {

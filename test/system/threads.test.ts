@@ -13,7 +13,7 @@ import { root } from '../support/sources.ts'
 
 /** A plugin that marks requests, and ends its thread when a request says so. */
 const fragile = (mark: string) => `
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugins/plugin.ts'))}
+  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
   export const plugin = definePlugin({
     name: ${JSON.stringify(mark)},
     phases: {

@@ -24,7 +24,7 @@ import { type EventSources, eventRoutes } from '../../admin/server/routes/events
 import { type Information, probeRoutes } from '../../admin/server/routes/information.ts'
 import { metricsRoute } from '../../admin/server/routes/metrics.ts'
 import { storedEntities } from '../../model/stored.ts'
-import type { Plugin } from '../../plugins/plugin.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
 import { coreEntities } from '../entities/entities.ts'
 import { type ApiCache, withApiTable } from './api-table.ts'
 import { type CrudOptions, createCrud } from './crud.ts'

@@ -2,7 +2,7 @@
 // `apis-change`, `apis-new-form` and `apis-change-form`.
 
 import { type Body, count, objectOf, type Schema, schemaRef, text } from '../../admin/server/route.ts'
-import type { Plugin } from '../../plugins/plugin.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
 import type { Entity, Fields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'
 import { plugin } from '../entities/plugin.ts'

@@ -1,6 +1,6 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { Plugin } from '../../plugins/plugin.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
 import type { Fields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'
 import { plugin } from '../entities/plugin.ts'

@@ -1,9 +1,9 @@
 // Allows or refuses consumers by their groups.
 import type { Lookup } from '../../catalog/catalog.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { checkGroups, explainGroups, namesOf } from '../../plugins/acl/groups.ts'
-import { consumerTable } from '../../plugins/consumer-table.ts'
-import { andThen, definePlugin, Refusal } from '../../plugins/plugin.ts'
 import { acl as group } from './acl-group.ts'
+import { consumerTable } from './consumer-table.ts'
 
 export const acl = definePlugin({
   name: 'acl',

@@ -1,15 +1,15 @@
 // Authenticates a consumer by user name and password (RFC 7617).
 
-import { findCredential } from '../../plugins/authorization.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { findCredential } from '../../plugin-kit/auth/authorization.ts'
+import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
+import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
+import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { findLogin } from '../../plugins/basic-auth/login.ts'
 import { PasswordVerifier } from '../../plugins/basic-auth/password-verifier.ts'
-import { challengeOf, unauthorized } from '../../plugins/challenge.ts'
-import { consumerTable } from '../../plugins/consumer-table.ts'
-import { hideCredentialsField } from '../../plugins/credentials.ts'
-import { identifyOwner } from '../../plugins/identity.ts'
-import { andThen, definePlugin, Refusal } from '../../plugins/plugin.ts'
 import { hashPassword } from '../../tables/password-hash.ts'
 import { basicauthCredential } from './basic-auth-credential.ts'
+import { consumerTable } from './consumer-table.ts'
 
 export const basicAuth = definePlugin({
   name: 'basic-auth',

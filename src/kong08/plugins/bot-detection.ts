@@ -1,8 +1,8 @@
 // bot-detection as in Kong 0.9: ordinary client libraries may pass.
 import type { Json, JsonObject } from '../../base/json.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
 import { agentRule, checkAgent, isKnownBot } from '../../plugins/bot-detection/agents.ts'
-import { definePlugin } from '../../plugins/plugin.ts'
-import { faultOfPreparation } from '../../plugins/preparation.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 import { compileAgentPattern } from './agent-pattern.ts'
 

@@ -1,7 +1,8 @@
 // correlation-id as in Kong 0.8: it runs last, so refused requests have no ID.
+
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { checkHeaderName } from '../../plugin-kit/header-field.ts'
 import { passIds } from '../../plugins/correlation-id/correlation-id.ts'
-import { checkHeaderName } from '../../plugins/header-field.ts'
-import { definePlugin } from '../../plugins/plugin.ts'
 
 export const correlationId = definePlugin({
   name: 'correlation-id',

@@ -2,11 +2,11 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { parseOrigin } from '../../base/url.ts'
+import { definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { headerValue } from '../../plugin-kit/auth/identity.ts'
+import { isFieldName, isFieldValue } from '../../plugin-kit/header-field.ts'
 import { exposeHeaders, preflightHeaders } from '../../plugins/cors/cors.ts'
 import { chooseOrigin, hasWildcard, type OriginChoice, warnOfOrigin } from '../../plugins/cors/origins.ts'
-import { isFieldName, isFieldValue } from '../../plugins/header-field.ts'
-import { headerValue } from '../../plugins/identity.ts'
-import { definePlugin, type PluginRequest } from '../../plugins/plugin.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 
 const methods = ['HEAD', 'GET', 'POST', 'PUT', 'PATCH', 'DELETE'] as const

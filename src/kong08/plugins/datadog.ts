@@ -1,8 +1,8 @@
 // datadog as in Kong 0.8, with tags besides.
 import type { Json } from '../../base/json.ts'
-import { definePlugin } from '../../plugins/plugin.ts'
-import { sendRecords } from '../../plugins/record-queues.ts'
-import { UdpSender, udpOptions } from '../../plugins/udp-sender.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 import { metricFields, metricLines, metricPacking } from './metric-lines.ts'
 

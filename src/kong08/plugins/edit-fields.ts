@@ -1,6 +1,6 @@
 // The configuration of both transformers of Kong 0.8: a table per action, with a list per kind of value.
 import type { Json } from '../../base/json.ts'
-import { faultOfHeader, pairOf } from '../../plugins/transforming/edits.ts'
+import { faultOfHeader, pairOf } from '../../plugin-kit/editing/edits.ts'
 import type { Field, Fields, FieldVerdict } from '../../tables/define.ts'
 import { maskValues } from '../../tables/masks.ts'
 

@@ -1,9 +1,9 @@
 // file-log for APIs.
 import type { Json } from '../../base/json.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { faultOfPath } from '../../plugins/file-log/file-log.ts'
 import { FileSender } from '../../plugins/file-log/file-sender.ts'
-import { definePlugin } from '../../plugins/plugin.ts'
-import { sendRecords } from '../../plugins/record-queues.ts'
 
 export const fileLog = definePlugin({
   name: 'file-log',

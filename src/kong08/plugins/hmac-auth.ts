@@ -1,10 +1,11 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
-import { challengeOf, unauthorized } from '../../plugins/challenge.ts'
-import { consumerTable } from '../../plugins/consumer-table.ts'
-import { hideCredentialsField } from '../../plugins/credentials.ts'
+
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
+import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
+import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { SignatureVerifier, unverifiable } from '../../plugins/hmac-auth/signature-verifier.ts'
-import { identifyOwner } from '../../plugins/identity.ts'
-import { andThen, definePlugin, Refusal } from '../../plugins/plugin.ts'
+import { consumerTable } from './consumer-table.ts'
 import { hmacauthCredential } from './hmac-auth-credential.ts'
 
 export const hmacAuth = definePlugin({

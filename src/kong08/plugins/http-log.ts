@@ -1,9 +1,9 @@
 // http-log as in Kong 0.8: one record per request, which is not repeated if the receiver refuses it.
 import type { Json } from '../../base/json.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
+import { connectionFields, connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { HttpSender } from '../../plugins/http-log/http-sender.ts'
-import { definePlugin } from '../../plugins/plugin.ts'
-import { receiverTls } from '../../plugins/receiver-tls.ts'
-import { connectionFields, connectionTimes, sendRecords } from '../../plugins/record-queues.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 import { maskPath } from '../../tables/masks.ts'
 

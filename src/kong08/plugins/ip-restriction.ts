@@ -2,9 +2,9 @@
 
 import { faultOfRange } from '../../base/address-list.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
+import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
 import { addressRule } from '../../plugins/ip-restriction/ip-restriction.ts'
-import { definePlugin, Refusal } from '../../plugins/plugin.ts'
-import { faultOfPreparation } from '../../plugins/preparation.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 
 export const ipRestriction = definePlugin({

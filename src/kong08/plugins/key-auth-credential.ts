@@ -1,4 +1,4 @@
-import { trimToken } from '../../plugins/header-field.ts'
+import { trimToken } from '../../plugin-kit/header-field.ts'
 import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
 
 /** API key of a consumer. */

@@ -1,15 +1,15 @@
 // Authenticates a consumer by an API key, given as a query parameter or a header.
 
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { challengeOf, unauthorized } from '../../plugins/challenge.ts'
-import { consumerTable } from '../../plugins/consumer-table.ts'
-import { hideCredentialsField } from '../../plugins/credentials.ts'
-import { identifyOwner } from '../../plugins/identity.ts'
+import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
+import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
+import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { inHeaders, inQuery, type Key, takeKey } from '../../plugins/key-auth/key-places.ts'
-import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugins/plugin.ts'
-import { splitAtBlanks } from '../../plugins/word-list.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
+import { consumerTable } from './consumer-table.ts'
 import { keyauthCredential } from './key-auth-credential.ts'
+import { splitAtBlanks } from './word-list.ts'
 
 export const keyAuth = definePlugin({
   name: 'key-auth',

@@ -1,13 +1,13 @@
 // Authenticates requests by user name and password against an LDAP directory.
 import type { Json } from '../../base/json.ts'
-import { findCredential } from '../../plugins/authorization.ts'
-import { challengeOf, unauthorized } from '../../plugins/challenge.ts'
-import { hideCredentialsField } from '../../plugins/credentials.ts'
-import { identifyByCredential } from '../../plugins/identity.ts'
+import { andThen, definePlugin, type PluginHost, Refusal } from '../../plugin-api/plugin.ts'
+import { findCredential } from '../../plugin-kit/auth/authorization.ts'
+import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
+import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
+import { identifyByCredential } from '../../plugin-kit/auth/identity.ts'
+import { connectionFields, hostField, portField, warnOfHost } from '../../plugin-kit/logging/record-queues.ts'
 import { isAttributeType, isName } from '../../plugins/ldap-auth/distinguished-name.ts'
 import { LdapAuthenticator } from '../../plugins/ldap-auth/ldap-authenticator.ts'
-import { andThen, definePlugin, type PluginHost, Refusal } from '../../plugins/plugin.ts'
-import { connectionFields, hostField, portField, warnOfHost } from '../../plugins/record-queues.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 
 export const ldapAuth = definePlugin({

@@ -1,10 +1,10 @@
 // loggly as in Kong 0.8.
 import type { Json } from '../../base/json.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { hostField, portField, sendRecords, timeoutField } from '../../plugin-kit/logging/record-queues.ts'
+import { severityFields, syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
+import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import { faultOfKey, structuredData } from '../../plugins/loggly/loggly.ts'
-import { definePlugin } from '../../plugins/plugin.ts'
-import { hostField, portField, sendRecords, timeoutField } from '../../plugins/record-queues.ts'
-import { severityFields, syslogMessages } from '../../plugins/syslog-message.ts'
-import { UdpSender, udpOptions } from '../../plugins/udp-sender.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 
 export const loggly = definePlugin({

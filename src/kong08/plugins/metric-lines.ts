@@ -1,7 +1,7 @@
 // The metrics of statsd and datadog as in Kong 0.8: lines `name:value|type`, with sizes and latencies as gauges.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
-import { hostField, portField, timeoutField } from '../../plugins/record-queues.ts'
-import type { Packing } from '../../plugins/udp-sender.ts'
+import { hostField, portField, timeoutField } from '../../plugin-kit/logging/record-queues.ts'
+import type { Packing } from '../../plugin-kit/logging/udp-sender.ts'
 import type { Fields } from '../../tables/define.ts'
 
 /** Returns undefined if the record lacks the value. */

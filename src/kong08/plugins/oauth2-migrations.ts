@@ -1,6 +1,6 @@
 import type { Migration } from 'kysely/migration'
-import { consumerTable } from '../../plugins/consumer-table.ts'
-import { sqlMigration } from '../../plugins/sql-migration.ts'
+import { sqlMigration } from '../../plugin-kit/limits/sql-migration.ts'
+import { consumerTable } from './consumer-table.ts'
 
 const credentials = consumerTable(
   'oauth2_credentials',

@@ -1,4 +1,4 @@
-import { trimToken } from '../../plugins/header-field.ts'
+import { trimToken } from '../../plugin-kit/header-field.ts'
 import { commonFields, defineEntity } from '../../tables/define.ts'
 
 /** An access token, usually with a refresh token. */

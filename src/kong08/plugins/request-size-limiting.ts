@@ -1,5 +1,5 @@
 // request-size-limiting as in Kong 0.8: the limit is in MiB alone.
-import { definePlugin } from '../../plugins/plugin.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
 import { limitBody, sizeRefusal } from '../../plugins/request-size-limiting/request-size-limiting.ts'
 
 const bytesPerMebibyte = 1024 * 1024

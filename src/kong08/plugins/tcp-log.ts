@@ -1,13 +1,13 @@
 // tcp-log as in Kong 0.8: lines end in CRLF.
-import { definePlugin } from '../../plugins/plugin.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
 import {
   connectionFields,
   connectionTimes,
   hostField,
   portField,
   sendRecords,
-} from '../../plugins/record-queues.ts'
-import { TcpSender } from '../../plugins/tcp-log/tcp-sender.ts'
+} from '../../plugin-kit/logging/record-queues.ts'
+import { TcpSender } from '../../plugin-kit/logging/tcp-sender.ts'
 
 export const tcpLog = definePlugin({
   name: 'tcp-log',

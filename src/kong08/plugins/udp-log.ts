@@ -1,7 +1,7 @@
 // udp-log as in Kong 0.8.
-import { definePlugin } from '../../plugins/plugin.ts'
-import { hostField, portField, sendRecords, timeoutField } from '../../plugins/record-queues.ts'
-import { UdpSender, udpOptions } from '../../plugins/udp-sender.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { hostField, portField, sendRecords, timeoutField } from '../../plugin-kit/logging/record-queues.ts'
+import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 
 export const udpLog = definePlugin({
   name: 'udp-log',

@@ -1,7 +1,7 @@
 // Selects the plugins of an API, and those of a consumer on it.
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { andThen } from '../../plugins/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
 import { type Chain, emptyChain, type PluginChains } from '../../proxy/plugin-chains.ts'
 import { plugin as pluginEntity } from '../entities/plugin.ts'
 

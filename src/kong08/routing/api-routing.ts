@@ -1,5 +1,5 @@
 // Matches requests to APIs, with the plugins, headers, pages and log records of Kong 0.8.
-import { andThen } from '../../plugins/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
 import { PathAmbiguous, plainRefusal, refusalPage } from '../../proxy/errors.ts'
 import { makeHeaderField } from '../../proxy/header-field.ts'
 import type { CertificateMatch, Rival, RoutedRequest, Wording } from '../../proxy/match.ts'

@@ -3,7 +3,7 @@
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Database } from '../../database/database.ts'
-import type { CountRequest, CountResult } from '../../plugins/counting/batch.ts'
+import type { CountRequest, CountResult } from '../../plugin-kit/limits/batch.ts'
 import { CountersAway } from '../errors.ts'
 
 /**
@@ -100,7 +100,7 @@ interface Batch {
   readonly reject: (error: unknown) => void
 }
 
-/** Result of `count_<table>` for each request, see plugins/counter-table.ts. */
+/** Result of `count_<table>` for each request, see plugin-kit/limits/counter-table.ts. */
 interface CountedRow {
   readonly place: number
   readonly granted: number

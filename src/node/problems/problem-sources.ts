@@ -2,7 +2,7 @@
 import type { Health } from '../../admin/server/routes/information.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
-import type { KeyPair, Plugin } from '../../plugins/plugin.ts'
+import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import type { CertificateOwner } from '../certificates.ts'
 import type { ProblemSources } from './problem-monitor.ts'

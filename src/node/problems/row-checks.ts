@@ -6,7 +6,7 @@ import { isPlaceholder, placeholderStarts } from '../../model/placeholder-secret
 import { findPatternFault } from '../../model/route-patterns.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { findUnusableCredential, needsSecret, secretColumns } from '../../model/unusable-secrets.ts'
-import type { Plugin } from '../../plugins/plugin.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
 import type { Vaults } from '../../proxy/routing/vaults.ts'
 import { completeConfig, fillConfig, findConfigFault, notInstalled } from '../../proxy/stored-config.ts'
 import type { Suspects } from '../../store/suspect-rows.ts'

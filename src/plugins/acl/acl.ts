@@ -2,8 +2,8 @@
 import type { Lookup } from '../../catalog/catalog.ts'
 import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { andThen, definePlugin, Refusal } from '../plugin.ts'
-import { forHttp } from '../schema-fields.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'
 
 const lists = ['config.allow', 'config.deny']

@@ -1,7 +1,7 @@
 // Allows or refuses callers by their groups.
 import type { Row } from '../../base/json.ts'
-import { headerValue } from '../identity.ts'
-import { Refusal } from '../plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import { headerValue } from '../../plugin-kit/auth/identity.ts'
 
 export function namesOf(rows: readonly Row[]): readonly string[] {
   return rows.map((row) => String(row.group))

@@ -2,11 +2,11 @@
 
 import { notForConsumers, record, required, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
+import { findCredential } from '../../plugin-kit/auth/authorization.ts'
+import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { hashDigest } from '../../tables/password-hash.ts'
-import { Authenticator, authenticationFields, unauthorized } from '../authenticator.ts'
-import { findCredential } from '../authorization.ts'
-import { andThen, definePlugin } from '../plugin.ts'
-import { forHttp } from '../schema-fields.ts'
 import { findLogin } from './login.ts'
 import { PasswordVerifier } from './password-verifier.ts'
 

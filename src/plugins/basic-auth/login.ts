@@ -1,8 +1,8 @@
 // Finds the credential for the user name and password in an authorization header (RFC 7617).
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { decodePair, type Pair } from '../credentials.ts'
-import { andThen } from '../plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import { decodePair, type Pair } from '../../plugin-kit/auth/credentials.ts'
 import type { PasswordVerifier } from './password-verifier.ts'
 
 /** The credential, null for an unknown user, false for a wrong password. */

@@ -2,8 +2,8 @@
 
 import type { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { Row } from '../../base/json.ts'
+import type { PluginHost } from '../../plugin-api/plugin.ts'
 import type { Entity } from '../../tables/define.ts'
-import type { PluginHost } from '../plugin.ts'
 
 /** Where credentials are. */
 export interface LoginTable {

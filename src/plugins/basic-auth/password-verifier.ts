@@ -4,11 +4,11 @@ import QuickLRU from 'quick-lru'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
+import { type PluginHost, Refusal } from '../../plugin-api/plugin.ts'
+import { KeyedDigest } from '../../plugin-kit/auth/keyed-digest.ts'
 import type { Entity } from '../../tables/define.ts'
 import { dummyHash, isHashed, isOldPassword, isPassword } from '../../tables/password-hash.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
-import { KeyedDigest } from '../keyed-digest.ts'
-import { type PluginHost, Refusal } from '../plugin.ts'
 import { type LoginTable, PasswordRehash } from './password-rehash.ts'
 
 /** Hashes computed at once per thread. They share Node's four pool threads with file access and DNS lookups. */

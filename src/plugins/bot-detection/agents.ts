@@ -1,8 +1,8 @@
 // Decides by `User-Agent`, for both models.
 import QuickLRU from 'quick-lru'
 import { memoize } from '../../base/memoize.ts'
-import type { Pattern } from '../pattern.ts'
-import { type PluginRequest, Refusal } from '../plugin.ts'
+import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import type { Pattern } from '../../plugin-kit/pattern.ts'
 import { knownBots } from './known-bots.ts'
 
 /** Longer values are cut off before matching. */

@@ -2,9 +2,14 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { flag, record, required, text } from '../../model/fields.ts'
-import { PerRequest } from '../per-request.ts'
-import { definePlugin, type PluginHost, type PluginRequest, type PluginResponse } from '../plugin.ts'
-import { fieldName, forHttp } from '../schema-fields.ts'
+import {
+  definePlugin,
+  type PluginHost,
+  type PluginRequest,
+  type PluginResponse,
+} from '../../plugin-api/plugin.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
+import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
 
 const usualName = 'Kong-Request-ID'
 

@@ -2,10 +2,10 @@
 import { memoize } from '../../base/memoize.ts'
 import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
-import { isFieldName } from '../header-field.ts'
-import { decideOrigin } from '../origin-decision.ts'
-import { definePlugin, type PluginHeaders, type PluginRequest } from '../plugin.ts'
-import { fieldName, forHttp } from '../schema-fields.ts'
+import { definePlugin, type PluginHeaders, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { isFieldName } from '../../plugin-kit/header-field.ts'
+import { decideOrigin } from '../../plugin-kit/origin-decision.ts'
+import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
 import { chooseOrigin, faultOfOrigin, warnOfOrigin } from './origins.ts'
 
 const methods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'] as const

@@ -3,7 +3,7 @@ import { describeError } from '../../base/errors.ts'
 import { parseOrigin } from '../../base/url.ts'
 import { Fault } from '../../model/fault.ts'
 import { faultOfRegex } from '../../model/regex.ts'
-import { compilePattern } from '../pattern.ts'
+import { compilePattern } from '../../plugin-kit/pattern.ts'
 
 /** Returns the allowed origin for the one that a request names. */
 export type OriginChoice = (sent?: string) => string | undefined

@@ -3,12 +3,7 @@ import type { Random } from '../../base/random.ts'
 import { list, number, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
-import { definePlugin, type LogRecord } from '../plugin.ts'
-import { queueFields, queueOptions } from '../queue-fields.ts'
-import { host, port } from '../receiver-fields.ts'
-import { recordMember } from '../record-member.ts'
-import { sendRecords } from '../record-queues.ts'
-import { forAllProtocols } from '../schema-fields.ts'
+import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
 import {
   consumerIdentifiers,
   consumerOf,
@@ -18,8 +13,13 @@ import {
   measure,
   needsRate,
   serviceName,
-} from '../statsd/metric.ts'
-import { UdpSender, udpOptions } from '../udp-sender.ts'
+} from '../../plugin-kit/logging/metric.ts'
+import { queueFields, queueOptions } from '../../plugin-kit/logging/queue-fields.ts'
+import { host, port } from '../../plugin-kit/logging/receiver-fields.ts'
+import { recordMember } from '../../plugin-kit/logging/record-member.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
 const common = { consumer_identifier: 'custom_id', tags: ['app:kong'] } as const
 const usualMetrics = [

@@ -5,7 +5,7 @@ import type { Writable } from 'node:stream'
 import { promisify } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { RecordSender } from '../record-queue.ts'
+import type { RecordSender } from '../../plugin-kit/logging/record-queue.ts'
 
 /** Interval of the check whether the file was moved away. A rotation loses no lines. */
 const checkEveryMs = 1000

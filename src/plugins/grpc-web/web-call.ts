@@ -1,5 +1,5 @@
 // One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to scripts.
-import type { PluginHeaders, PluginResponse, ResponseObserver } from '../plugin.ts'
+import type { PluginHeaders, PluginResponse, ResponseObserver } from '../../plugin-api/plugin.ts'
 import { frame, readMessages } from './frames.ts'
 import type { JsonMethod } from './json-methods.ts'
 

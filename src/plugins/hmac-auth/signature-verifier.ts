@@ -3,10 +3,10 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
+import { type AccessTools, andThen, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { findCredential } from '../../plugin-kit/auth/authorization.ts'
+import { withSharedSecret } from '../../plugin-kit/auth/shared-secret.ts'
 import type { Entity } from '../../tables/define.ts'
-import { findCredential } from '../authorization.ts'
-import { type AccessTools, andThen, type PluginRequest } from '../plugin.ts'
-import { withSharedSecret } from '../shared-secret.ts'
 import { parseHttpDate } from './http-date.ts'
 import { isSignedWith, parseSignature, type Signed } from './signature.ts'
 

@@ -1,7 +1,8 @@
 // Parses and verifies request signatures.
-import { decodeHeader } from '../credentials.ts'
-import { verifyHmac } from '../mac.ts'
-import type { PluginRequest } from '../plugin.ts'
+
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { decodeHeader } from '../../plugin-kit/auth/credentials.ts'
+import { verifyHmac } from '../../plugin-kit/auth/mac.ts'
 
 export interface Signed {
   readonly username: string

@@ -7,9 +7,9 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
-import type { QueueOptions } from '../queue-fields.ts'
-import { NotSent, type RecordSender, Rejected } from '../record-queue.ts'
-import type { ConnectionTimes } from '../record-queues.ts'
+import type { QueueOptions } from '../../plugin-kit/logging/queue-fields.ts'
+import { NotSent, type RecordSender, Rejected } from '../../plugin-kit/logging/record-queue.ts'
+import type { ConnectionTimes } from '../../plugin-kit/logging/record-queues.ts'
 
 export interface HttpSenderOptions extends ConnectionTimes {
   readonly endpoint: string

@@ -6,9 +6,9 @@ import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { list, record, text } from '../../model/fields.ts'
 import { ipRange } from '../../model/formats.ts'
-import { definePlugin, Refusal } from '../plugin.ts'
-import { faultOfPreparation } from '../preparation.ts'
-import { forAllProtocols } from '../schema-fields.ts'
+import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
 const ranges = list(text({ format: ipRange }))
 

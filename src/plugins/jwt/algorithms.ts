@@ -1,6 +1,6 @@
 // Signature algorithms of tokens (RFC 7518, 3.1, and RFC 8037, 3.1).
 import { constants, createSecretKey, type KeyObject, verify as verifySignature } from 'node:crypto'
-import { verifyHmac } from '../mac.ts'
+import { verifyHmac } from '../../plugin-kit/auth/mac.ts'
 import { readPublicKey } from './public-key.ts'
 
 interface Family {

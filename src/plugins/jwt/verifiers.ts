@@ -1,8 +1,8 @@
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { needsSecret } from '../../model/unusable-secrets.ts'
-import type { VaultValues } from '../plugin.ts'
-import { withSharedSecret } from '../shared-secret.ts'
+import type { VaultValues } from '../../plugin-api/plugin.ts'
+import { withSharedSecret } from '../../plugin-kit/auth/shared-secret.ts'
 import { isAlgorithm, publicKeyKind, unusable, type Verify, verifier } from './algorithms.ts'
 import { pemOf } from './public-key.ts'
 

@@ -1,7 +1,8 @@
 // Finds API keys in requests, and hides them.
-import { decodeHeader } from '../credentials.ts'
-import type { PluginRequest } from '../plugin.ts'
-import { queryValues, withoutParameter } from '../query.ts'
+
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { decodeHeader } from '../../plugin-kit/auth/credentials.ts'
+import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'
 
 export interface KeyPlace {
   /** Undefined stands for a name without a value. */

@@ -2,13 +2,13 @@
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { record, required, set, text } from '../../model/fields.ts'
-import { customFields, recordText } from '../custom-fields.ts'
-import { definePlugin } from '../plugin.ts'
-import { host, port, timeout } from '../receiver-fields.ts'
-import { sendRecords } from '../record-queues.ts'
-import { forAllProtocols } from '../schema-fields.ts'
-import { severityTexts, syslogMessages } from '../syslog-message.ts'
-import { UdpSender, udpOptions } from '../udp-sender.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
+import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { severityTexts, syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
+import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
 const server = { host: 'logs-01.loggly.com', port: 514 } as const
 

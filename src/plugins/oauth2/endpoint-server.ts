@@ -1,5 +1,5 @@
 // Answers requests to the two endpoints.
-import type { PluginAnswer, PluginHost } from '../plugin.ts'
+import type { PluginAnswer, PluginHost } from '../../plugin-api/plugin.ts'
 import { authorize } from './authorize.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import type { Endpoint } from './endpoints.ts'

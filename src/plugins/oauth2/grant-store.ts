@@ -1,8 +1,8 @@
 // Stores codes and tokens, and exchanges one for another.
 
 import type { JsonObject, Row } from '../../base/json.ts'
+import type { PluginHost, PluginRequest, Where } from '../../plugin-api/plugin.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
-import type { PluginHost, PluginRequest, Where } from '../plugin.ts'
 import type { OAuthModel } from './model.ts'
 
 /** Client, user and scope of a code or token. */

@@ -1,7 +1,7 @@
 // Differences between the two models in the OAuth 2.0 grants.
 import type { JsonObject, Row } from '../../base/json.ts'
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import type { Entity } from '../../tables/define.ts'
-import type { PluginRequest } from '../plugin.ts'
 import type { ParameterRules } from './parameters.ts'
 import type { OAuthError } from './responses.ts'
 

@@ -1,7 +1,7 @@
 // Parameters of the endpoints (RFC 6749, 3.1 and 3.2), from the body or the query string.
-import type { PluginRequest } from '../plugin.ts'
-import { queryValues, withoutParameter } from '../query.ts'
-import { bodyReader, type NamedValues } from '../transforming/named-values.ts'
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { bodyReader, type NamedValues } from '../../plugin-kit/editing/named-values.ts'
+import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'
 
 const commonNames = [
   'response_type',

@@ -1,8 +1,9 @@
 // Finds the access token in the query string, a header or the body (RFC 6750, 2).
-import { decodeHeader } from '../credentials.ts'
-import { type PluginRequest, Refusal } from '../plugin.ts'
-import { queryValues, withoutParameter } from '../query.ts'
-import { bodyReader } from '../transforming/named-values.ts'
+
+import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { decodeHeader } from '../../plugin-kit/auth/credentials.ts'
+import { bodyReader } from '../../plugin-kit/editing/named-values.ts'
+import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'
 
 /** Null stands for several tokens. */
 export type PresentedToken = string | null

@@ -1,6 +1,7 @@
 // Responses to clients, byte for byte as in Kong.
-import { unauthorized } from '../challenge.ts'
-import type { PluginAnswer, Refusal } from '../plugin.ts'
+
+import type { PluginAnswer, Refusal } from '../../plugin-api/plugin.ts'
+import { unauthorized } from '../../plugin-kit/auth/challenge.ts'
 
 /** Error response (RFC 6749, 4.1.2.1 and 5.2). */
 export interface OAuthError {

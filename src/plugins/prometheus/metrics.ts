@@ -1,5 +1,5 @@
 // The metrics that the plugin counts, with Kong's names and buckets: dashboards ask for them.
-import type { SeriesMetric } from '../plugin.ts'
+import type { SeriesMetric } from '../../plugin-api/plugin.ts'
 
 const subject = ['service', 'route'] as const
 const upstreamBounds = [25, 50, 80, 100, 250, 400, 700, 1000, 2000, 5000, 10_000, 30_000, 60_000]

@@ -1,9 +1,9 @@
 // Counts requests by service, route and consumer, for `GET /metrics` of the Admin API.
 import { record } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
-import { definePlugin, type LogRecord } from '../plugin.ts'
-import { recordMember } from '../record-member.ts'
-import { forAllProtocols } from '../schema-fields.ts'
+import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
+import { recordMember } from '../../plugin-kit/logging/record-member.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { bandwidthBytes, latencies, requestsTotal } from './metrics.ts'
 
 const off = { type: 'boolean', default: false } as const

@@ -2,8 +2,8 @@
 // and as it goes upstream, because routes and plugins move parts of it to other places, where the service still reads them.
 import { cookiePairs } from '../../base/cookie.ts'
 import { type CacheKey, SharedCache } from '../../base/shared-cache.ts'
-import type { PluginRequest } from '../plugin.ts'
-import { Parameters } from '../query.ts'
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { Parameters } from '../../plugin-kit/query.ts'
 
 export interface KeyConfig {
   /** Null or empty: all parameters. */

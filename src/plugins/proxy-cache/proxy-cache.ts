@@ -3,7 +3,6 @@ import type { JsonObject } from '../../base/json.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { Fault } from '../../model/fault.ts'
 import { flag, integer, list, record, required, text } from '../../model/fields.ts'
-import { PerRequest } from '../per-request.ts'
 import {
   andThen,
   definePlugin,
@@ -11,8 +10,9 @@ import {
   type PluginRequest,
   Refusal,
   type ResponseObserver,
-} from '../plugin.ts'
-import { fieldName, forAllProtocols } from '../schema-fields.ts'
+} from '../../plugin-api/plugin.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
+import { fieldName, forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
 import { cacheKeyOf, headerText, resourceOf } from './cache-key.ts'
 import { type CachedResponse, readResponse } from './cached-response.ts'

@@ -1,6 +1,5 @@
 // Counts requests and refuses those beyond a limit, for both models.
 import { type Period, type PerPeriod, periods, perPeriod } from '../../base/calendar.ts'
-import { PerRequest } from '../per-request.ts'
 import type {
   AccessTools,
   Ask,
@@ -12,7 +11,8 @@ import type {
   PluginRequest,
   Refusal,
   Tally,
-} from '../plugin.ts'
+} from '../../plugin-api/plugin.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { RequestTallies } from './request-tallies.ts'
 
 /** Differences between the two models. */

@@ -1,6 +1,7 @@
 // Counts each request once, even if `access` runs again after a configuration change.
-import { PerRequest } from '../per-request.ts'
-import { type Ask, andThen, type Counting, type PluginRequest, type Tally } from '../plugin.ts'
+
+import { type Ask, andThen, type Counting, type PluginRequest, type Tally } from '../../plugin-api/plugin.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
 
 export class RequestTallies {
   /** Keyed by the incoming request, which is the same for all runs. */

@@ -3,11 +3,11 @@
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { record, required, text } from '../../model/fields.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { pathAndQuery } from '../../plugin-kit/request-target.ts'
+import { forHttp, responseStatus } from '../../plugin-kit/schema-fields.ts'
+import { removeType, withoutType } from '../../plugin-kit/untyped-answers.ts'
 import { maskUrl } from '../../tables/masks.ts'
-import { definePlugin } from '../plugin.ts'
-import { pathAndQuery } from '../request-target.ts'
-import { forHttp, responseStatus } from '../schema-fields.ts'
-import { removeType, withoutType } from '../untyped-answers.ts'
 
 export const redirect = definePlugin({
   name: 'redirect',

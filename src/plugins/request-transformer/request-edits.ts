@@ -1,8 +1,8 @@
 // Edits of the parts of a request, for both models.
-import type { PluginRequest } from '../plugin.ts'
-import { Parameters } from '../query.ts'
-import { type Editable, type Edits, edit, editableHeaders, isEmpty } from '../transforming/edits.ts'
-import { bodyReader } from '../transforming/named-values.ts'
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { type Editable, type Edits, edit, editableHeaders, isEmpty } from '../../plugin-kit/editing/edits.ts'
+import { bodyReader } from '../../plugin-kit/editing/named-values.ts'
+import { Parameters } from '../../plugin-kit/query.ts'
 
 /** @param uri  may have a query of its own, which comes first */
 export function replacePath(request: PluginRequest, uri: string): void {

@@ -1,6 +1,6 @@
 // The parts of a request that templates can read.
-import type { PluginRequest } from '../plugin.ts'
-import { queryValues } from '../query.ts'
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { queryValues } from '../../plugin-kit/query.ts'
 import type { Tables } from './lua-expression.ts'
 
 export function requestTables(request: PluginRequest): Tables {

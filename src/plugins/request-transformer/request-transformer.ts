@@ -6,12 +6,18 @@ import { Fault } from '../../model/fault.ts'
 import { record, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Format } from '../../model/schema.ts'
+import { andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { headerValue } from '../../plugin-kit/auth/identity.ts'
+import {
+  headerNames,
+  headerPairs,
+  headerRenames,
+  names,
+  pairs,
+} from '../../plugin-kit/editing/edit-schema.ts'
+import { type Edits, editsOf, headerEditsOf, mapValues } from '../../plugin-kit/editing/edits.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { maskUrl } from '../../tables/masks.ts'
-import { headerValue } from '../identity.ts'
-import { andThen, definePlugin, type PluginRequest } from '../plugin.ts'
-import { forAllProtocols } from '../schema-fields.ts'
-import { headerNames, headerPairs, headerRenames, names, pairs } from '../transforming/edit-schema.ts'
-import { type Edits, editsOf, headerEditsOf, mapValues } from '../transforming/edits.ts'
 import type { Tables } from './lua-expression.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
 import { requestTables } from './request-tables.ts'

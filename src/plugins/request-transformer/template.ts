@@ -1,5 +1,5 @@
 // Values with `$(expression)` in them.
-import { Refusal } from '../plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
 import { type ParsedExpression, parseExpression, type Tables } from './lua-expression.ts'
 import type { Value } from './lua-functions.ts'
 

@@ -1,4 +1,4 @@
-import { counterTable } from '../counter-table.ts'
+import { counterTable } from '../../plugin-kit/limits/counter-table.ts'
 
 /** Both models count here. Its migration belongs to the plugin for APIs, which has been released with it. */
 export const metrics = counterTable('response_ratelimiting_metrics')

@@ -2,10 +2,18 @@
 import { type Period, type PerPeriod, periods } from '../../base/calendar.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { limitsOf } from '../limits.ts'
-import { PerRequest } from '../per-request.ts'
-import type { AccessTools, Ask, Counting, Limits, Phases, PluginHeaders, PluginRequest } from '../plugin.ts'
-import { Refusal } from '../plugin.ts'
+import type {
+  AccessTools,
+  Ask,
+  Counting,
+  Limits,
+  Phases,
+  PluginHeaders,
+  PluginRequest,
+} from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import { limitsOf } from '../../plugin-kit/limits/limits.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
 
 /** Higher increments are cut to this value. */
 const incrementMax = 2 ** 31

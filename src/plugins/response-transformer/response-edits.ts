@@ -1,8 +1,8 @@
 // Edits of headers and JSON bodies of responses, for both models.
 import type { JsonObject } from '../../base/json.ts'
-import type { Phases, PluginHeaders } from '../plugin.ts'
-import { type Edits, edit, editableHeaders, isEmpty } from '../transforming/edits.ts'
-import { JsonMembers, type Scalar } from '../transforming/json-members.ts'
+import type { Phases, PluginHeaders } from '../../plugin-api/plugin.ts'
+import { type Edits, edit, editableHeaders, isEmpty } from '../../plugin-kit/editing/edits.ts'
+import { JsonMembers, type Scalar } from '../../plugin-kit/editing/json-members.ts'
 
 interface ResponseEdits {
   readonly headers: Edits

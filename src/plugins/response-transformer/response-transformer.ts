@@ -3,9 +3,8 @@ import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
 import { list, record, required, text } from '../../model/fields.ts'
-import { headerValue } from '../identity.ts'
-import { definePlugin } from '../plugin.ts'
-import { forHttp } from '../schema-fields.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import {
   headerNames,
   headerPairs,
@@ -13,9 +12,10 @@ import {
   memberPairs,
   memberRenames,
   names,
-} from '../transforming/edit-schema.ts'
-import { editsOf, headerEditsOf, mapValues, type Pair, pairOf } from '../transforming/edits.ts'
-import type { Scalar } from '../transforming/json-members.ts'
+} from '../../plugin-kit/editing/edit-schema.ts'
+import { editsOf, headerEditsOf, mapValues, type Pair, pairOf } from '../../plugin-kit/editing/edits.ts'
+import type { Scalar } from '../../plugin-kit/editing/json-members.ts'
+import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { transformResponses } from './response-edits.ts'
 
 const types = ['boolean', 'number', 'string'] as const

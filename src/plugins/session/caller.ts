@@ -2,8 +2,8 @@
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { gatewayTables, storedEntities } from '../../model/stored.ts'
-import { credentialTableOf, hasExpired } from '../authenticator.ts'
-import { andThen, type PluginRequest } from '../plugin.ts'
+import { andThen, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { credentialTableOf, hasExpired } from '../../plugin-kit/auth/authenticator.ts'
 import type { Caller } from './ticket.ts'
 
 const { consumers } = gatewayTables

@@ -1,8 +1,8 @@
 // Recognizes a request that asks for the end of its session.
-import { type PluginRequest, Refusal } from '../plugin.ts'
-import { queryValues } from '../query.ts'
-import { JsonMembers } from '../transforming/json-members.ts'
-import { bodyReader } from '../transforming/named-values.ts'
+import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { JsonMembers } from '../../plugin-kit/editing/json-members.ts'
+import { bodyReader } from '../../plugin-kit/editing/named-values.ts'
+import { queryValues } from '../../plugin-kit/query.ts'
 import type { SessionConfig } from './session-fields.ts'
 
 /** A larger body is an upload, which streams through unread. */

@@ -3,9 +3,9 @@
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { hasExpired } from '../authenticator.ts'
-import { FailureLog } from '../failure-log.ts'
-import { andThen, type PluginHost } from '../plugin.ts'
+import { andThen, type PluginHost } from '../../plugin-api/plugin.ts'
+import { hasExpired } from '../../plugin-kit/auth/authenticator.ts'
+import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import type { Caller, Ticket } from './ticket.ts'
 
 export interface Session {

@@ -1,8 +1,8 @@
 // Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication plugins that
 // follow need `anonymous`.
 import { notForConsumers, record } from '../../model/fields.ts'
-import { definePlugin } from '../plugin.ts'
-import { forAllProtocols } from '../schema-fields.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { warnOfCookies } from './cookie-warning.ts'
 import { formerSessionFields, sessionFields } from './session-fields.ts'
 import { Sessions } from './sessions.ts'

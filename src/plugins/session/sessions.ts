@@ -3,8 +3,6 @@
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { identifyConsumer, setIdentityHeader } from '../identity.ts'
-import { PerRequest } from '../per-request.ts'
 import type {
   AccessTools,
   PluginAnswer,
@@ -12,8 +10,10 @@ import type {
   PluginHost,
   PluginRequest,
   PluginResponse,
-} from '../plugin.ts'
-import { andThen } from '../plugin.ts'
+} from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import { identifyConsumer, setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { callerOf, consumerOf, isSameCaller } from './caller.ts'
 import { isLogout } from './logout.ts'
 import { dueTickets, type Held, lastEndOf, renewed, replacementOf, type Shown } from './renewal.ts'

@@ -4,9 +4,9 @@ import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { notForConsumers, record, required, text } from '../../model/fields.ts'
 import { withoutPartialReference } from '../../model/formats.ts'
-import { hmacVerifier } from '../mac.ts'
-import { definePlugin, Refusal } from '../plugin.ts'
-import { forHttp } from '../schema-fields.ts'
+import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { hmacVerifier } from '../../plugin-kit/auth/mac.ts'
+import { forHttp } from '../../plugin-kit/schema-fields.ts'
 
 const prefix = 'whsec_'
 

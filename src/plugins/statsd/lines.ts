@@ -6,10 +6,7 @@ import { list, number, required, text } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
-import type { LogRecord } from '../plugin.ts'
-import { queueFields } from '../queue-fields.ts'
-import { host, port } from '../receiver-fields.ts'
-import { recordMember } from '../record-member.ts'
+import type { LogRecord } from '../../plugin-api/plugin.ts'
 import {
   consumerIdentifiers,
   consumerOf,
@@ -18,7 +15,10 @@ import {
   measure,
   needsRate,
   serviceName,
-} from './metric.ts'
+} from '../../plugin-kit/logging/metric.ts'
+import { queueFields } from '../../plugin-kit/logging/queue-fields.ts'
+import { host, port } from '../../plugin-kit/logging/receiver-fields.ts'
+import { recordMember } from '../../plugin-kit/logging/record-member.ts'
 
 const names = [
   ...['kong_latency', 'latency', 'request_count', 'request_per_user', 'request_size', 'response_size'],

@@ -1,13 +1,13 @@
 // Sends metrics of each request to a statsd server.
 import { record } from '../../model/fields.ts'
-import { definePlugin } from '../plugin.ts'
-import { queueOptions } from '../queue-fields.ts'
-import { connectionTimes, sendRecords } from '../record-queues.ts'
-import { forAllProtocols } from '../schema-fields.ts'
-import { TcpSender } from '../tcp-log/tcp-sender.ts'
-import { UdpSender, udpOptions } from '../udp-sender.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { framePacking } from '../../plugin-kit/logging/metric.ts'
+import { queueOptions } from '../../plugin-kit/logging/queue-fields.ts'
+import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { TcpSender } from '../../plugin-kit/logging/tcp-sender.ts'
+import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { metricsOf, statsdFields, statsdLines } from './lines.ts'
-import { framePacking } from './metric.ts'
 
 export const statsd = definePlugin({
   name: 'statsd',

@@ -3,8 +3,8 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import type { Readable, Writable } from 'node:stream'
 import { describeError } from '../../base/errors.ts'
-import { NotSent, type RecordSender } from '../record-queue.ts'
-import { program } from '../syslog-message.ts'
+import { NotSent, type RecordSender } from '../../plugin-kit/logging/record-queue.ts'
+import { program } from '../../plugin-kit/logging/syslog-message.ts'
 
 type Logger = ChildProcessByStdio<Writable, null, Readable>
 

@@ -1,10 +1,10 @@
 // Sends the record of each request to the syslog of the machine.
 import { record, required, text } from '../../model/fields.ts'
-import { customFields, recordText } from '../custom-fields.ts'
-import { definePlugin } from '../plugin.ts'
-import { sendRecords } from '../record-queues.ts'
-import { forAllProtocols } from '../schema-fields.ts'
-import { severityOf, severityTexts } from '../syslog-message.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { severityOf, severityTexts } from '../../plugin-kit/logging/syslog-message.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { SyslogSender } from './syslog-sender.ts'
 
 /** By name, the number in the priority of a message (RFC 5424, 6.2.1). */

@@ -1,12 +1,12 @@
 // Sends the record of each request over TCP, one JSON object per line.
 import { flag, record, required, text } from '../../model/fields.ts'
-import { customFields, recordText } from '../custom-fields.ts'
-import { definePlugin } from '../plugin.ts'
-import { connectionTimeFields, host, port } from '../receiver-fields.ts'
-import { receiverTls } from '../receiver-tls.ts'
-import { connectionTimes, receiverHost, sendRecords } from '../record-queues.ts'
-import { forAllProtocols } from '../schema-fields.ts'
-import { TcpSender } from './tcp-sender.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
+import { connectionTimeFields, host, port } from '../../plugin-kit/logging/receiver-fields.ts'
+import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
+import { connectionTimes, receiverHost, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { TcpSender } from '../../plugin-kit/logging/tcp-sender.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
 export const tcpLog = definePlugin({
   name: 'tcp-log',

@@ -1,11 +1,11 @@
 // Sends the record of each request as a UDP datagram with one JSON object.
 import { record, required } from '../../model/fields.ts'
-import { customFields, recordText } from '../custom-fields.ts'
-import { definePlugin } from '../plugin.ts'
-import { host, port, timeout } from '../receiver-fields.ts'
-import { sendRecords } from '../record-queues.ts'
-import { forAllProtocols } from '../schema-fields.ts'
-import { UdpSender, udpOptions } from '../udp-sender.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
+import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
 export const udpLog = definePlugin({
   name: 'udp-log',

@@ -3,7 +3,7 @@ import { constants, type KeyObject, X509Certificate } from 'node:crypto'
 import https, { type Server } from 'node:https'
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
-import type { KeyPair } from '../../plugins/plugin.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
 import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
 
 /** A key pair in the form that handshakes need. */

@@ -1,5 +1,5 @@
 import type { Row } from '../../base/json.ts'
-import type { KeyPair } from '../../plugins/plugin.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
 
 const pairs = new WeakMap<Row, KeyPair>()
 

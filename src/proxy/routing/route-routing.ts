@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { comparedName } from '../../base/host-name.ts'
 import type { Random } from '../../base/random.ts'
-import { andThen } from '../../plugins/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
 import type { PeerTrust } from '../client-address.ts'
 import { PathAmbiguous } from '../errors.ts'
 import type { CertificateMatch, Match, Rival, RivalMatch, RoutedRequest, Routing, Wording } from '../match.ts'

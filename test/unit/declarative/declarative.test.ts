@@ -7,7 +7,7 @@ import { type Entry, labelOf } from '../../../src/declarative/entry.ts'
 import { faultText } from '../../../src/model/errors.ts'
 import { Fault } from '../../../src/model/fault.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
-import { pluginTypeOf } from '../../../src/plugins/plugin-type.ts'
+import { pluginTypeOf } from '../../../src/plugin-api/plugin-type.ts'
 import { gatewayPlugins } from '../../../src/plugins/plugins.ts'
 
 const plugins = gatewayPlugins.map(pluginTypeOf)

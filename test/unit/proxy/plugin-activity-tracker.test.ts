@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
-import type { AccessTools, Phases, PluginRequest, PluginResponse } from '../../../src/plugins/plugin.ts'
+import type { AccessTools, Phases, PluginRequest, PluginResponse } from '../../../src/plugin-api/plugin.ts'
 import {
   type PluginActivity,
   PluginActivityTracker,

@@ -1,7 +1,7 @@
 // /consumers, with their plugins and credentials.
 
 import type { Route } from '../../../admin/server/route.ts'
-import type { Plugin } from '../../../plugins/plugin.ts'
+import type { Plugin } from '../../../plugin-api/plugin.ts'
 import { consumer } from '../../../tables/consumer.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'

@@ -3,7 +3,7 @@
 import { send } from '../../../admin/server/reply.ts'
 import { count, jsonResponse, objectOf, type Route, type Schema, text } from '../../../admin/server/route.ts'
 import type { Information } from '../../../admin/server/routes/information.ts'
-import type { Plugin } from '../../../plugins/plugin.ts'
+import type { Plugin } from '../../../plugin-api/plugin.ts'
 import type { Store } from '../../../store/store.ts'
 import type { Entity } from '../../../tables/define.ts'
 import { plugin } from '../../entities/plugin.ts'

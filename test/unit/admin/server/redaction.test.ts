@@ -7,7 +7,7 @@ import { PluginShapes } from '../../../../src/kong08/admin/plugin-shapes.ts'
 import { api } from '../../../../src/kong08/entities/api.ts'
 import { coreEntities } from '../../../../src/kong08/entities/entities.ts'
 import { shippedPlugins } from '../../../../src/kong08/plugins/plugins.ts'
-import { definePlugin, type Plugin } from '../../../../src/plugins/plugin.ts'
+import { definePlugin, type Plugin } from '../../../../src/plugin-api/plugin.ts'
 import { commonFields, defineEntity, type Field, type Fields } from '../../../../src/tables/define.ts'
 
 const id = '3c1a5c3e-2d5b-4a53-9d0e-1f7c7b6f0a11'

@@ -1,0 +1,30 @@
+// A plugin of Kong 0.8 whose service no longer exists. Its configurations stay valid; it sends nothing and logs a
+// warning.
+
+import { definePlugin, type Plugin } from '../../plugin-api/plugin.ts'
+import type { Fields } from '../../tables/define.ts'
+
+export interface Retired {
+  readonly name: string
+  readonly priority: number
+  /** Name of the service. */
+  readonly service: string
+  readonly config: Fields
+}
+
+export function retiredPlugin({ name, priority, service, config }: Retired): Plugin {
+  return definePlugin({
+    name,
+    priority,
+    config,
+    open({ logger }) {
+      let isLogged = false
+      return {
+        log() {
+          if (!isLogged) logger.warn('nothing is sent: the service is retired', { service })
+          isLogged = true
+        },
+      }
+    },
+  })
+}

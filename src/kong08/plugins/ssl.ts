@@ -1,0 +1,100 @@
+// Serves an API's own certificate, and can refuse plain requests.
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { createSecureContext } from 'node:tls'
+import { codeOf } from '../../base/errors.ts'
+import { forwardedScheme } from '../../base/forwarded-proto.ts'
+import type { Json, JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
+import { definePlugin, type KeyPair, type PluginAnswer } from '../../plugin-api/plugin.ts'
+import type { Field, FieldVerdict } from '../../tables/define.ts'
+
+/** Kong 0.8 shows these computed values, so its exported configurations contain them. */
+const computedBefore: Field = {
+  type: 'string',
+  secret: true,
+  check: () => ({ value: null }),
+  help: 'accepted for Kong 0.8, not stored',
+}
+
+export const ssl = definePlugin({
+  name: 'ssl',
+  priority: 3000,
+  foresees: true,
+  perConsumer: false,
+  config: {
+    cert: {
+      type: 'string',
+      required: true,
+      check: checkCertificate,
+      help: 'certificate in PEM, followed by its intermediate certificates',
+    },
+    key: {
+      type: 'string',
+      required: true,
+      secret: true,
+      check: checkKey,
+      help: 'private key in PEM, without a passphrase',
+    },
+    only_https: { type: 'boolean', default: false, help: 'refuse requests without TLS' },
+    accept_http_if_already_terminated: {
+      type: 'boolean',
+      default: false,
+      help: 'accept them if `X-Forwarded-Proto` is `https`',
+    },
+    _cert_der_cache: computedBefore,
+    _key_der_cache: computedBefore,
+  },
+  checkConfig: checkPair,
+  phases: {
+    certificate: (_serverName, config) => pairOf(config),
+    access(request, { only_https, accept_http_if_already_terminated }) {
+      if (only_https !== true || request.incoming.encrypted) return undefined
+      const isTerminated = forwardedScheme(request.headers) === 'https'
+      return accept_http_if_already_terminated === true && isTerminated ? undefined : useHttps
+    },
+  },
+})
+
+const pairOf = memoize(
+  ({ cert, key }: JsonObject): KeyPair => ({ certificate: String(cert), key: String(key) }),
+)
+
+/** Byte for byte as in Kong 0.8. `TLS/1.0` is the protocol name of RFC 2817, not a version of TLS. */
+const useHttps: PluginAnswer = {
+  status: 426,
+  body: { message: 'Please use HTTPS protocol' },
+  headers: { Connection: 'close, Upgrade', Upgrade: 'TLS/1.0, HTTP/1.1' },
+}
+
+function checkCertificate(value: Json): FieldVerdict {
+  try {
+    new X509Certificate(String(value))
+    return undefined
+  } catch {
+    return { error: 'Invalid SSL certificate' }
+  }
+}
+
+function checkKey(value: Json): FieldVerdict {
+  try {
+    createPrivateKey(String(value))
+    return { value: String(value).trim() }
+  } catch {
+    const isLocked = String(value).includes('ENCRYPTED')
+    return { error: `Invalid SSL certificate key${isLocked ? ': it is protected by a passphrase' : ''}` }
+  }
+}
+
+/** Called with a valid certificate and a valid key. */
+function checkPair({ cert, key }: JsonObject): string | undefined {
+  if (!new X509Certificate(String(cert)).checkPrivateKey(createPrivateKey(String(key)))) {
+    return 'key does not match the first certificate in cert: put its own first, and set both together'
+  }
+  try {
+    // Finds short keys and invalid chains.
+    createSecureContext({ cert: String(cert), key: String(key) })
+    return undefined
+  } catch (error) {
+    return `cert and key are refused by TLS (${codeOf(error)}): is the key long enough, and is the whole chain in PEM?`
+  }
+}

@@ -1,0 +1,144 @@
+// What the authentication plugins of routes share: whom a request is from, and what happens if none of its credentials is
+// right.
+import type { Clock } from '../../base/clock.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { Lookup, View } from '../../catalog/catalog.ts'
+import { flag, text } from '../../model/fields.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { andThen, type PluginHost, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import type { Entity } from '../../tables/define.ts'
+import { isUuid } from '../../tables/uuid.ts'
+import { FailureLog } from '../failure-log.ts'
+import { PerRequest } from '../per-request.ts'
+import { identifyConsumer, setIdentityHeader } from './identity.ts'
+
+export const authenticationFields = {
+  anonymous: text(),
+  hide_credentials: flag(false),
+  realm: text({ required: false }),
+}
+
+interface AuthenticationConfig {
+  /** Id or username of the consumer for requests without a right credential, which are refused otherwise. */
+  readonly anonymous: string | null
+  readonly realm: string | null
+}
+
+/** A refusal with a JSON body, regardless of the client's `Accept`. */
+export class Denial {
+  readonly body: JsonObject
+  /** Added to the challenge, e.g. `error="invalid_token"`. */
+  readonly parameter: string | undefined
+
+  constructor(body: JsonObject, parameter?: string) {
+    this.body = body
+    this.parameter = parameter
+  }
+}
+
+/** The credential, or the reason why there is none. */
+type Found = Row | string | Denial
+
+export interface AuthenticatorOptions extends Pick<PluginHost, 'clock' | 'logger'> {
+  /** Of the challenge. */
+  readonly scheme: string
+  /** Attribute of credentials that the upstream gets. */
+  readonly identifier: string
+  /** Has the credentials, unless a directory has them. It needs a lookup by `id`, by which sessions find theirs. */
+  readonly table?: Entity
+}
+
+const { consumers } = gatewayTables
+const [byId, byUsername] = consumers.lookups as readonly [Lookup, Lookup]
+
+export class Authenticator {
+  readonly #clock: Clock
+  readonly #scheme: string
+  readonly #identifier: string
+  readonly #table: Entity | undefined
+  readonly #failures: FailureLog
+
+  constructor({ scheme, identifier, table, ...host }: AuthenticatorOptions) {
+    this.#clock = host.clock
+    this.#scheme = scheme
+    this.#identifier = identifier
+    this.#table = table
+    this.#failures = new FailureLog(host, 'anonymous consumer not found', (requests) => ({ requests }))
+  }
+
+  /**
+   * Identifies the request by the credential that `find` returns. With `anonymous`, one that another plugin has found is
+   * enough; without, each plugin demands its own.
+   * @throws {Refusal} 401 with a challenge
+   */
+  authenticate(
+    request: PluginRequest,
+    config: AuthenticationConfig,
+    catalog: View,
+    find: () => Found | Promise<Found>,
+  ): undefined | Promise<undefined> {
+    if (config.anonymous !== null && request.credential) return undefined
+    return andThen(find(), (found) => {
+      if (typeof found === 'string' || found instanceof Denial)
+        return this.#refuse(request, config, catalog, found)
+      if (hasExpired(found, this.#clock.now())) return this.#refuse(request, config, catalog, unauthorized)
+      // Users of a directory have no consumer.
+      const owner = found.consumer ? catalog.one(consumers, byId, found.consumer as string) : undefined
+      return andThen(owner, (consumer) => {
+        // It was deleted between the two lookups.
+        if (consumer === null) return this.#refuse(request, config, catalog, unauthorized)
+        request.headers.remove('X-Anonymous-Consumer')
+        identifyConsumer(request, consumer ?? null)
+        request.credential = found
+        accepted.set(request, { credential: found, table: this.#table })
+        setIdentityHeader(request.headers, 'X-Credential-Identifier', found[this.#identifier])
+        return undefined
+      })
+    })
+  }
+
+  #refuse(
+    request: PluginRequest,
+    { anonymous, realm }: AuthenticationConfig,
+    catalog: View,
+    reason: string | Denial,
+  ): undefined | Promise<undefined> {
+    if (anonymous === null) {
+      const { body, parameter } = reason instanceof Denial ? reason : { body: reason }
+      const quoted = realm === null ? undefined : `realm="${realm.replaceAll(/["\\]/g, '\\$&')}"`
+      const parameters = [quoted, parameter].filter((part) => part !== undefined).join(', ')
+      throw new Refusal(401, body, { 'WWW-Authenticate': `${this.#scheme} ${parameters}`.trimEnd() })
+    }
+    return andThen(findConsumer(catalog, anonymous), (consumer) => {
+      if (!consumer) {
+        this.#failures.add(1, anonymous)
+        throw new Refusal(500, 'An unexpected error occurred')
+      }
+      identifyConsumer(request, consumer)
+      request.credential = null
+      request.headers.remove('X-Credential-Identifier')
+      request.headers.set('X-Anonymous-Consumer', 'true')
+      return undefined
+    })
+  }
+}
+
+export const unauthorized = 'Unauthorized'
+
+const accepted = new PerRequest<{ readonly credential: Row; readonly table: Entity | undefined }>()
+
+/** Returns the table that has `request.credential`; undefined if a directory, a session or a custom plugin has set that. */
+export function credentialTableOf(request: PluginRequest): Entity | undefined {
+  const found = accepted.get(request)
+  return found?.credential.id === request.credential?.id ? found?.table : undefined
+}
+
+export function hasExpired({ expires_at }: Row, nowMs: number): boolean {
+  return Boolean(expires_at) && Number(expires_at) <= nowMs
+}
+
+/** @param name  id or username; an id wins */
+function findConsumer(catalog: View, name: string): Row | null | Promise<Row | null> {
+  const byName = () => catalog.one(consumers, byUsername, name)
+  return isUuid(name) ? andThen(catalog.one(consumers, byId, name), (found) => found ?? byName()) : byName()
+}

@@ -1,0 +1,35 @@
+// Decodes credentials of requests: UTF-8, or else Latin-1, which many clients send (RFC 7617, B.3).
+import { isUtf8 } from 'node:buffer'
+import type { Field } from '../../tables/define.ts'
+
+export const hideCredentialsField = {
+  type: 'boolean',
+  default: false,
+  help: 'keep the credentials from the upstream and from logs',
+} as const satisfies Field
+
+/** Both are non-empty. */
+export interface Pair {
+  readonly username: string
+  readonly password: string
+}
+
+/**
+ * Decodes `name:password`; undefined unless both are there. The name ends at the first colon (RFC 7617, 2).
+ * @param encoded  in base64
+ */
+export function decodePair(encoded: string): Pair | undefined {
+  const text = decodeBytes(Buffer.from(encoded, 'base64'))
+  const colon = text.indexOf(':')
+  if (colon < 1 || colon === text.length - 1) return undefined
+  return { username: text.slice(0, colon), password: text.slice(colon + 1) }
+}
+
+/** Decodes a header value, or a part of one, in which each character is a byte. */
+export function decodeHeader(value: string): string {
+  return /[\x80-\xff]/.test(value) ? decodeBytes(Buffer.from(value, 'latin1')) : value
+}
+
+function decodeBytes(bytes: Buffer): string {
+  return bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1')
+}

@@ -1,0 +1,75 @@
+// Passes the identity of the caller to later plugins and to the upstream.
+import type { Row } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
+import type { Lookup, View } from '../../catalog/catalog.ts'
+import { andThen, type PluginHeaders, type PluginRequest, type Refusal } from '../../plugin-api/plugin.ts'
+import { consumer as consumerEntity } from '../../tables/consumer.ts'
+
+const consumerById = consumerEntity.lookups[0] as Lookup
+
+/**
+ * Identifies the request by the consumer that owns the credential.
+ *
+ * @param gone  makes the refusal for a consumer that was deleted between the two lookups
+ */
+export function identifyOwner(
+  request: PluginRequest,
+  credential: Row,
+  catalog: View,
+  gone: () => Refusal,
+): undefined | Promise<undefined> {
+  const found = catalog.one(consumerEntity, consumerById, credential.consumer_id as string)
+  return andThen(found, (consumer) => {
+    if (!consumer) throw gone()
+    identifyConsumer(request, consumer)
+    identifyByCredential(request, credential)
+    return undefined
+  })
+}
+
+export function identifyByCredential(request: PluginRequest, credential: Row): void {
+  request.credential = credential
+  setIdentityHeader(request.headers, 'X-Credential-Username', credential.username)
+}
+
+/** Attributes without a value have no header. */
+export function identifyConsumer(request: PluginRequest, consumer: Row | null): void {
+  request.consumer = consumer
+  const { id, customId, username } = consumerHeaders(consumer ?? nobody)
+  put(request.headers, 'X-Consumer-ID', id)
+  put(request.headers, 'X-Consumer-Custom-ID', customId)
+  put(request.headers, 'X-Consumer-Username', username)
+}
+
+const nobody: Row = {}
+
+const consumerHeaders = memoize(({ id, custom_id, username }: Row) => ({
+  id: spelled(id),
+  customId: spelled(custom_id),
+  username: spelled(username),
+}))
+
+/** Removes the header if `value` is not a string. */
+export function setIdentityHeader(headers: PluginHeaders, name: string, value: unknown): void {
+  put(headers, name, spelled(value))
+}
+
+function put(headers: PluginHeaders, name: string, value: string | undefined): void {
+  if (value === undefined) headers.remove(name)
+  else headers.set(name, value)
+}
+
+function spelled(value: unknown): string | undefined {
+  return typeof value === 'string' ? headerValue(value) : undefined
+}
+
+/**
+ * Encodes text as a header value: UTF-8, one character per byte. Control characters are percent-encoded, since dropping
+ * them could turn one name into another.
+ */
+export function headerValue(text: string): string {
+  if (/^[\x20-\x7e]*$/.test(text)) return text
+  const bytes = Buffer.from(text, 'utf8').toString('latin1')
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not pass
+  return bytes.replace(/[\x00-\x1f\x7f]/g, (char) => encodeURIComponent(char))
+}

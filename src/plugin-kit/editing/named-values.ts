@@ -1,0 +1,32 @@
+// Bodies that consist of named values: forms, multipart forms and JSON objects.
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { Parameters } from '../query.ts'
+import type { Editable } from './edits.ts'
+import { JsonMembers } from './json-members.ts'
+import { Multipart } from './multipart.ts'
+
+export interface NamedValues extends Editable {
+  /** Undefined stands for a name without a value. */
+  values(name: string): readonly (string | undefined)[]
+  /** Undefined if unchanged. */
+  bytes(): Buffer | undefined
+}
+
+/**
+ * Returns what reads the request's body, which it returns undefined for if the body does not match its type. There is none
+ * for compressed bodies and other types.
+ */
+export function bodyReader({
+  headers,
+}: Pick<PluginRequest, 'headers'>): ((body: Buffer) => NamedValues | undefined) | undefined {
+  const coding = headers.get('content-encoding')?.trim().toLowerCase() ?? 'identity'
+  const type = headers.get('content-type') ?? ''
+  const read = readers.find(([known]) => type.toLowerCase().includes(known))?.[1]
+  return coding === 'identity' && read ? (body) => read(body, type) : undefined
+}
+
+const readers = [
+  ['application/json', JsonMembers.parse],
+  ['application/x-www-form-urlencoded', (body: Buffer) => new Parameters(body.toString('latin1'))],
+  ['multipart/form-data', Multipart.parse],
+] as const

@@ -1,0 +1,199 @@
+// Counts calls for all nodes. It sends one batch at a time to the datastore or to Redis, collects further calls for the
+// next one, and caches results briefly.
+import QuickLRU from 'quick-lru'
+import { type PerPeriod, periods, perPeriod } from '../../base/calendar.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/log-throttle.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Ask, Counting, Tally } from '../../plugin-api/plugin.ts'
+import type { CountBatch, CountRequest, CountResult } from './batch.ts'
+import { CachedCounts } from './cached-counts.ts'
+
+/**
+ * Lifetime of a result. Longer means fewer requests for clients above their limit, and later notice of calls that
+ * passed at other workers.
+ */
+const leastCachedMs = 1000
+
+const usualCollectMs = 100
+
+/** Counters per batch. Further ones wait for the next batch. */
+const batchSizeMax = 200
+
+/** Cached results, at about 500 bytes each. */
+const cachedMax = 10_000
+
+export interface ClusterCountersOptions {
+  readonly count: CountBatch
+  readonly clock: Clock
+  readonly logger: Logger
+  /**
+   * Time to collect calls that passed before they were counted. Longer means fewer batches and later notice at other
+   * workers. Default: 100.
+   */
+  readonly collectMs?: number
+}
+
+export class ClusterCounters implements Counting {
+  readonly #count: CountBatch
+  readonly #clock: Clock
+  readonly #logger: Logger
+  readonly #logThrottle: LogThrottle
+  readonly #collectMs: number
+  readonly #cachedMs: number
+  /** Requests for the next batches, by counter and limits. */
+  readonly #pending = new Map<string, PendingRequest>()
+  readonly #cached = new QuickLRU<string, CachedCounts>({ maxSize: cachedMax })
+  /** Calls that wait for a result. */
+  #waiting = 0
+  #sending: Promise<void> | undefined
+  #timer: Timer | undefined
+
+  constructor({ count, clock, logger, collectMs = usualCollectMs }: ClusterCountersOptions) {
+    this.#count = count
+    this.#clock = clock
+    this.#logger = logger
+    this.#logThrottle = new LogThrottle(clock)
+    this.#collectMs = collectMs
+    // The next batch has to arrive before the last result is too old.
+    this.#cachedMs = Math.max(leastCachedMs, 2 * collectMs)
+  }
+
+  take(ask: Ask): Tally | Promise<Tally> {
+    const limits = limitsOf(ask)
+    const key = keyOf(ask, limits)
+    const now = this.#clock.monotonic()
+    const cached = this.#cached.get(key)
+    if (cached && cached.ageMs(now) < this.#cachedMs) {
+      if (cached.isLimitReached(limits, now)) return { counted: false, used: cached.used(now) }
+      if (ask.ahead && cached.covers(limits, now)) {
+        cached.add()
+        this.#collect(key, ask, limits).forced++
+        this.#sendLater()
+        return { counted: true, used: cached.used(now) }
+      }
+    }
+    return new Promise((resolve, reject) => {
+      this.#collect(key, ask, limits).waiters.push({ resolve, reject })
+      this.#waiting++
+      this.#send()
+    })
+  }
+
+  read(ask: Ask): Promise<PerPeriod<number>> {
+    const limits = limitsOf(ask)
+    return new Promise((resolve, reject) => {
+      this.#collect(keyOf(ask, limits), ask, limits).readers.push({ resolve, reject })
+      this.#waiting++
+      // A plugin that reads several counters needs only one batch.
+      queueMicrotask(() => this.#send())
+    })
+  }
+
+  add(ask: Ask, times: number): void {
+    const limits = limitsOf(ask)
+    const key = keyOf(ask, limits)
+    this.#cached.get(key)?.add(times)
+    this.#collect(key, ask, limits).forced += times
+    queueMicrotask(() => this.#send())
+  }
+
+  /** Resolves once all passed calls are counted, or could not be. */
+  async stop(): Promise<void> {
+    while (this.#sending || this.#pending.size > 0) {
+      this.#send()
+      await this.#sending
+    }
+  }
+
+  #collect(key: string, { table, api, identifier }: Ask, limits: CountRequest['limits']): PendingRequest {
+    const pending = this.#pending.get(key) ?? {
+      key,
+      table,
+      api,
+      identifier,
+      limits,
+      waiters: [],
+      readers: [],
+      forced: 0,
+    }
+    this.#pending.set(key, pending)
+    return pending
+  }
+
+  #sendLater(): void {
+    this.#timer ??= this.#clock.after(this.#collectMs, () => {
+      this.#timer = undefined
+      this.#send()
+    })
+  }
+
+  /** Sends a batch unless one is pending. */
+  #send(): void {
+    if (this.#sending || this.#pending.size === 0) return
+    this.#timer?.cancel()
+    this.#timer = undefined
+    const batch = this.#pending.values().take(batchSizeMax).toArray()
+    for (const { key, waiters, readers } of batch) {
+      this.#pending.delete(key)
+      this.#waiting -= waiters.length + readers.length
+    }
+    this.#sending = this.#sendBatch(batch).finally(() => {
+      this.#sending = undefined
+      if (this.#waiting > 0) this.#send()
+      else if (this.#pending.size > 0) this.#sendLater()
+    })
+  }
+
+  async #sendBatch(batch: readonly PendingRequest[]): Promise<void> {
+    const requestedAtMs = this.#clock.monotonic()
+    try {
+      const results = await this.#count(batch.map(toCountRequest))
+      for (const [i, pending] of batch.entries())
+        this.#resolve(pending, results[i] as CountResult, requestedAtMs)
+    } catch (error) {
+      for (const { waiters, readers } of batch)
+        for (const { reject } of [...waiters, ...readers]) reject(error)
+      this.#logThrottle.log('failed', (keptBack) =>
+        this.#logger.warn('requests could not be counted', { error, keptBack }),
+      )
+    }
+  }
+
+  /** Of the waiting calls, the first ones were counted. */
+  #resolve({ key, waiters, readers }: PendingRequest, result: CountResult, requestedAtMs: number): void {
+    for (const [i, { resolve }] of waiters.entries()) {
+      const counted = i < result.granted
+      const after = counted ? result.granted - 1 - i : 0
+      resolve({ counted, used: perPeriod(result.used.map((used) => used - after)) })
+    }
+    for (const { resolve } of readers) resolve(perPeriod(result.used))
+    const since = this.#pending.get(key)?.forced ?? 0
+    this.#cached.set(key, new CachedCounts(result, requestedAtMs, since))
+  }
+}
+
+interface PendingRequest {
+  readonly key: string
+  readonly table: string
+  readonly api: string
+  readonly identifier: string
+  readonly limits: CountRequest['limits']
+  readonly waiters: { resolve(tally: Tally): void; reject(error: unknown): void }[]
+  readonly readers: { resolve(used: PerPeriod<number>): void; reject(error: unknown): void }[]
+  /** Calls that have passed before they were counted. */
+  forced: number
+}
+
+/** By period, shortest first. */
+function limitsOf({ limits }: Ask): CountRequest['limits'] {
+  return periods.map((period) => limits[period] ?? null)
+}
+
+function keyOf({ table, api, identifier }: Ask, limits: CountRequest['limits']): string {
+  return [table, api, identifier, ...limits].join(' ')
+}
+
+function toCountRequest({ table, api, identifier, limits, waiters, forced }: PendingRequest): CountRequest {
+  return { table, api, identifier, limits, wanted: waiters.length, forced }
+}

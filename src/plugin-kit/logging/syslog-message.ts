@@ -1,0 +1,64 @@
+// Formats records as syslog messages (RFC 5424).
+import { hostname } from 'node:os'
+import type { Clock } from '../../base/clock.ts'
+import { isObject, type JsonObject } from '../../base/json.ts'
+import { text } from '../../model/fields.ts'
+import type { Field, Fields } from '../../tables/define.ts'
+
+/** The index is the number of the severity. */
+const severities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const
+
+/** Facility "user" (1), shifted by three bits. */
+const facility = 1 * 8
+
+const severityField = { type: 'string', default: 'info', enum: severities } as const satisfies Field
+
+export const severityFields = {
+  log_level: { ...severityField, help: 'least urgent severity that is sent' },
+  successful_severity: { ...severityField, help: 'severity of responses with a status below 400' },
+  client_errors_severity: { ...severityField, help: 'severity of responses with a status from 400 to 499' },
+  server_errors_severity: { ...severityField, help: 'severity of responses with a status of 500 or more' },
+} as const satisfies Fields
+
+/** The same fields for routes. */
+export function severityTexts<const Given extends object>(attributes: Given) {
+  const severity = text({ default: 'info', one_of: severities.toReversed(), ...attributes })
+  return {
+    ...{ log_level: severity, successful_severity: severity },
+    ...{ client_errors_severity: severity, server_errors_severity: severity },
+  }
+}
+
+/** Filters of existing receivers match the program name of Kong. */
+export const program = 'kong'
+
+/**
+ * Returns the message for a record; none for a severity below `log_level`.
+ * @param data  structured data (RFC 5424, 6.3); `-` for none
+ */
+export function syslogMessages(
+  record: JsonObject,
+  config: JsonObject,
+  data: string,
+  clock: Clock,
+  text = JSON.stringify(record),
+): string[] {
+  const severity = severityOf(record, config)
+  if (severity === undefined) return []
+  const at = new Date(clock.now()).toISOString()
+  return [`<${facility + severity}>1 ${at} ${hostname()} ${program} - - ${data} ${text}`]
+}
+
+/** Returns undefined for a severity below `log_level`. */
+export function severityOf(record: JsonObject, config: JsonObject): number | undefined {
+  const words: readonly string[] = severities
+  const numberOf = (name: string) => words.indexOf(String(config[name] ?? severityField.default))
+  const severity = numberOf(severityFieldOf(record))
+  return severity > numberOf('log_level') ? undefined : severity
+}
+
+function severityFieldOf({ response }: JsonObject): keyof typeof severityFields {
+  const status = isObject(response) ? Number(response.status) : 0
+  if (status >= 500) return 'server_errors_severity'
+  return status >= 400 ? 'client_errors_severity' : 'successful_severity'
+}
