@@ -2,7 +2,7 @@
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { codeOf, describeError } from '../src/base/errors.ts'
 import type { Config } from '../src/config/config.ts'
-import type { NodeClient } from '../src/node/node-client.ts'
+import type { NodeClient } from '../src/node/host/node-client.ts'
 import { AdminFailed } from './errors.ts'
 
 export interface AdminAccess {

@@ -2,7 +2,7 @@ import { systemClock } from '../src/base/clock.ts'
 import { describeError, TroopError } from '../src/base/errors.ts'
 import { type Config, type LoadedConfig, loadConfig, maskConfiguration } from '../src/config/config.ts'
 import { type ConfigIssue, ConfigurationInvalid } from '../src/config/errors.ts'
-import { certificateFaults, certificateWarnings } from '../src/node/certificates.ts'
+import { certificateFaults, certificateWarnings } from '../src/node/host/certificates.ts'
 import { configFlag, jsonFlag, TroopCommand } from './troop-command.ts'
 
 export class Check extends TroopCommand {
@@ -44,7 +44,7 @@ async function checkFiles(loaded: LoadedConfig): Promise<LoadedConfig> {
 
 async function pluginFaults(config: Config, path: string | undefined): Promise<ConfigIssue[]> {
   if (config.custom_plugins.length === 0) return []
-  const { loadPlugins } = await import('../src/node/plugins.ts')
+  const { loadPlugins } = await import('../src/node/host/plugins.ts')
   try {
     await loadPlugins(config.custom_plugins, path)
     return []

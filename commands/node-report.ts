@@ -1,7 +1,7 @@
 // Describes the node of this machine on a terminal.
 import { formatAddress, parseAddress } from '../src/base/address.ts'
 import type { NodeStatus } from '../src/control/control.ts'
-import type { NodeClient } from '../src/node/node-client.ts'
+import type { NodeClient } from '../src/node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../src/reports/node-reports.ts'
 import { spanCell } from './cells.ts'
 import { agreementOf, shortNames } from './cluster/agreement.ts'

@@ -1,7 +1,7 @@
 // What `troop` and `troop help` print on a terminal. Without one, they print the usage as Kong 0.8's program does.
 import { Flags } from '@oclif/core'
 import { loadConfig } from '../src/config/config.ts'
-import { NodeClient } from '../src/node/node-client.ts'
+import { NodeClient } from '../src/node/host/node-client.ts'
 import { agreementOf } from './cluster/agreement.ts'
 import { pairLines } from './table.ts'
 import { TroopCommand } from './troop-command.ts'

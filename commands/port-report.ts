@@ -1,6 +1,6 @@
 // Who uses the ports that a node needs.
 import { listeningProcess, processName } from '../src/base/os/process.ts'
-import type { TakenPort } from '../src/node/errors.ts'
+import type { TakenPort } from '../src/node/host/errors.ts'
 import { tableLines } from './table.ts'
 
 /** @param path  of the configuration file */

@@ -1,4 +1,4 @@
-import { quitTimeoutMs } from '../src/node/node-client.ts'
+import { quitTimeoutMs } from '../src/node/host/node-client.ts'
 import { timeoutFlag } from './timeout-flag.ts'
 import { configFlag, TroopCommand } from './troop-command.ts'
 

@@ -1,4 +1,4 @@
-import { stopTimeoutMs } from '../src/node/node-client.ts'
+import { stopTimeoutMs } from '../src/node/host/node-client.ts'
 import { timeoutFlag } from './timeout-flag.ts'
 import { configFlag, TroopCommand } from './troop-command.ts'
 

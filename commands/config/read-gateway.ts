@@ -16,7 +16,7 @@ export async function readGateway(
   const [file, { GatewayModel }, { loadPlugins, pluginTypes }] = await Promise.all([
     import('../../src/declarative/declarative.ts'),
     import('../../src/model/model.ts'),
-    import('../../src/node/plugins.ts'),
+    import('../../src/node/host/plugins.ts'),
   ])
   const types = pluginTypes(await loadPlugins(config.custom_plugins, path))
   // The files that plugins read are on the machines of the nodes.

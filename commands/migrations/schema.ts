@@ -12,8 +12,8 @@ import {
   requirePostgres15,
   resetDatabase,
 } from '../../src/database/migrate.ts'
-import { migrateDatastore, migrationModules, openDatastore } from '../../src/node/datastore.ts'
-import { loadPlugins } from '../../src/node/plugins.ts'
+import { migrateDatastore, migrationModules, openDatastore } from '../../src/node/host/datastore.ts'
+import { loadPlugins } from '../../src/node/host/plugins.ts'
 
 /** Dropping tables waits for locks of running nodes. */
 const statementLimitMs = 60_000

@@ -26,7 +26,7 @@ export class PluginCreate extends TroopCommand {
 
   override async run(): Promise<void> {
     const { args, flags } = await this.parse(PluginCreate)
-    const { nameFault } = await import('../../src/node/plugins.ts')
+    const { nameFault } = await import('../../src/node/host/plugins.ts')
     const fault = nameFault(args.name)
     if (fault !== undefined) throw new NameRefused(args.name, fault)
     const folder = resolve(this.callerDir, flags.directory, args.name)

@@ -40,27 +40,29 @@ import { makeToken } from '../control/token.ts'
 import { Database } from '../database/database.ts'
 import type { Retention } from '../event-log/log-pruner.ts'
 import { readTransactions } from '../event-log/transactions.ts'
+import { CacheView } from '../kong08/admin/cache-view.ts'
 import type { KeyPair, Plugin } from '../plugin-api/plugin.ts'
 import { HostResolver } from '../proxy/outbound/host-resolver.ts'
 import { problemsMax } from '../reports/row-problem.ts'
 import { PostgresRowSearch } from '../store/row-search.ts'
 import { readSuspects } from '../store/suspect-rows.ts'
-import { ClusterActivity } from './activity/cluster-activity.ts'
-import { activityAnswers, NodeActivity } from './activity/node-activity.ts'
-import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin-apis.ts'
-import { Agent } from './agent.ts'
-import { postgresDatastore } from './agent-datastore.ts'
-import { CacheView } from './cache-view.ts'
-import { loadPair, loadUpstreamAuthorities } from './certificates.ts'
-import { ConfigurationProcesses } from './configuration-processes.ts'
+import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin/admin-apis.ts'
+import { explain } from './admin/explain.ts'
+import { Agent } from './agent/agent.ts'
+import { postgresDatastore } from './agent/agent-datastore.ts'
+import { probeTls } from './agent/probe-tls.ts'
+import { StoredResponses } from './agent/stored-responses.ts'
+import { Sweeper } from './agent/sweeper.ts'
+import { TargetMarks } from './agent/target-marks.ts'
+import { UpstreamFeed } from './agent/upstream-feed.ts'
 import { PostgresCounters } from './counters/postgres-counters.ts'
-import { type Datastore, migrateDatastore, openDatastore, type SystemServices } from './datastore.ts'
-import { LookupsChanged, PluginMissing, StartInterrupted } from './errors.ts'
-import { explain } from './explain.ts'
-import { FileApplier } from './file-applier.ts'
-import { Metrics } from './metrics.ts'
-import { NodeFiles } from './node-files.ts'
-import { nodeIdOf } from './node-id.ts'
+import { ConfigurationProcesses } from './declarative/configuration-processes.ts'
+import { FileApplier } from './declarative/file-applier.ts'
+import { loadPair, loadUpstreamAuthorities } from './host/certificates.ts'
+import { type Datastore, migrateDatastore, openDatastore, type SystemServices } from './host/datastore.ts'
+import { LookupsChanged, PluginMissing, StartInterrupted } from './host/errors.ts'
+import { NodeFiles } from './host/node-files.ts'
+import { nodeIdOf } from './host/node-id.ts'
 import {
   entitiesOf,
   findMissingPlugins,
@@ -69,26 +71,24 @@ import {
   pluginDirOf,
   pluginTypes,
   pluginVersions,
-} from './plugins.ts'
-import { listenersOnOnePort, requireFreePorts } from './ports.ts'
-import { probeTls } from './probe-tls.ts'
-import { ProblemMonitor, type ProblemSources } from './problems/problem-monitor.ts'
-import { problemSources, readinessDetails } from './problems/problem-sources.ts'
-import { rowWriter } from './row-writer.ts'
-import { handleSignals } from './signals.ts'
-import { StoredResponses } from './stored-responses.ts'
-import { Sweeper } from './sweeper.ts'
-import { TargetMarks } from './target-marks.ts'
-import { UpstreamFeed } from './upstream-feed.ts'
-import { WorkerPool } from './worker-pool.ts'
-import type { ProxySetup } from './worker-protocol.ts'
+} from './host/plugins.ts'
+import { listenersOnOnePort, requireFreePorts } from './host/ports.ts'
+import { handleSignals } from './host/signals.ts'
 import {
   loadOrCreateName,
   prepareWorkingDir,
   replaceName,
   type WorkingDir,
   workingDirAt,
-} from './working-dir.ts'
+} from './host/working-dir.ts'
+import { ClusterActivity } from './metrics/cluster-activity.ts'
+import { Metrics } from './metrics/metrics.ts'
+import { activityAnswers, NodeActivity } from './metrics/node-activity.ts'
+import { ProblemMonitor, type ProblemSources } from './problems/problem-monitor.ts'
+import { problemSources, readinessDetails } from './problems/problem-sources.ts'
+import { rowWriter } from './workers/row-writer.ts'
+import { WorkerPool } from './workers/worker-pool.ts'
+import type { ProxySetup } from './workers/worker-protocol.ts'
 
 export interface NodeOptions {
   readonly config: Config

@@ -1,5 +1,5 @@
 // A plugin is a value: name, priority, configuration fields, entities and phases. It imports nothing of the node, which
-// lists it in plugins.ts or loads it from `custom_plugins`. proxy/plugin-chains.ts calls the phases with their configuration.
+// lists it in plugins.ts or loads it from `custom_plugins`. proxy/pipeline/plugin-chains.ts calls the phases with their configuration.
 import type { Migration } from 'kysely/migration'
 import type { Period, PerPeriod } from '../base/calendar.ts'
 import type { Clock } from '../base/clock.ts'

@@ -5,7 +5,7 @@ import { certificateName } from '../base/certificate.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { andThen, type KeyPair } from '../plugin-api/plugin.ts'
 import { contextOf, type ServerContext } from './inbound/tls-server.ts'
-import type { Routing } from './match.ts'
+import type { Routing } from './pipeline/match.ts'
 
 /** Each takes some tens of kB. QuickLRU keeps up to twice as many. */
 const contextsMax = 500

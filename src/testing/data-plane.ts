@@ -5,7 +5,7 @@ import { systemRandom } from '../base/random.ts'
 import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'
 import { LocalCounters, localCountersBuffer } from '../node/counters/local-counters.ts'
-import { routePlugins } from '../node/plugins.ts'
+import { routePlugins } from '../node/host/plugins.ts'
 import {
   type Counters,
   definePlugin,
@@ -21,8 +21,8 @@ import type { ClientLimits } from '../proxy/inbound/limits.ts'
 import type { TlsOptions } from '../proxy/inbound/tls-server.ts'
 import { HttpOutbound, type HttpOutboundOptions } from '../proxy/outbound/http-outbound.ts'
 import { createProxy, type Gateway } from '../proxy/proxy.ts'
-import { counterCount } from '../proxy/proxy-counters.ts'
 import { RouteTables } from '../proxy/routing/route-tables.ts'
+import { counterCount } from '../proxy/stats/proxy-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
 
 export interface DataPlaneOptions {

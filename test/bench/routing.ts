@@ -1,6 +1,6 @@
 // Time to find the route of a request, and to change one route, by the number of routes and by how they differ.
 import { availableParallelism, loadavg } from 'node:os'
-import { Headers } from '../../src/proxy/headers.ts'
+import { Headers } from '../../src/proxy/http/headers.ts'
 import type { RequestAttributes } from '../../src/proxy/routing/request-attributes.ts'
 import type { Route } from '../../src/proxy/routing/route.ts'
 import { RouteIndex } from '../../src/proxy/routing/route-index.ts'

@@ -1,6 +1,6 @@
 // The page says why a route fails.
 import { expect } from 'chai'
-import { makeSelfSigned } from '../../src/node/self-signed.ts'
+import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
 import { freePort } from '../support/free-port.ts'
 import { button, inspect, link, PageCluster, reads, row } from '../support/page.ts'
 import { requireProgram } from '../support/program.ts'

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Row } from '../../src/base/json.ts'
 import { Router } from '../../src/kong08/routing/router.ts'
-import { parseTarget } from '../../src/proxy/url.ts'
+import { parseTarget } from '../../src/proxy/http/url.ts'
 import { fill } from '../support/projection.ts'
 import { runs } from './runs.ts'
 

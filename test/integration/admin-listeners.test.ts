@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net'
 import { expect } from 'chai'
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { type Config, loadConfig } from '../../src/config/config.ts'
-import { AdminApis, adminAddresses } from '../../src/node/admin-apis.ts'
+import { AdminApis, adminAddresses } from '../../src/node/admin/admin-apis.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
 

@@ -1,7 +1,7 @@
 // Files as people have them, applied to one gateway after another. It has no proxy, which would probe their targets.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { pluginTypes } from '../../src/node/plugins.ts'
+import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
 import type { ConfigurationReport } from '../../src/reports/configuration-change.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Database } from '../../src/database/database.ts'
-import { postgresDatastore } from '../../src/node/agent-datastore.ts'
+import { postgresDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { type DatastoreWorld, datastoreSuite } from '../support/datastore-suite.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { testDatabase } from '../support/postgres.ts'

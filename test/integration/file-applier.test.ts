@@ -14,7 +14,7 @@ import { type RunApart, serviceOf } from '../../src/declarative/configuration-se
 import { NotReached } from '../../src/event-log/errors.ts'
 import { GatewayModel } from '../../src/model/model.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
-import { FileApplier } from '../../src/node/file-applier.ts'
+import { FileApplier } from '../../src/node/declarative/file-applier.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'

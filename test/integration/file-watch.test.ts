@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
-import { FileWatch } from '../../src/node/file-watch.ts'
+import { FileWatch } from '../../src/node/declarative/file-watch.ts'
 
 describe('watched files', () => {
   let dir: string

@@ -2,7 +2,7 @@
 // at once, each at a gateway and an upstream of its own, so that what arrived is known to be of this request.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
-import { ProxyCounters } from '../../src/proxy/proxy-counters.ts'
+import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { inEachLane, type Lane } from '../support/lanes.ts'
 import { connect, connectTls, exchange } from '../support/raw-http.ts'

@@ -1,6 +1,6 @@
 // HTTP/2 frame by frame: what a well-behaved client can't say, and what takes more than it should.
 import { expect } from 'chai'
-import { ProxyCounters } from '../../src/proxy/proxy-counters.ts'
+import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway } from '../support/gateway.ts'

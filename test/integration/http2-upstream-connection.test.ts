@@ -7,7 +7,7 @@ import {
   Http2UpstreamConnection,
   type Http2UpstreamDeps,
 } from '../../src/proxy/outbound/http2-upstream-connection.ts'
-import { counterCount, ProxyCounters } from '../../src/proxy/proxy-counters.ts'
+import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 
 describe('Http2UpstreamConnection', () => {
   it('survives its end between the handshake and the event that reports it', async () => {

@@ -6,7 +6,7 @@ import { eventDigest, extendsChain } from '../../src/event-log/digest.ts'
 import { type LogEvent, parseChange, type RowChange, transactionsOf } from '../../src/event-log/event.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
-import { entitiesOf } from '../../src/node/plugins.ts'
+import { entitiesOf } from '../../src/node/host/plugins.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 

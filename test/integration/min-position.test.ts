@@ -1,7 +1,7 @@
 // Requests that ask for a position, on real sockets at both ends.
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { ProxyCounters } from '../../src/proxy/proxy-counters.ts'
+import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'

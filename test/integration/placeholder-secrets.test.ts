@@ -6,7 +6,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import { readGateway } from '../../src/declarative/declarative.ts'
 import { exportGateway } from '../../src/declarative/export.ts'
 import { GatewayModel } from '../../src/model/model.ts'
-import { pluginTypes } from '../../src/node/plugins.ts'
+import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 
 const plugins = pluginTypes([])

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { expect } from 'chai'
-import { PortTaken } from '../../src/node/errors.ts'
-import { listenersOnOnePort, requireFreePorts } from '../../src/node/ports.ts'
+import { PortTaken } from '../../src/node/host/errors.ts'
+import { listenersOnOnePort, requireFreePorts } from '../../src/node/host/ports.ts'
 import { countAccepted } from '../support/connection-spread.ts'
 
 describe('shared proxy port', () => {

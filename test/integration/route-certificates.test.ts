@@ -11,7 +11,7 @@ import type { Row } from '../../src/base/json.ts'
 import { caCertificates } from '../../src/model/entities/ca-certificates.ts'
 import { certificates } from '../../src/model/entities/certificates.ts'
 import { findWarnings } from '../../src/model/warnings.ts'
-import { ProxyCounters } from '../../src/proxy/proxy-counters.ts'
+import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import {
   certificate,
   certificateKey,

@@ -1,7 +1,7 @@
 // Clients that take their time, over real sockets, with small bounds: what a trickle can put off, and what not.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
-import { ProxyCounters } from '../../src/proxy/proxy-counters.ts'
+import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { inEachLane } from '../support/lanes.ts'

@@ -14,9 +14,9 @@ import {
   loadConfiguredPair,
   loadOwnPair,
   readAuthorities,
-} from '../../src/node/certificates.ts'
-import { makeSelfSigned } from '../../src/node/self-signed.ts'
-import { workingDirAt } from '../../src/node/working-dir.ts'
+} from '../../src/node/host/certificates.ts'
+import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
+import { workingDirAt } from '../../src/node/host/working-dir.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { collect } from '../support/gateway.ts'
 import { ManualClock } from '../support/manual-clock.ts'

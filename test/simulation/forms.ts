@@ -10,7 +10,7 @@ import type {
   RegistrationState,
   Registry,
 } from '../../src/cluster/membership/registry.ts'
-import type { AgentDatastore } from '../../src/node/agent-datastore.ts'
+import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { writeEach } from '../../src/store/row-changes.ts'
 import type {
   Filter,

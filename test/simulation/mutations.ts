@@ -108,19 +108,19 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a request is served that read from two positions',
-    'src/proxy/request-resolver.ts',
+    'src/proxy/pipeline/request-resolver.ts',
     'if (!view.holds()) return false',
     '',
   ),
   one(
     'X-Troop-Min-Position is ignored',
-    'src/proxy/read-consistency.ts',
+    'src/proxy/pipeline/read-consistency.ts',
     'return headers.has(minPositionHeader) ? this.#positionIn(incoming, headers) : 0',
     'return 0',
   ),
   one(
     'X-Troop-Min-Position is not checked after waiting',
-    'src/proxy/read-consistency.ts',
+    'src/proxy/pipeline/read-consistency.ts',
     'if (view.position < minPosition) throw new PositionNotReached(minPosition)',
     '',
   ),
@@ -128,11 +128,15 @@ export const mutations: readonly Mutation[] = [
     mistake: 'a stale node with `on_stale: refuse` serves requests',
     edits: [
       {
-        file: 'src/proxy/read-consistency.ts',
+        file: 'src/proxy/pipeline/read-consistency.ts',
         from: 'if (!this.isFresh()) throw new NotFresh()',
         to: 'if (this.#deps === undefined) throw new NotFresh()',
       },
-      { file: 'src/proxy/request-resolver.ts', from: 'if (!readConsistency.isFresh()) return false', to: '' },
+      {
+        file: 'src/proxy/pipeline/request-resolver.ts',
+        from: 'if (!readConsistency.isFresh()) return false',
+        to: '',
+      },
     ],
   },
   // What gives positions out is SQL (integration/log.test.ts holds it against Postgres); this is its model.
@@ -240,7 +244,7 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'writes wait for known members instead of registered nodes',
-    'src/node/agent.ts',
+    'src/node/agent/agent.ts',
     'const report = await this.cluster.deliver(stamp, nodes, waitMs)',
     `const alive = this.cluster.members().filter(({ status }) => status === 'alive')
     const recipients = alive.map(({ name, life }) => ({ name, life, lapsesMs: null, expired: false }))
@@ -254,13 +258,13 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a node loads before it registers',
-    'src/node/agent.ts',
+    'src/node/agent/agent.ts',
     'const bound = await this.cluster.start(resources)\n    await this.#follower.start()',
     'await this.#follower.start()\n    const bound = await this.cluster.start(resources)',
   ),
   one(
     'a join does not make nodes revalidate their caches',
-    'src/node/agent.ts',
+    'src/node/agent/agent.ts',
     'if (this.cluster.onApplied(events, path)) this.catalog.revalidate()',
     'this.cluster.onApplied(events, path)',
   ),

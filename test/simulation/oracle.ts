@@ -74,7 +74,7 @@ const reloadMs = 3000
 const calmMs = 3000
 /** What a lookup takes at the most, when what it asks of does not answer. */
 const lookupMostMs = 10_000
-/** As src/proxy/request-resolver.ts has it: a request that meets another change each time is given up. */
+/** As src/proxy/pipeline/request-resolver.ts has it: a request that meets another change each time is given up. */
 const attemptsMax = 5
 /** Clocks of different machines are not the same. */
 const clockSlackMs = 3

@@ -1,9 +1,9 @@
 // A request through the gateway of a worker, and what came of it in one word.
-import { Headers } from '../../src/proxy/headers.ts'
+import { Headers } from '../../src/proxy/http/headers.ts'
+import type { IncomingRequest } from '../../src/proxy/http/request.ts'
 import { noObserver, type Reply } from '../../src/proxy/inbound/inbound.ts'
 import type { Outbound } from '../../src/proxy/outbound/outbound.ts'
 import type { Gateway } from '../../src/proxy/proxy.ts'
-import type { IncomingRequest } from '../../src/proxy/request.ts'
 
 export interface Question {
   readonly path: string

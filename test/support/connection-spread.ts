@@ -5,7 +5,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { HttpInbound } from '../../src/proxy/inbound/http-inbound.ts'
 import { defaultLimits } from '../../src/proxy/inbound/limits.ts'
-import { counterCount, ProxyCounters } from '../../src/proxy/proxy-counters.ts'
+import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { until } from './log.ts'
 
 /** Resolves with the number of connections per worker. */

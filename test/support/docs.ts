@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Setting, settingsList } from '../../src/config/settings.ts'
-import { familyGroups } from '../../src/node/metric-families.ts'
-import type { Family } from '../../src/node/metrics-snapshot.ts'
+import { familyGroups } from '../../src/node/metrics/metric-families.ts'
+import type { Family } from '../../src/node/metrics/metrics-snapshot.ts'
 import { hostileAnswers } from '../integration/hostile/hostile-answers.ts'
 import type { HostileClass, HostileRequest } from '../integration/hostile/hostile-request.ts'
 import { hostileRequests } from '../integration/hostile/hostile-requests.ts'
@@ -173,7 +173,7 @@ function metricsPage(): string {
   })
   return `# Metrics
 
-<!-- Made from src/node/metric-families.ts by "npm run docs". -->
+<!-- Made from src/node/metrics/metric-families.ts by "npm run docs". -->
 
 \`GET /metrics\` of the Admin API returns these in the Prometheus text format, with the meaning of each. It needs neither Postgres nor other
 nodes. [Operating](operating.md#metrics) has a scrape configuration and alert rules.

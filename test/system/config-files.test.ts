@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import fc from 'fast-check'
 import type { JsonObject } from '../../src/base/json.ts'
-import { NodeClient } from '../../src/node/node-client.ts'
+import { NodeClient } from '../../src/node/host/node-client.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 

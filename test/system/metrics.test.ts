@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { familyGroups } from '../../src/node/metric-families.ts'
+import { familyGroups } from '../../src/node/metrics/metric-families.ts'
 import { Exposition } from '../support/exposition.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'

@@ -2,15 +2,22 @@
 import { forwardedScheme, type Scheme } from '../../base/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { headerFlags } from '../../proxy/field-names.ts'
-import { clientHeaders, notForUpstream } from '../../proxy/header-forwarding.ts'
-import type { Headers } from '../../proxy/headers.ts'
-import { defaultPorts } from '../../proxy/log-record.ts'
-import type { Exactness, Match, OpenOptions, RivalMatch, RoutedRequest, Wording } from '../../proxy/match.ts'
-import { type Chain, emptyChain } from '../../proxy/plugin-chains.ts'
-import { ProxyRequest } from '../../proxy/proxy-request.ts'
-import type { GatewayResponse } from '../../proxy/request.ts'
-import type { Upstream } from '../../proxy/upstream.ts'
+import { headerFlags } from '../../proxy/http/field-names.ts'
+import { clientHeaders, notForUpstream } from '../../proxy/http/header-forwarding.ts'
+import type { Headers } from '../../proxy/http/headers.ts'
+import type { GatewayResponse } from '../../proxy/http/request.ts'
+import type { Upstream } from '../../proxy/http/upstream.ts'
+import { defaultPorts } from '../../proxy/pipeline/log-record.ts'
+import type {
+  Exactness,
+  Match,
+  OpenOptions,
+  RivalMatch,
+  RoutedRequest,
+  Wording,
+} from '../../proxy/pipeline/match.ts'
+import { type Chain, emptyChain } from '../../proxy/pipeline/plugin-chains.ts'
+import { ProxyRequest } from '../../proxy/pipeline/proxy-request.ts'
 import type { ApiPlugins } from './api-plugins.ts'
 import { type FoundApi, withoutPort } from './router.ts'
 import { isStripped, upstreamOf, upstreamPath } from './upstream-path.ts'

@@ -2,7 +2,7 @@
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
-import { type Chain, emptyChain, type PluginChains } from '../../proxy/plugin-chains.ts'
+import { type Chain, emptyChain, type PluginChains } from '../../proxy/pipeline/plugin-chains.ts'
 import { plugin as pluginEntity } from '../entities/plugin.ts'
 
 const [ofApi, ofConsumer] = pluginEntity.lookups as readonly [Lookup, Lookup]

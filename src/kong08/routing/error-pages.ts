@@ -1,6 +1,6 @@
 // Responses of Kong 0.8 to requests without an API, and to those whose upstream failed.
-import { failureTexts, statusOf } from '../../proxy/errors.ts'
-import type { GatewayResponse } from '../../proxy/request.ts'
+import { failureTexts, statusOf } from '../../proxy/http/errors.ts'
+import type { GatewayResponse } from '../../proxy/http/request.ts'
 
 /** Returns the error page of §6.2 in the format that `accept` asks for. */
 export function upstreamErrorPage(error: unknown, accept: string | undefined): GatewayResponse {

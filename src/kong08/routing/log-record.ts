@@ -1,7 +1,7 @@
 // The record of one request that logging plugins write. Its format is public (docs/kong-0.8.md).
 import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { type CompletedRequest, recordParts } from '../../proxy/log-record.ts'
+import { type CompletedRequest, recordParts } from '../../proxy/pipeline/log-record.ts'
 
 /** Of a credential, the record has only ids. */
 export function logRecord(completed: CompletedRequest): JsonObject {

@@ -2,8 +2,8 @@
 import { codeOf } from '../../base/errors.ts'
 import type { View } from '../../catalog/catalog.ts'
 import { andThen, type KeyPair } from '../../plugin-api/plugin.ts'
-import { PluginFailed } from '../../proxy/errors.ts'
-import type { Chain, PluginStep } from '../../proxy/plugin-chains.ts'
+import { PluginFailed } from '../../proxy/http/errors.ts'
+import type { Chain, PluginStep } from '../../proxy/pipeline/plugin-chains.ts'
 
 /**
  * Returns the certificate of the first plugin that has one for `serverName`. A missing plugin is ignored here: the

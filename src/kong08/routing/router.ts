@@ -3,8 +3,8 @@
 import { comparedName } from '../../base/host-name.ts'
 import type { Row } from '../../base/json.ts'
 import type { Projection, ProjectionBuilder } from '../../catalog/catalog.ts'
-import { headerFlags } from '../../proxy/field-names.ts'
-import type { Headers } from '../../proxy/headers.ts'
+import { headerFlags } from '../../proxy/http/field-names.ts'
+import type { Headers } from '../../proxy/http/headers.ts'
 import { RouteTable } from './route-table.ts'
 
 export interface FoundApi {

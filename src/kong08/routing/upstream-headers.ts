@@ -1,7 +1,7 @@
-import { headerFlags, headerNameOf } from '../../proxy/field-names.ts'
-import { makeHeaderField, makeNamedField } from '../../proxy/header-field.ts'
-import { Headers } from '../../proxy/headers.ts'
-import type { ProxyRequest } from '../../proxy/proxy-request.ts'
+import { headerFlags, headerNameOf } from '../../proxy/http/field-names.ts'
+import { makeHeaderField, makeNamedField } from '../../proxy/http/header-field.ts'
+import { Headers } from '../../proxy/http/headers.ts'
+import type { ProxyRequest } from '../../proxy/pipeline/proxy-request.ts'
 
 /** As `Wording.upstreamHeaders`. */
 export function upstreamHeaders({ clientAddress, scheme, port, headers, host }: ProxyRequest): Headers {

@@ -1,6 +1,6 @@
 // The upstream of an API, and the path that it gets. Nothing is decoded or normalised.
 import type { Row } from '../../base/json.ts'
-import { staysBelow } from '../../proxy/path-readings.ts'
+import { staysBelow } from '../../proxy/pipeline/path-readings.ts'
 import { parseUpstreamUrl, type UpstreamUrl } from '../../tables/upstream-url.ts'
 import type { FoundApi } from './router.ts'
 

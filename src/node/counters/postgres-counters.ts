@@ -4,7 +4,7 @@ import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Database } from '../../database/database.ts'
 import type { CountRequest, CountResult } from '../../plugin-kit/limits/batch.ts'
-import { CountersAway } from '../errors.ts'
+import { CountersAway } from '../host/errors.ts'
 
 /**
  * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is noticed.

@@ -4,7 +4,7 @@ import { describeError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
 import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
-import type { CertificateOwner } from '../certificates.ts'
+import type { CertificateOwner } from '../host/certificates.ts'
 import type { ProblemSources } from './problem-monitor.ts'
 import { endOf, type Finding, rowChecks } from './row-checks.ts'
 

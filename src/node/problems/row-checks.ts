@@ -7,12 +7,17 @@ import { findPatternFault } from '../../model/route-patterns.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { findUnusableCredential, needsSecret, secretColumns } from '../../model/unusable-secrets.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
+import {
+  completeConfig,
+  fillConfig,
+  findConfigFault,
+  notInstalled,
+} from '../../proxy/pipeline/stored-config.ts'
 import type { Vaults } from '../../proxy/routing/vaults.ts'
-import { completeConfig, fillConfig, findConfigFault, notInstalled } from '../../proxy/stored-config.ts'
 import type { Suspects } from '../../store/suspect-rows.ts'
 import type { Entity } from '../../tables/define.ts'
 import { referenceStart } from '../../tables/reference-text.ts'
-import { entitiesOf, routePlugins } from '../plugins.ts'
+import { entitiesOf, routePlugins } from '../host/plugins.ts'
 
 /** A fault of one field, or a certificate, which will have one when it ends. */
 export type Finding = { readonly field: string | null } & (

@@ -1,9 +1,9 @@
 // The state of a client's HTTP/1.1 connection, with its timeouts.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { RefusalReason } from '../errors.ts'
-import type { Counter } from '../proxy-counters.ts'
-import type { GatewayResponse } from '../request.ts'
+import type { RefusalReason } from '../http/errors.ts'
+import type { GatewayResponse } from '../http/request.ts'
+import type { Counter } from '../stats/proxy-counters.ts'
 import { DataRateMonitor } from './data-rate-monitor.ts'
 import type { Reply } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'

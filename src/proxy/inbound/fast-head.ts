@@ -1,9 +1,9 @@
 // Parses plain request heads from bytes. It refuses nothing: an unusual head is left to node:http. Each head that it
 // accepts, node:http and head-validation.ts accept too, with the same meaning (test/fuzz/lanes.ts).
 
-import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../field-names.ts'
-import { type HeaderField, sliceHeaderField } from '../header-field.ts'
-import { Headers } from '../headers.ts'
+import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../http/field-names.ts'
+import { type HeaderField, sliceHeaderField } from '../http/header-field.ts'
+import { Headers } from '../http/headers.ts'
 import { isHost } from './head-validation.ts'
 import type { HeadBounds } from './limits.ts'
 

@@ -3,7 +3,7 @@
 // decides a doubtful case, and refuses nothing.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
-import type { IncomingRequest } from '../request.ts'
+import type { IncomingRequest } from '../http/request.ts'
 import type { ClientConnection } from './client-connection.ts'
 import type { FastHead, FastRequestParser } from './fast-head.ts'
 import { FastReply } from './fast-reply.ts'

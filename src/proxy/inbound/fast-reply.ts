@@ -1,8 +1,8 @@
 // The reply in the fast lane. It sends the same bytes as HttpReply does by node:http.
 import type { Socket } from 'node:net'
-import { headerFlags } from '../field-names.ts'
-import { Headers } from '../headers.ts'
-import { isBodilessStatus } from '../response-encoding.ts'
+import { headerFlags } from '../http/field-names.ts'
+import { Headers } from '../http/headers.ts'
+import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { FastHead } from './fast-head.ts'
 import type { FixedLengthBody } from './fixed-length-body.ts'
 import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, statusOf, textMax } from './head.ts'

@@ -1,6 +1,6 @@
 // A request body with a Content-Length, in the fast lane.
 import { Readable } from 'node:stream'
-import type { RequestStream } from '../request.ts'
+import type { RequestStream } from '../http/request.ts'
 import { latin1, textMax } from './head.ts'
 
 export class FixedLengthBody extends Readable implements RequestStream {

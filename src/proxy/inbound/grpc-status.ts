@@ -1,7 +1,7 @@
 // Responses to gRPC clients in place of plain HTTP errors. Their libraries read a status of gRPC's own from the headers
 // (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
 import { http } from '../../base/http.ts'
-import { flagsOf, headerFlags } from '../field-names.ts'
+import { flagsOf, headerFlags } from '../http/field-names.ts'
 
 /**
  * gRPC statuses by HTTP status, as in Google's APIs. 404 and 502 follow

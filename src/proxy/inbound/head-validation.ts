@@ -2,8 +2,8 @@
 import type { IncomingMessage, ServerOptions } from 'node:http'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
-import type { RefusalReason } from '../errors.ts'
-import { canBeField } from '../header-field.ts'
+import type { RefusalReason } from '../http/errors.ts'
+import { canBeField } from '../http/header-field.ts'
 import type { HeadBounds } from './limits.ts'
 import { isUnencodedTarget } from './unencoded-target.ts'
 

@@ -1,8 +1,8 @@
 // Response heads as text, where node:http has no function for them.
 import { http } from '../../base/http.ts'
-import { notInValue } from '../header-field.ts'
-import type { Headers } from '../headers.ts'
-import { isBodilessStatus } from '../response-encoding.ts'
+import { notInValue } from '../http/header-field.ts'
+import type { Headers } from '../http/headers.ts'
+import { isBodilessStatus } from '../http/response-encoding.ts'
 
 /**
  * Returns status line, headers and empty line, to be written as latin1, since each character is a byte.

@@ -1,8 +1,8 @@
 // The reply to a client whose requests node:http parses.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { headerFlags } from '../field-names.ts'
-import { Headers } from '../headers.ts'
-import { isBodilessStatus } from '../response-encoding.ts'
+import { headerFlags } from '../http/field-names.ts'
+import { Headers } from '../http/headers.ts'
+import { isBodilessStatus } from '../http/response-encoding.ts'
 import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, textMax } from './head.ts'
 import type { Reply } from './inbound.ts'
 import { type ReplyContext, SocketReply } from './socket-reply.ts'

@@ -1,9 +1,9 @@
 // Converts an HTTP/2 request head to HTTP/1.1's form, and validates it. nghttp2 has already reset streams with missing,
 // repeated, unknown or misplaced pseudo-header fields, upper-case names, and hop-by-hop fields of HTTP/1.1 (RFC 9113,
 // 8.2 and 8.3).
-import type { RefusalReason } from '../errors.ts'
-import { Headers } from '../headers.ts'
-import { http2Version } from '../request.ts'
+import type { RefusalReason } from '../http/errors.ts'
+import { Headers } from '../http/headers.ts'
+import { http2Version } from '../http/request.ts'
 import { validateRequestHead } from './head-validation.ts'
 import type { HeadBounds } from './limits.ts'
 import { encodeHighBytes } from './unencoded-target.ts'

@@ -2,8 +2,8 @@
 // by.
 import type { Duplex } from 'node:stream'
 import type { Address } from '../../base/address.ts'
-import type { Headers } from '../headers.ts'
-import type { GatewayResponse, IncomingRequest } from '../request.ts'
+import type { Headers } from '../http/headers.ts'
+import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 
 /** Must not throw; errors end the request by `reply`. */
 export type RequestHandler = (incoming: IncomingRequest, reply: Reply) => void

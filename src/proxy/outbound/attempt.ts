@@ -1,6 +1,6 @@
 // What an attempt to send a request gets, and what it reports when it fails (attempts.ts).
-import type { UpstreamFailed } from '../errors.ts'
-import type { AttemptRecord } from '../upstream.ts'
+import type { UpstreamFailed } from '../http/errors.ts'
+import type { AttemptRecord } from '../http/upstream.ts'
 import type { Exchange, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { RequestBody } from './request-body.ts'
 import type { Timeouts } from './timeouts.ts'

@@ -3,7 +3,7 @@
 import type { LookupAddress } from 'node:dns'
 import { isIP, type LookupFunction, type TcpNetConnectOpts } from 'node:net'
 import { type ConnectionOptions, checkServerIdentity, type DetailedPeerCertificate } from 'node:tls'
-import type { AttemptRecord, Upstream } from '../upstream.ts'
+import type { AttemptRecord, Upstream } from '../http/upstream.ts'
 import type { OutboundRequest } from './outbound.ts'
 import type { UpstreamTlsContext } from './upstream-tls-context.ts'
 

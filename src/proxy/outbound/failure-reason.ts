@@ -1,6 +1,6 @@
 // Maps errors of upstream connections to reasons.
 import { codeOf } from '../../base/errors.ts'
-import type { UpstreamFailureReason } from '../errors.ts'
+import type { UpstreamFailureReason } from '../http/errors.ts'
 
 const byCode: Readonly<Record<string, UpstreamFailureReason>> = {
   ECONNREFUSED: 'refused',

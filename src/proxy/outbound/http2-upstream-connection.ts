@@ -3,8 +3,8 @@
 import http2, { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2'
 import net, { type Socket } from 'node:net'
 import tls from 'node:tls'
-import { FlowWindow, streamWindow } from '../flow-window.ts'
-import type { ProxyCounters } from '../proxy-counters.ts'
+import { FlowWindow, streamWindow } from '../http/flow-window.ts'
+import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import { type Endpoint, tcpOptions, tlsOptions } from './endpoint.ts'
 
 export interface Http2UpstreamDeps extends Endpoint {

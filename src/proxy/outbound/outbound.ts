@@ -2,10 +2,10 @@
 // their reuse are its own business.
 import type { Duplex } from 'node:stream'
 import type { HashedRequest } from '../../balancing/hash-value.ts'
-import type { UpstreamFailed } from '../errors.ts'
-import type { Headers } from '../headers.ts'
-import type { RequestStream } from '../request.ts'
-import type { AttemptRecord, Upstream } from '../upstream.ts'
+import type { UpstreamFailed } from '../http/errors.ts'
+import type { Headers } from '../http/headers.ts'
+import type { RequestStream } from '../http/request.ts'
+import type { AttemptRecord, Upstream } from '../http/upstream.ts'
 
 export interface OutboundRequest {
   /**

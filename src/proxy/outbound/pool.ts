@@ -3,8 +3,8 @@
 //
 // A connection carries one request at a time, so it is never idle and in use at once.
 import { BlockList, isIP } from 'node:net'
-import type { ProxyCounters } from '../proxy-counters.ts'
-import type { AttemptRecord } from '../upstream.ts'
+import type { AttemptRecord } from '../http/upstream.ts'
+import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import type { LoginOwner } from './connection-login.ts'
 import { avoidAddresses, type Endpoint } from './endpoint.ts'
 import { sweepMsMax } from './timeouts.ts'

@@ -1,6 +1,6 @@
 // The body of a request on its way to the upstream. Its beginning is kept as long as it may have to be sent again.
 import assert from 'node:assert/strict'
-import type { RequestStream } from '../request.ts'
+import type { RequestStream } from '../http/request.ts'
 
 /** Gets a body from its beginning. */
 export interface BodySink {

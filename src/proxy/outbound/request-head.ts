@@ -1,8 +1,8 @@
 // Encodes the head of a request for an upstream, with framing that fits its body.
 
-import { contentLengthOf } from '../content-length.ts'
-import { headerFlags } from '../field-names.ts'
-import { canBeField, makeHeaderField } from '../header-field.ts'
+import { contentLengthOf } from '../http/content-length.ts'
+import { headerFlags } from '../http/field-names.ts'
+import { canBeField, makeHeaderField } from '../http/header-field.ts'
 import { isConnectionLogin } from './connection-login.ts'
 import type { OutboundRequest } from './outbound.ts'
 

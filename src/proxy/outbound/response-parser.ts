@@ -1,10 +1,10 @@
 // Parses responses of an upstream (RFC 9112, 6 and 7) and rejects ambiguous ones. It does no I/O: bytes come in chunks,
 // split anywhere.
 
-import { contentLengthOf } from '../content-length.ts'
-import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../field-names.ts'
-import { type HeaderField, rawOf, sliceHeaderField } from '../header-field.ts'
-import { Headers } from '../headers.ts'
+import { contentLengthOf } from '../http/content-length.ts'
+import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../http/field-names.ts'
+import { type HeaderField, rawOf, sliceHeaderField } from '../http/header-field.ts'
+import { Headers } from '../http/headers.ts'
 import { isConnectionLogin } from './connection-login.ts'
 
 /** Called in the order of the response: `onHead` once, then `onData`, then `onEnd`. */

@@ -2,8 +2,8 @@
 import type { TargetAddress } from '../../balancing/target-address.ts'
 import type { BalancerSettings } from '../../balancing/upstream-state.ts'
 import { formatAddress, parseAddress } from '../../base/address.ts'
-import { type HeaderField, makeHeaderField } from '../header-field.ts'
-import type { ServiceConnection, Upstream } from '../upstream.ts'
+import { type HeaderField, makeHeaderField } from '../http/header-field.ts'
+import type { ServiceConnection, Upstream } from '../http/upstream.ts'
 
 export interface TargetUpstream {
   readonly upstream: Upstream

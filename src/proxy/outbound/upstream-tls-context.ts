@@ -9,8 +9,8 @@ import {
 import QuickLRU from 'quick-lru'
 import { trustedAuthorities } from '../../base/authorities.ts'
 import { certificateName } from '../../base/certificate.ts'
-import { UpstreamFailed } from '../errors.ts'
-import type { ClientCertificate, ServiceConnection } from '../upstream.ts'
+import { UpstreamFailed } from '../http/errors.ts'
+import type { ClientCertificate, ServiceConnection } from '../http/upstream.ts'
 
 export interface UpstreamTlsContextOptions {
   /** Authorities (PEM) in addition to the system's. */

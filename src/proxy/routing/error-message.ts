@@ -1,7 +1,8 @@
 // Error messages in the format that the client accepts (Kong 3's templates).
+
+import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
+import { http2Version } from '../http/request.ts'
 import { grpcCodes } from '../inbound/grpc-status.ts'
-import type { GatewayResponse, IncomingRequest } from '../request.ts'
-import { http2Version } from '../request.ts'
 
 export interface ErrorMessage {
   readonly status: number

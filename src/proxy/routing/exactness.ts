@@ -1,7 +1,7 @@
 // Decides between two routers on one listener. The match of the other one, the rival, keeps a request unless a route is more
 // exact, so that a new route can't take requests past the plugins that they ran before.
 
-import type { Exactness } from '../match.ts'
+import type { Exactness } from '../pipeline/match.ts'
 import type { Candidate } from './candidate.ts'
 import { matchedHost } from './conditions.ts'
 import type { RequestAttributes } from './request-attributes.ts'

@@ -1,7 +1,7 @@
 // Why a request gets its route: compares it with all routes one by one, and keeps the reasons. With 100,000 routes this takes up
 // to 150 ms, so the caller adds them in slices. Tests compare `RouteIndex` with it.
 
-import type { Exactness } from '../match.ts'
+import type { Exactness } from '../pipeline/match.ts'
 import { type Candidate, candidatesOf, compareCandidates } from './candidate.ts'
 import { type Attribute, unmetAttributes } from './conditions.ts'
 import { exactnessOf, isMoreExact } from './exactness.ts'

@@ -1,9 +1,9 @@
 // The headers that services get. What a trusted proxy says of the client is passed on.
-import { plainAddress } from '../client-address.ts'
-import { headerFlags, headerNameOf } from '../field-names.ts'
-import { type HeaderField, makeHeaderField, makeNamedField } from '../header-field.ts'
-import { Headers } from '../headers.ts'
-import type { ProxyRequest } from '../proxy-request.ts'
+import { plainAddress } from '../http/client-address.ts'
+import { headerFlags, headerNameOf } from '../http/field-names.ts'
+import { type HeaderField, makeHeaderField, makeNamedField } from '../http/header-field.ts'
+import { Headers } from '../http/headers.ts'
+import type { ProxyRequest } from '../pipeline/proxy-request.ts'
 import { splitHost } from './request-attributes.ts'
 
 /**

@@ -1,6 +1,6 @@
 // What a route asks of one request header.
 import { HeaderRegex } from '../../model/header-regex.ts'
-import type { Headers } from '../headers.ts'
+import type { Headers } from '../http/headers.ts'
 
 export interface HeaderCondition {
   /** As `headerKey` returns it. */

@@ -1,9 +1,9 @@
 // Responses to requests whose protocol the route does not take. No plugin's access phase sees these requests.
 import type { Scheme } from '../../base/forwarded-proto.ts'
 import { statusPage } from '../../base/status-page.ts'
-import type { PeerTrust } from '../client-address.ts'
-import type { RoutedRequest } from '../match.ts'
-import { type GatewayResponse, http2Version } from '../request.ts'
+import type { PeerTrust } from '../http/client-address.ts'
+import { type GatewayResponse, http2Version } from '../http/request.ts'
+import type { RoutedRequest } from '../pipeline/match.ts'
 import { errorMessage, isGrpcType } from './error-message.ts'
 import { schemeOf } from './matched-route.ts'
 import { splitHost } from './request-attributes.ts'

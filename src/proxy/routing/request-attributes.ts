@@ -1,6 +1,6 @@
 // What routes look at in a request.
 import { comparedName } from '../../base/host-name.ts'
-import type { Headers } from '../headers.ts'
+import type { Headers } from '../http/headers.ts'
 
 export interface RequestAttributes {
   readonly method: string

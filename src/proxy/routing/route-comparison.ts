@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import type { CloseMatch, Reference } from '../../reports/request-explanation.ts'
-import type { RivalMatch } from '../match.ts'
+import type { RivalMatch } from '../pipeline/match.ts'
 import { matchedHost } from './conditions.ts'
 import { Explanation, type LosingRoute, type NearMiss } from './explanation.ts'
 import { headerConditions, isHeaderMet } from './header-condition.ts'

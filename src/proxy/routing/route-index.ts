@@ -6,7 +6,7 @@
 //
 // The tables only narrow the choice. The search compares priorities and checks the conditions (route-search.ts).
 import type { Captures } from '../../model/path-regex.ts'
-import type { Exactness } from '../match.ts'
+import type { Exactness } from '../pipeline/match.ts'
 import { type Candidate, candidatesOf } from './candidate.ts'
 import { matchedHost } from './conditions.ts'
 import { HostTable } from './host-table.ts'

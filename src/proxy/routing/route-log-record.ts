@@ -3,9 +3,9 @@ import { TLSSocket } from 'node:tls'
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { loggedRow, loggedSubject, workspace } from '../../model/logged-row.ts'
-import { statusOf } from '../errors.ts'
-import { type CompletedRequest, recordParts } from '../log-record.ts'
-import type { IncomingRequest } from '../request.ts'
+import { statusOf } from '../http/errors.ts'
+import type { IncomingRequest } from '../http/request.ts'
+import { type CompletedRequest, recordParts } from '../pipeline/log-record.ts'
 
 /** Records get copies, which plugins may change. */
 const subjectOf = memoize(loggedSubject)

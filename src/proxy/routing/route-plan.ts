@@ -1,7 +1,7 @@
 // What follows from a route, as long as no row changes that it depends on.
 import type { Row } from '../../base/json.ts'
-import type { Chain } from '../plugin-chains.ts'
-import type { Upstream } from '../upstream.ts'
+import type { Upstream } from '../http/upstream.ts'
+import type { Chain } from '../pipeline/plugin-chains.ts'
 import type { Route } from './route.ts'
 
 export interface RoutePlan {

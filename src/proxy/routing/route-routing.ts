@@ -4,12 +4,20 @@ import type { Clock } from '../../base/clock.ts'
 import { comparedName } from '../../base/host-name.ts'
 import type { Random } from '../../base/random.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
-import type { PeerTrust } from '../client-address.ts'
-import { PathAmbiguous } from '../errors.ts'
-import type { CertificateMatch, Match, Rival, RivalMatch, RoutedRequest, Routing, Wording } from '../match.ts'
-import { isPlainPath, isReadAs, staysBelow } from '../path-readings.ts'
-import type { PluginChains } from '../plugin-chains.ts'
-import type { GatewayResponse, IncomingRequest } from '../request.ts'
+import type { PeerTrust } from '../http/client-address.ts'
+import { PathAmbiguous } from '../http/errors.ts'
+import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
+import type {
+  CertificateMatch,
+  Match,
+  Rival,
+  RivalMatch,
+  RoutedRequest,
+  Routing,
+  Wording,
+} from '../pipeline/match.ts'
+import { isPlainPath, isReadAs, staysBelow } from '../pipeline/path-readings.ts'
+import type { PluginChains } from '../pipeline/plugin-chains.ts'
 import { certificatePair } from './certificate-pair.ts'
 import { MatchedRoute } from './matched-route.ts'
 import { protocolAnswer } from './protocol-answer.ts'

@@ -1,6 +1,6 @@
 // The search for the route of one request. The tables offer it candidates in any order.
 
-import type { Exactness } from '../match.ts'
+import type { Exactness } from '../pipeline/match.ts'
 import { type Candidate, compareCandidates } from './candidate.ts'
 import { isMet } from './conditions.ts'
 import { exactnessOf, isMoreExact } from './exactness.ts'

@@ -1,5 +1,5 @@
 import type { Row } from '../../base/json.ts'
-import type { ClientCertificate, Upstream } from '../upstream.ts'
+import type { ClientCertificate, Upstream } from '../http/upstream.ts'
 
 /**
  * @param certificate  the row that `client_certificate` of the service names

@@ -1,10 +1,10 @@
 // Whether a request is the same to the gateway, said over HTTP/2 or to the ordinary lane: method, path, query, fields and
 // body. What the ordinary lane refuses is refused here, too, and so is what RFC 9113 forbids.
 import type { Random } from '../../../src/base/random.ts'
-import { Headers } from '../../../src/proxy/headers.ts'
+import { Headers } from '../../../src/proxy/http/headers.ts'
+import { parseTarget } from '../../../src/proxy/http/url.ts'
 import { isHost, validateHead } from '../../../src/proxy/inbound/head-validation.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
-import { parseTarget } from '../../../src/proxy/url.ts'
 import { pick, whole } from '../../simulation/chance.ts'
 import { pairsOf } from '../../support/raw-http.ts'
 import { HeadMaker } from './head-maker.ts'

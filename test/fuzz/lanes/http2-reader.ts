@@ -2,13 +2,13 @@
 import type { Socket } from 'node:net'
 import { duplexPair } from 'node:stream'
 import { systemClock } from '../../../src/base/clock.ts'
-import { refusalPage } from '../../../src/proxy/errors.ts'
-import { Headers } from '../../../src/proxy/headers.ts'
+import { refusalPage } from '../../../src/proxy/http/errors.ts'
+import { Headers } from '../../../src/proxy/http/headers.ts'
+import type { IncomingRequest } from '../../../src/proxy/http/request.ts'
 import { Http2Connections } from '../../../src/proxy/inbound/http2-connections.ts'
 import type { Reply } from '../../../src/proxy/inbound/inbound.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
-import { counterCount, ProxyCounters } from '../../../src/proxy/proxy-counters.ts'
-import type { IncomingRequest } from '../../../src/proxy/request.ts'
+import { counterCount, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { endHeaders, endStream, FrameClient, fields, frame } from '../../support/http2-frames.ts'
 
 /** A request as it is said. */

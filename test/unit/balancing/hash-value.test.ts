@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { type HashedRequest, hashValue } from '../../../src/balancing/hash-value.ts'
 import { upstreamSettings } from '../../../src/balancing/upstream-settings.ts'
-import { Headers } from '../../../src/proxy/headers.ts'
+import { Headers } from '../../../src/proxy/http/headers.ts'
 import { upstreamRow } from '../../support/balanced.ts'
 
 describe('the hashed value of a request', () => {

@@ -9,7 +9,7 @@ import type { Entry } from '../../../src/declarative/entry.ts'
 import { keyOf, kinds, type StoredRows, uniqueKeys } from '../../../src/declarative/matching.ts'
 import { type Plan, planChanges, type Scope } from '../../../src/declarative/plan.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
-import { pluginTypes } from '../../../src/node/plugins.ts'
+import { pluginTypes } from '../../../src/node/host/plugins.ts'
 import { configuration, entriesOf, model } from '../../support/gateway-entries.ts'
 
 const { entities } = model

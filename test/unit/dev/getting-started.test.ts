@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { type DevCluster, gettingStartedLines } from '../../../src/dev/getting-started.ts'
-import { workingDirAt } from '../../../src/node/working-dir.ts'
+import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 
 function introduce(count: number, given: Partial<DevCluster> = {}): string {
   const nodes = Array.from({ length: count }, (_, i) => ({

@@ -15,7 +15,7 @@ registerHooks({
 
 describe('a worker thread', () => {
   it('loads no modules that only the agent needs', async () => {
-    const worker = join(root, 'src', 'node', 'worker.ts')
+    const worker = join(root, 'src', 'node', 'workers', 'worker.ts')
     const { stdout } = await promisify(execFile)(process.execPath, [
       ...['--import', `data:text/javascript,${encodeURIComponent(watch)}`],
       ...['--input-type=module', '--eval', `await import('${worker}').catch(() => {})`],

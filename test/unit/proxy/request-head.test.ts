@@ -1,7 +1,7 @@
 // What is said to an upstream before the body, and what is never said.
 import { Readable } from 'node:stream'
 import { expect } from 'chai'
-import { Headers } from '../../../src/proxy/headers.ts'
+import { Headers } from '../../../src/proxy/http/headers.ts'
 import { requestHead, trailerText } from '../../../src/proxy/outbound/request-head.ts'
 
 type Parts = Partial<Omit<Parameters<typeof requestHead>[0], 'headers'>> & {

@@ -8,7 +8,7 @@ import { exportGateway } from '../../../../src/declarative/export.ts'
 import { convertApis } from '../../../../src/kong08/conversion/conversion.ts'
 import { shippedPlugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { GatewayModel } from '../../../../src/model/model.ts'
-import { pluginTypes } from '../../../../src/node/plugins.ts'
+import { pluginTypes } from '../../../../src/node/host/plugins.ts'
 import { certificate, certificateKey } from '../../../support/certificate.ts'
 
 const model = new GatewayModel({

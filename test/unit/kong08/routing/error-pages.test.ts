@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { apiNotFound, errorPage, upstreamErrorPage } from '../../../../src/kong08/routing/error-pages.ts'
-import { UpstreamFailed } from '../../../../src/proxy/errors.ts'
+import { UpstreamFailed } from '../../../../src/proxy/http/errors.ts'
 
 describe('error pages', () => {
   const page = (accept: string | undefined) => {

@@ -3,11 +3,11 @@ import type { Row } from '../../../../src/base/json.ts'
 import { ApiMatch } from '../../../../src/kong08/routing/api-match.ts'
 import type { FoundApi } from '../../../../src/kong08/routing/router.ts'
 import { upstreamHeaders } from '../../../../src/kong08/routing/upstream-headers.ts'
-import type { PeerTrust } from '../../../../src/proxy/client-address.ts'
-import { passableTrailers, upstreamResponseHeaders } from '../../../../src/proxy/header-forwarding.ts'
-import { Headers } from '../../../../src/proxy/headers.ts'
-import type { ProxyRequest } from '../../../../src/proxy/proxy-request.ts'
-import type { IncomingRequest } from '../../../../src/proxy/request.ts'
+import type { PeerTrust } from '../../../../src/proxy/http/client-address.ts'
+import { passableTrailers, upstreamResponseHeaders } from '../../../../src/proxy/http/header-forwarding.ts'
+import { Headers } from '../../../../src/proxy/http/headers.ts'
+import type { IncomingRequest } from '../../../../src/proxy/http/request.ts'
+import type { ProxyRequest } from '../../../../src/proxy/pipeline/proxy-request.ts'
 
 function opened(
   raw: string[],

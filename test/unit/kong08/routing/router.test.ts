@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Row } from '../../../../src/base/json.ts'
 import { hostsOf, Router } from '../../../../src/kong08/routing/router.ts'
-import { Headers } from '../../../../src/proxy/headers.ts'
+import { Headers } from '../../../../src/proxy/http/headers.ts'
 import { fill } from '../../../support/projection.ts'
 
 let ids = 0

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { upstreamOf, upstreamPath } from '../../../../src/kong08/routing/upstream-path.ts'
-import { parseTarget, type Target, upstreamTarget } from '../../../../src/proxy/url.ts'
+import { parseTarget, type Target, upstreamTarget } from '../../../../src/proxy/http/url.ts'
 import type { UpstreamUrl } from '../../../../src/tables/upstream-url.ts'
 
 function sent(upstream_url: string, request_path: string, strip: boolean, request: string): string {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import type { Exactness } from '../../../../src/proxy/match.ts'
+import type { Exactness } from '../../../../src/proxy/pipeline/match.ts'
 import { Explanation } from '../../../../src/proxy/routing/explanation.ts'
 import type { Route } from '../../../../src/proxy/routing/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/route-index.ts'

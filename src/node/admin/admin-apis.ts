@@ -1,0 +1,134 @@
+// The Admin APIs of a node: Kong 3.9's for services and routes, and Kong 0.8's for APIs.
+
+import { createGatewayAdmin, type GatewayAdminOptions } from '../../admin/kong3/admin.ts'
+import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
+import { type Address, formatAddress, isLoopback, parseAddress } from '../../base/address.ts'
+import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import { codeOf } from '../../base/errors.ts'
+import { isObject, type Json } from '../../base/json.ts'
+import type { Config } from '../../config/config.ts'
+import { type AdminOptions, createAdmin } from '../../kong08/admin/admin.ts'
+import { PluginShapes } from '../../kong08/admin/plugin-shapes.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
+import { maskedConfig } from '../../proxy/masked-config.ts'
+import { mask } from '../../tables/masks.ts'
+import { nodeIdOf } from '../host/node-id.ts'
+import { entitiesOf, pluginTypes, routePlugins } from '../host/plugins.ts'
+import { AdminServer, type AdminSetup } from './admin-server.ts'
+
+/** Options of both Admin APIs. */
+export interface AdminApisOptions
+  extends Omit<AdminOptions, 'streams' | 'listens'>,
+    Omit<GatewayAdminOptions, keyof AdminOptions | 'nodeId' | 'redaction'> {
+  readonly config: Config
+  /** Of this node in the cluster. */
+  readonly name: string
+  /** For HTTPS; undefined without it. */
+  readonly pair: KeyPair | undefined
+}
+
+interface StartOptions {
+  readonly resources: CleanupStack
+  readonly onListening: (setting: string, address: Address) => void
+  /** Prints a line. */
+  readonly report: (line: string) => void
+}
+
+/** The settings of their listeners, for HTTP and HTTPS. */
+const apis = [
+  ['admin_api_listen', 'admin_api_ssl_listen'],
+  ['admin_listen', 'admin_ssl_listen'],
+] as const
+
+type Api = (typeof apis)[number]
+
+/** The addresses that must be free, by setting. */
+export function adminAddresses(config: Config): Readonly<Record<string, Address>> {
+  const given = apis.flat().flatMap((name) => {
+    const address = config[name]
+    return address && !isOptional(config, name) ? [[name, address] as const] : []
+  })
+  return Object.fromEntries(given)
+}
+
+/** Another program may have the default port of the newer API, as older nodes start beside it. */
+function isOptional({ derived }: Config, setting: Api[number]): boolean {
+  return setting === 'admin_listen' && derived.includes(setting)
+}
+
+export class AdminApis {
+  readonly #servers: (readonly [api: Api, server: AdminServer])[] = []
+
+  async start(options: AdminApisOptions, { resources, onListening, report }: StartOptions): Promise<void> {
+    const { config, pair } = options
+    for (const api of apis) {
+      const [plain, tls] = api
+      const { [plain]: address, [tls]: tlsAddress } = config
+      if (!address && !tlsAddress) continue
+      const server = new AdminServer(setupOf(api, options), pair)
+      resources.use(plain, server)
+      this.#servers.push([api, server])
+      if (tlsAddress) onListening(tls, await server.startTls(tlsAddress))
+      if (!address) continue
+      try {
+        onListening(plain, await server.start(address))
+      } catch (error) {
+        if (!isOptional(config, plain) || codeOf(error) !== 'EADDRINUSE') throw error
+        report(`${formatAddress(address)} is in use: no Admin API for services and routes (admin_listen)`)
+      }
+    }
+  }
+
+  reload(options: AdminApisOptions): void {
+    for (const [api, server] of this.#servers) server.reload(setupOf(api, options), options.pair)
+  }
+}
+
+function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
+  const { config, plugins, name } = all
+  const listens = api.flatMap((setting) => config[setting] ?? [])
+  const routeConfigurations = configurationFields(routePlugins(plugins))
+  const createApp: AdminSetup['createApp'] = (streams) =>
+    api[0] === 'admin_api_listen'
+      ? createAdmin({ ...all, listens, streams, otherConfigurations: [routeConfigurations] })
+      : createGatewayAdmin({
+          ...all,
+          ...{ listens, streams, nodeId: nodeIdOf(name), plugins: pluginTypes(plugins) },
+          redaction: new Redaction(entitiesOf(plugins), new PluginShapes(plugins), routeConfigurations),
+        })
+  return { ...all, createApp }
+}
+
+/** Events show the configurations of routes' plugins as `explain` does; of an unknown plugin, only the names. */
+function configurationFields(plugins: readonly Plugin[]): ConfigurationFields {
+  const { name: table, fields } = gatewayTables.plugins
+  return {
+    table,
+    fieldsOf({ name }) {
+      const plugin = plugins.find((one) => one.name === name)
+      if (!plugin) return fields
+      const redact = (config: Json) => (isObject(config) ? maskedConfig(plugin, config) : mask)
+      return { ...fields, config: { type: 'table', redact } }
+    },
+  }
+}
+
+/**
+ * Returns the URL at which people on other machines reach the page, HTTPS if possible. A loopback address counts only if the
+ * whole cluster is on one machine.
+ * @param listeners   bound addresses by setting
+ * @param advertised  this node's address in the cluster
+ */
+export function pageUrl(listeners: Readonly<Record<string, string>>, advertised: string): string | null {
+  const own = parseAddress(advertised)?.host ?? ''
+  for (const [scheme, setting] of [
+    ['https', 'admin_ssl_listen'],
+    ['http', 'admin_listen'],
+  ] as const) {
+    const { host, port } = parseAddress(listeners[setting] ?? '') ?? {}
+    if (host === undefined || port === undefined || (isLoopback(host) && !isLoopback(own))) continue
+    return `${scheme}://${formatAddress({ host: ['0.0.0.0', '::'].includes(host) ? own : host, port })}`
+  }
+  return null
+}

@@ -1,0 +1,26 @@
+// Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of real requests.
+import type { Row } from '../../base/json.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import type { RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
+import { DoesNotExist } from '../../store/errors.ts'
+import type { Store } from '../../store/store.ts'
+import { consumer as apiConsumer } from '../../tables/consumer.ts'
+import type { Entity } from '../../tables/define.ts'
+import { isUuid } from '../../tables/uuid.ts'
+import type { WorkerPool } from '../workers/worker-pool.ts'
+
+/** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */
+export async function explain(
+  { consumer: name, ...question }: RequestQuestion,
+  store: Store,
+  workers: WorkerPool,
+): Promise<RequestExplanation> {
+  if (name === undefined) return workers.explain({ ...question, consumers: undefined })
+  const find = async (entity: Entity): Promise<Row | null> => {
+    const withId = isUuid(name) ? await store.read(entity, { id: name }) : null
+    return withId ?? store.read(entity, { username: name })
+  }
+  const [service, api] = await Promise.all([gatewayTables.consumers, apiConsumer].map(find))
+  if (!service && !api) throw new DoesNotExist(`there is no consumer ${name}`, 'consumer', name, undefined)
+  return workers.explain({ ...question, consumers: { service: service ?? null, api: api ?? null } })
+}

@@ -1,0 +1,38 @@
+// The interfaces of the datastore that an agent uses, and their Postgres implementations.
+import type { Clock } from '../../base/clock.ts'
+import { type Logger, silentLogger } from '../../base/logger.ts'
+import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
+import type { Registry } from '../../cluster/membership/registry.ts'
+import type { Database } from '../../database/database.ts'
+import type { EventLog } from '../../event-log/event-log.ts'
+import { History } from '../../event-log/history.ts'
+import type { PrunableLog } from '../../event-log/log-pruner.ts'
+import type { Subscribe } from '../../event-log/notification-listener.ts'
+import { PostgresEventLog } from '../../event-log/postgres-event-log.ts'
+import { postgresSubscription } from '../../event-log/postgres-subscription.ts'
+import { PostgresStore } from '../../store/postgres-store.ts'
+import type { Store } from '../../store/store.ts'
+
+export interface AgentDatastore {
+  readonly log: EventLog & PrunableLog
+  /** The log for the Admin API. */
+  readonly history: Pick<History, 'read'>
+  /** Listens for notifications about new events. */
+  readonly subscribe: Subscribe
+  readonly store: Store
+  readonly registry: Registry
+}
+
+export function postgresDatastore(
+  database: Database,
+  clock: Clock,
+  logger: Logger = silentLogger,
+): AgentDatastore {
+  return {
+    log: new PostgresEventLog(database),
+    history: new History(database),
+    subscribe: (onPayload) => postgresSubscription(database, clock, onPayload),
+    store: new PostgresStore(database, { clock, logger }),
+    registry: new PostgresRegistry(database),
+  }
+}

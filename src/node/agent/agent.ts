@@ -1,0 +1,211 @@
+// The main thread of a node: connects the store, the log's follower, the cluster and the catalog.
+
+import type { Address } from '../../base/address.ts'
+import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import type { Position } from '../../base/stamp.ts'
+import { AgentCatalog } from '../../catalog/agent-catalog.ts'
+import { Cluster, type ClusterOptions } from '../../cluster/cluster.ts'
+import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
+import type { Subscriber } from '../../event-log/event-log.ts'
+import { Follower, type FollowerStats } from '../../event-log/follower.ts'
+import { HeadPoller, type Reachability } from '../../event-log/head-poller.ts'
+import { LogPruner, type Retention } from '../../event-log/log-pruner.ts'
+import { NotificationListener } from '../../event-log/notification-listener.ts'
+import type { Store, WriteResult } from '../../store/store.ts'
+import type { Entity } from '../../tables/define.ts'
+import type { SystemServices } from '../host/datastore.ts'
+import type { AgentDatastore } from './agent-datastore.ts'
+import { EventFeed } from './event-feed.ts'
+import { observedStore } from './observed-store.ts'
+
+export interface AgentOptions {
+  readonly datastore: AgentDatastore
+  readonly entities: readonly Entity[]
+  readonly heartbeatIntervalMs: number
+  readonly cluster: Pick<
+    ClusterOptions,
+    | 'makeTransport'
+    | 'identify'
+    | 'rename'
+    | 'profile'
+    | 'timing'
+    | 'autoJoin'
+    | 'purgeOnJoin'
+    | 'staleness'
+    | 'answers'
+    | 'load'
+  >
+  /** Limit of the node's own cache (L2), in estimated bytes. */
+  readonly cacheBytes: number
+  /** Maximum number of keys in the filter, see `FilterOptions`. */
+  readonly filterKeysMax: number
+  /** Rows per message when a worker loads, see `ChangeBroadcaster`. */
+  readonly partRows?: number | undefined
+  readonly retention: Retention
+  /** See `Applier`. Default: changes remove nothing that requests need. */
+  readonly settle?: () => Promise<void> | undefined
+  readonly services: SystemServices
+}
+
+/**
+ * Time to apply a committed write. If Postgres fails in between, the response says that the change is committed but not
+ * applied here.
+ */
+const applyLimitMs = 5000
+
+export class Agent {
+  readonly store: Store
+  readonly catalog: AgentCatalog
+  readonly cluster: Cluster
+  /** The log for the Admin API. */
+  readonly events: EventFeed
+  readonly #follower: Follower
+  readonly #listener: NotificationListener
+  readonly #pull: HeadPoller
+  readonly #prune: LogPruner
+  readonly #settle: NonNullable<AgentOptions['settle']>
+
+  constructor(options: AgentOptions) {
+    const { datastore, entities, heartbeatIntervalMs, cluster, retention, services } = options
+    const { clock, random } = services
+    this.#settle = options.settle ?? (() => undefined)
+    const logger = services.logger.scope('event-log')
+    const { log, history, subscribe, store, registry } = datastore
+    this.events = new EventFeed(history)
+    this.cluster = new Cluster({
+      ...cluster,
+      registry,
+      log,
+      // The follower is created below, and not used before.
+      applier: {
+        applied: () => this.#follower.applied(),
+        offer: (events) => this.#follower.applyPushed(events),
+        waitForPosition: (position, limitMs, path) => this.#follower.waitForPosition(position, limitMs, path),
+        nudge: (position) => this.#follower.requestPull(position),
+        digestAt: (position) => this.#follower.digestAt(position),
+        contains: (stamp) => this.#follower.contains(stamp),
+        settle: () => this.#settle(),
+      },
+      isAway: () => this.#pull.isAway(),
+      verify: (limitMs) => this.catalog.verify(limitMs),
+      clock,
+      random,
+      logger: services.logger.scope('cluster'),
+    })
+    this.catalog = new AgentCatalog({
+      entities,
+      projected: entities.filter(({ whole }) => whole),
+      store,
+      // The catalog and the follower of the log need each other.
+      follower: {
+        waitForPosition: (position) => this.#follower.waitForPosition(position, applyLimitMs),
+        checkHead: (sent, answered) => this.#follower.checkHead(sent, answered),
+        reset: (reason) => this.#follower.reset(reason),
+      },
+      isAway: () => this.#pull.isAway(),
+      clock,
+      logger: services.logger,
+      filter: { keysMax: options.filterKeysMax, random },
+      maxBytes: options.cacheBytes,
+      chunkRows: options.partRows,
+    })
+    const subscriber: Subscriber = {
+      apply: (events, path) => {
+        this.catalog.apply(events)
+        if (this.cluster.onApplied(events, path)) this.catalog.revalidate()
+        this.events.apply(events)
+      },
+      prepare: (events) => this.catalog.prepare(events),
+      eventsMax: () => this.catalog.eventsMax(),
+      load: async (reason) => {
+        this.cluster.clear()
+        const stamp = await this.catalog.load(reason)
+        // The caches are empty, so lookups should not wait for the next poll before they query Postgres.
+        this.#pull.markReachable()
+        this.catalog.loadCommonRows()
+        this.cluster.onLoaded(stamp, reason)
+        // Until its next heartbeat, this node may be unable to acknowledge writes.
+        this.#pull.readNow()
+        this.events.onReload(stamp)
+        return stamp
+      },
+    }
+    this.#follower = new Follower({ log: this.cluster.log, subscriber, clock, random, logger })
+    this.store = observedStore(store, this.#follower)
+    this.#pull = new HeadPoller({
+      log: this.cluster,
+      follower: this.#follower,
+      intervalMs: heartbeatIntervalMs,
+      ...{ clock, logger },
+    })
+    this.#prune = new LogPruner({ log, clock, random, logger }, retention)
+    this.#listener = new NotificationListener({
+      subscribe,
+      clock,
+      random,
+      logger,
+      onNotify: (position) => this.#follower.requestPull(position, 'notify'),
+    })
+  }
+
+  /** The order matters. Events before the registration are part of the load, and writers after it know this node. */
+  async start(resources: CleanupStack): Promise<Address> {
+    resources.use('listener', this.#listener)
+    await this.#listener.start()
+    resources.use('catalog', this.catalog)
+    // Stops after the cluster, so that this node acknowledges changes until it has left.
+    resources.use('follower', this.#follower)
+    const bound = await this.cluster.start(resources)
+    await this.#follower.start()
+    resources.use('pull', this.#pull)
+    this.#pull.start()
+    resources.use('prune', this.#prune)
+    this.#prune.start()
+    return bound
+  }
+
+  keep(retention: Retention): void {
+    this.#prune.setRetention(retention)
+  }
+
+  /**
+   * Applies a committed change here, then delivers it to the other nodes.
+   * @param waitMs  limit for their acknowledgements
+   * @throws {NotReached} if this node can't apply it
+   */
+  async publish(
+    { stamp, nodes }: Pick<WriteResult, 'stamp' | 'nodes'>,
+    waitMs: number,
+  ): Promise<DeliveryReport> {
+    await this.#follower.waitForPosition(stamp.position, applyLimitMs, 'write')
+    // Here and on the other nodes at the same time.
+    const settled = waitMs > 0 ? this.#settle() : undefined
+    const report = await this.cluster.deliver(stamp, nodes, waitMs)
+    if (settled) await settled
+    return report
+  }
+
+  /** Null before the first load. */
+  get position(): Position | null {
+    const { position } = this.#follower.applied()
+    return position < 0 ? null : position
+  }
+
+  get followed(): FollowerStats {
+    return this.#follower.counts()
+  }
+
+  /** Events of the log that this node has deleted. */
+  get eventsPruned(): number {
+    return this.#prune.eventsPruned
+  }
+
+  /** True while Postgres counts as unreachable. */
+  isAway(): boolean {
+    return this.#pull.isAway()
+  }
+
+  get reachability(): Reachability {
+    return this.#pull.reachability()
+  }
+}

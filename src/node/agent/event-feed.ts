@@ -1,0 +1,49 @@
+// The log for the Admin API: past events from the datastore, and new ones as this node applies them.
+import type { LogView, LogWatcher } from '../../admin/server/log-view.ts'
+import type { Stamp } from '../../base/stamp.ts'
+import type { LogEvent } from '../../event-log/event.ts'
+import { type History, type LogPage, type LogRequest, toLoggedChange } from '../../event-log/history.ts'
+
+/** Watchers run in the tick that applies a change. Larger transactions are not passed on but read from the log. */
+const eventsMax = 100
+
+export class EventFeed implements LogView {
+  readonly #history: Pick<History, 'read'>
+  readonly #watchers = new Set<LogWatcher>()
+  #applied: Stamp = { position: -1, digest: '' }
+
+  constructor(history: Pick<History, 'read'>) {
+    this.#history = history
+  }
+
+  read(request: LogRequest): Promise<LogPage> {
+    return this.#history.read(request)
+  }
+
+  applied(): Stamp {
+    return this.#applied
+  }
+
+  watch(watcher: LogWatcher): { end(): void } {
+    this.#watchers.add(watcher)
+    return { end: () => this.#watchers.delete(watcher) }
+  }
+
+  /** Passes on an applied transaction. */
+  apply(events: readonly LogEvent[]): void {
+    const { position, digest } = events.at(-1) as LogEvent
+    this.#applied = { position, digest }
+    if (this.#watchers.size === 0) return
+    const changes = events.length > eventsMax ? undefined : events.map(toLoggedChange)
+    for (const watcher of this.#watchers) {
+      if (changes) watcher.apply(changes)
+      else watcher.onGap()
+    }
+  }
+
+  /** The history may have changed. */
+  onReload(stamp: Stamp): void {
+    this.#applied = stamp
+    for (const watcher of this.#watchers) watcher.onGap()
+  }
+}

@@ -1,0 +1,16 @@
+import type { HealthMonitorOptions } from '../../balancing/health-monitor.ts'
+import {
+  UpstreamTlsContext,
+  type UpstreamTlsContextOptions,
+} from '../../proxy/outbound/upstream-tls-context.ts'
+
+/** Returns TLS options for probes, which trust the same authorities as the proxy. A reload can change these. */
+export function probeTls(trusted: () => UpstreamTlsContextOptions): HealthMonitorOptions['tlsFor'] {
+  let context = new UpstreamTlsContext()
+  return (clientCertificate) => {
+    const { authorities } = trusted()
+    if (!context.hasOptions({ authorities, verify: true })) context = new UpstreamTlsContext({ authorities })
+    const service = { clientCertificate, verifiesTls: true, verifyDepth: null, authorities: undefined }
+    return context.forService(service).options
+  }
+}

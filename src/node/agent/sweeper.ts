@@ -1,0 +1,80 @@
+// Deletes expired rows. All nodes do this, and skip rows that another one is deleting.
+import { sql } from 'kysely'
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Random } from '../../base/random.ts'
+import type { Database } from '../../database/database.ts'
+import { isExpired } from '../../store/expiry.ts'
+import type { Entity } from '../../tables/define.ts'
+
+export interface SweeperDeps {
+  readonly database: Database
+  readonly entities: () => readonly Entity[]
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+/** Mean interval, randomized by half. Each run is a cheap index scan. */
+const everyMs = 60_000
+
+/** Rows per statement, which holds their locks for about 10 ms. */
+const rowsMax = 1000
+
+/** Fewer for logged rows, because their events form one transaction and one message to each node. */
+const loggedMax = 100
+
+/** Recorded in events. */
+const actor = 'expiry'
+
+export class Sweeper {
+  readonly #deps: SweeperDeps
+  readonly #stopping = new AbortController()
+
+  constructor(deps: SweeperDeps) {
+    this.#deps = deps
+  }
+
+  start(): void {
+    void this.#run()
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  async #run(): Promise<void> {
+    const { clock, random, logger } = this.#deps
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      await clock.sleep(everyMs * (0.5 + random.fraction()), signal)
+      // Not important: the next run repeats it.
+      if (!signal.aborted)
+        await this.sweep().catch((error) => logger.debug('expired rows could not be deleted', { error }))
+    }
+  }
+
+  /** @throws {DatastoreAway} {DatastoreError} */
+  async sweep(): Promise<void> {
+    for (const entity of this.#deps.entities()) {
+      if (entity.expires === undefined) continue
+      const most = entity.logged === false ? rowsMax : loggedMax
+      let removed = most
+      while (removed === most && !this.#stopping.signal.aborted) removed = await this.#remove(entity, most)
+    }
+  }
+
+  /** Returns the number of deleted rows. */
+  async #remove(entity: Entity, most: number): Promise<number> {
+    const table = sql.table(entity.name)
+    const query = sql`
+      delete from ${table} where ctid = any (array(
+        select ctid from ${table} where ${isExpired(entity)} limit ${most} for update skip locked
+      ))`
+    const { database } = this.#deps
+    if (entity.logged === false) return Number((await query.execute(database.primary)).numAffectedRows)
+    // Like any write, this holds the lock of the log briefly and notifies the nodes.
+    const { value } = await database.transaction((trx) => query.execute(trx), { actor })
+    return Number(value.numAffectedRows)
+  }
+}

@@ -1,0 +1,108 @@
+// Tells the health monitor about upstreams and their targets. It gets each change before the workers do, so that these find the
+// addresses of a new upstream with their first request to it.
+import type { HealthMonitor } from '../../balancing/health-monitor.ts'
+import type { Row } from '../../base/json.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
+import type { ChangeListener, ChangeMessage } from '../../catalog/change-broadcaster.ts'
+import type { Patch } from '../../catalog/projected-tables.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { GroupedRows } from '../../proxy/routing/grouped-rows.ts'
+import { tableLimits } from '../../proxy/routing/table-limits.ts'
+import { Vaults } from '../../proxy/routing/vaults.ts'
+
+const { upstreams, targets, certificates, vaults, services, routes } = gatewayTables
+
+export class UpstreamFeed implements ChangeListener {
+  readonly #catalog: Pick<AgentCatalog, 'rows'>
+  readonly #monitor: Pick<HealthMonitor, 'update'>
+  readonly #logger: Logger | undefined
+  #upstreams = new Map<string, Row>()
+  #certificates = new Map<string, Row>()
+  #vaults: Vaults
+  #targets = groupedTargets()
+
+  constructor(catalog: Pick<AgentCatalog, 'rows'>, monitor: Pick<HealthMonitor, 'update'>, logger?: Logger) {
+    this.#catalog = catalog
+    this.#monitor = monitor
+    this.#logger = logger
+    this.#vaults = new Vaults(() => logger)
+  }
+
+  receive(message: ChangeMessage): void {
+    if (message.kind === 'snapshot') this.#replaceAll()
+    else if (message.kind === 'changes') this.#apply(message.patches)
+  }
+
+  #replaceAll(): void {
+    const before = this.#upstreams.keys()
+    this.#upstreams = byId(this.#catalog.rows(upstreams))
+    this.#certificates = byId(this.#catalog.rows(certificates))
+    this.#vaults = new Vaults(() => this.#logger)
+    for (const row of this.#catalog.rows(vaults)) this.#vaults.insert(row)
+    this.#targets = groupedTargets()
+    for (const row of this.#catalog.rows(targets)) this.#targets.insert(row)
+    this.#update(new Set([...before, ...this.#upstreams.keys()]), true)
+  }
+
+  #apply(patches: readonly Patch[]): void {
+    const changed = new Set<string>()
+    for (const { entity, id, row } of patches) {
+      if (entity === upstreams.name) {
+        setRow(this.#upstreams, id, row)
+        changed.add(id)
+      } else if (entity === targets.name) {
+        for (const one of [this.#targets.get(id), row]) if (one) changed.add(upstreamOf(one))
+        if (row) this.#targets.insert(row)
+        else this.#targets.remove(id)
+      } else if (entity === certificates.name) {
+        setRow(this.#certificates, id, row)
+        for (const upstream of this.#upstreams.values())
+          if (upstream.client_certificate === id) changed.add(upstream.id as string)
+      } else if (entity === vaults.name) {
+        if (row) this.#vaults.insert(row)
+        else this.#vaults.remove(id)
+        for (const upstream of this.#upstreams.values())
+          if (upstream.client_certificate) changed.add(upstream.id as string)
+      }
+    }
+    if (changed.size > 0) this.#update(changed, patches.some(isRerouting))
+  }
+
+  #update(ids: ReadonlySet<string>, reroutes: boolean): void {
+    const rows = [...ids].map((id) => this.#upstreams.get(id)).filter((row) => row !== undefined)
+    this.#monitor.update(
+      rows.map((upstream) => {
+        const certificate = this.#certificates.get(upstream.client_certificate as string)
+        return {
+          upstream,
+          targets: this.#targets.list(upstream.id as string),
+          certificate: certificate ? this.#vaults.fillCertificate(certificate) : null,
+        }
+      }),
+      [...ids].filter((id) => !this.#upstreams.has(id)),
+      reroutes,
+    )
+  }
+}
+
+function isRerouting({ entity }: Patch): boolean {
+  return entity === services.name || entity === routes.name
+}
+
+function groupedTargets(): GroupedRows {
+  return new GroupedRows(upstreamOf, tableLimits.mapMax)
+}
+
+function upstreamOf({ upstream }: Row): string {
+  return upstream as string
+}
+
+function byId(rows: readonly Row[]): Map<string, Row> {
+  return new Map(rows.map((row) => [row.id as string, row]))
+}
+
+function setRow(rows: Map<string, Row>, id: string, row: Row | null): void {
+  if (row) rows.set(id, row)
+  else rows.delete(id)
+}

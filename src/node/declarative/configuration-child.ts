@@ -1,0 +1,47 @@
+// The process of configuration-processes.ts. It has a connection of its own to the datastore.
+import { flushCompileCache } from 'node:module'
+import { systemClock as clock } from '../../base/clock.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { systemRandom as random } from '../../base/random.ts'
+import { Database } from '../../database/database.ts'
+import { GatewayConfiguration } from '../../declarative/configuration.ts'
+import { type ConfigurationService, serviceOf } from '../../declarative/configuration-service.ts'
+import { convertApis } from '../../kong08/conversion/conversion.ts'
+import { copyTokens } from '../../kong08/conversion/tokens.ts'
+import { shippedPlugins } from '../../kong08/plugins/plugins.ts'
+import { GatewayModel } from '../../model/model.ts'
+import { loadPlugins } from '../../plugins/plugins.ts'
+import { PostgresStore } from '../../store/postgres-store.ts'
+import { pluginTypes } from '../host/plugins.ts'
+import { portOf, ThreadRpc } from '../workers/thread-rpc.ts'
+import type { ChildMethods, ConfigurationSetup } from './configuration-processes.ts'
+
+async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
+  const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts } = setup
+  const plugins = await loadPlugins(shippedPlugins, customPlugins, pluginDir, pluginVersions)
+  const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
+  const store = new PostgresStore(new Database({ ...database, poolSize: 1 }, { logger: silentLogger }))
+  const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
+  const options = { model, clock, random, store, apis: { convert, copyTokens } }
+  return serviceOf(new GatewayConfiguration(options))
+}
+
+// Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8 flags.
+flushCompileCache()
+
+const { promise: service, resolve } = Promise.withResolvers<ConfigurationService>()
+const methods: ChildMethods = {
+  open: (setup) => resolve(open(setup)),
+  plan: async (...args) => (await service).plan(...args),
+  apply: async (...args) => (await service).apply(...args),
+  export: async (...args) => (await service).export(...args),
+  exportApis: async () => (await service).exportApis(),
+  errorFields: async (...args) => (await service).errorFields(...args),
+}
+new ThreadRpc(portOf(process), methods, ({ message }) => new Error(message))
+
+// Terminals and systemd signal all processes of a node. The node decides whether this one may finish.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT', 'SIGHUP', 'SIGUSR1']) process.on(signal, () => {})
+// The node may have ended already, while the modules were loading.
+if (!process.connected) process.exit()
+process.on('disconnect', () => process.exit())

@@ -1,0 +1,113 @@
+// Starts a process for a request about a large configuration, which takes seconds of computing. The node serves meanwhile,
+// and the memory is gone with the process. A thread would share the node's flags, so V8 would use all cores for its garbage.
+import { type ChildProcess, fork } from 'node:child_process'
+import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
+import { TroopError } from '../../base/errors.ts'
+import type { DatabaseOptions } from '../../database/database.ts'
+import { OutcomeUnknown } from '../../database/errors.ts'
+import type { ConfigurationService, RunApart } from '../../declarative/configuration-service.ts'
+import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
+import type { PluginVersions } from '../../plugins/plugins.ts'
+import { WorkerFailed } from '../host/errors.ts'
+import { portOf, ThreadRpc } from '../workers/thread-rpc.ts'
+
+export interface ConfigurationSetup {
+  readonly database: DatabaseOptions
+  readonly customPlugins: readonly string[]
+  readonly pluginDir: string
+  readonly pluginVersions: PluginVersions
+  readonly apiTimeouts: Timeouts
+}
+
+/** The RPC methods of the child process, configuration-child.ts. */
+export interface ChildMethods extends ConfigurationService {
+  /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
+  open(setup: ConfigurationSetup): void
+}
+
+const flags = [
+  // One core, so that requests find another.
+  '--single-threaded',
+  // The process ends before the last stage of the compiler pays off: it takes a sixth less time without.
+  '--no-turbofan',
+  // In MB. 20,000 entities that all change take 300, and little of that is garbage.
+  '--initial-old-space-size=300',
+  // The YAML library takes 1.4 GB for a file of 16 MB with an anchor. With so high a limit, V8 would let the heap
+  // quadruple between two collections.
+  '--max-old-space-size=4096',
+  '--heap-growing-percent=50',
+  '--max-semi-space-size=8',
+]
+
+export class ConfigurationProcesses {
+  readonly #setup: () => ConfigurationSetup
+  /** One at a time, as each takes much memory, and the datastore applies one at a time anyway. */
+  readonly #limiter = new ConcurrencyLimiter(1)
+  #child: ConfigurationProcess | undefined
+
+  /** @param setup  that of the last reload */
+  constructor(setup: () => ConfigurationSetup) {
+    this.#setup = setup
+  }
+
+  readonly run: RunApart = (ask) =>
+    this.#limiter.run(async () => {
+      const child = new ConfigurationProcess(this.#setup())
+      this.#child = child
+      try {
+        return await ask(child.service)
+      } finally {
+        this.#child = undefined
+        // Not awaited: the kernel takes a moment for the memory, and other nodes wait for the change.
+        void child.stop()
+      }
+    })
+
+  async stop(): Promise<void> {
+    await this.#child?.stop()
+  }
+}
+
+class ConfigurationProcess {
+  readonly service: ConfigurationService
+  readonly #process: ChildProcess
+  readonly #ended = Promise.withResolvers<unknown>()
+
+  constructor(setup: ConfigurationSetup) {
+    // The file is .ts in a checkout and .js in the package, like this one.
+    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+    const child = fork(new URL(`./configuration-child.${extension}`, import.meta.url), {
+      execArgv: flags,
+      serialization: 'advanced',
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    })
+    this.#process = child
+    child.on('error', this.#ended.resolve)
+    child.on('close', (code, signal) => this.#ended.resolve(new Error(signal ?? `code ${code}`)))
+    const rpc = new ThreadRpc<ChildMethods>(portOf(child), {}, ({ code, message, hint }) =>
+      code === undefined ? new Error(message) : new TroopError(code, message, { hint }),
+    )
+    // Calls after the end fail as well, which `rpc.abort` would not see to.
+    const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
+    rpc.notify('open', setup)
+    this.service = {
+      plan: (request) => untilEnd(rpc.call('plan', request)),
+      apply: (...args) =>
+        untilEnd(rpc.call('apply', ...args)).catch((error) => {
+          throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
+        }),
+      export: (tags, format) => untilEnd(rpc.call('export', tags, format)),
+      exportApis: () => untilEnd(rpc.call('exportApis')),
+      errorFields: (...args) => untilEnd(rpc.call('errorFields', ...args)),
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#process.kill('SIGKILL')
+    await this.#ended.promise
+  }
+}
+
+function refuse(cause: unknown): never {
+  throw new WorkerFailed('the process for the configuration ended', { cause })
+}

@@ -1,0 +1,105 @@
+// Starts a node in the background. It reports its progress over IPC until it serves.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { open } from 'node:fs/promises'
+import { systemClock, withTimeout } from '../../base/clock.ts'
+import { systemRandom } from '../../base/random.ts'
+import { CouldNotStart, type StartFaults } from './errors.ts'
+import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
+
+/** Nothing follows `serving` or `failed`. */
+export type LaunchMessage =
+  | { readonly kind: 'progress'; readonly line: string }
+  | { readonly kind: 'serving' }
+  | ({
+      readonly kind: 'failed'
+      readonly message: string
+      readonly hint?: string | undefined
+    } & StartFaults)
+
+export interface LaunchOptions {
+  readonly configPath: string | undefined
+  readonly workingDir: string
+  /** The node is stopped if it does not serve by then. */
+  readonly timeoutMs: number
+  /** Called with a line for each step. */
+  readonly report: (line: string) => void
+  /** Default: that of this process. */
+  readonly env?: Readonly<Record<string, string | undefined>>
+  /** Interrupts the start. */
+  readonly signal: AbortSignal
+}
+
+/** Includes waiting for another node's migrations, and creating an embedded server. */
+export const startTimeoutMs = 15 * 60_000
+
+/**
+ * Resolves once the node serves.
+ * @throws {CouldNotStart} if it ended or did not serve in time; then no process remains
+ */
+export async function launch(options: LaunchOptions): Promise<void> {
+  const { configPath, report, timeoutMs, env = process.env, signal } = options
+  const dir = workingDirAt(options.workingDir)
+  if (await prepareWorkingDir(dir.path, systemRandom)) report(`Creating working directory at ${dir.path}`)
+  // A separate file: a process can't reopen its standard output after a rotation.
+  const output = await open(dir.outputFile, 'a')
+  const entry = process.argv[1] as string
+  const args = [
+    'start',
+    '--foreground',
+    '--launched',
+    ...(configPath === undefined ? [] : ['-c', configPath]),
+  ]
+  const child = spawn(process.execPath, [...process.execArgv, entry, ...args], {
+    detached: true,
+    env,
+    stdio: ['ignore', output.fd, output.fd, 'ipc'],
+  })
+  const interrupt = () => child.kill('SIGTERM')
+  signal.addEventListener('abort', interrupt)
+  if (signal.aborted) interrupt()
+  const serving = new Promise<void>((resolve, reject) => {
+    const hint = `read ${dir.logFile}`
+    child.on('message', (message: LaunchMessage) => {
+      if (message.kind === 'progress') report(message.line)
+      if (message.kind === 'serving') resolve()
+      if (message.kind === 'failed') reject(new CouldNotStart(message.message, message.hint ?? hint, message))
+    })
+    child.once('error', (error) => reject(new CouldNotStart(error.message, hint)))
+    child.once('exit', (code, signal) => {
+      const message = `the node ended with ${signal ?? `code ${code}`} before it served`
+      reject(new CouldNotStart(message, `read ${dir.outputFile}`))
+    })
+  })
+  try {
+    await withTimeout(systemClock, timeoutMs, serving, () => {
+      const message = `the node does not serve after ${timeoutMs / 1000} s`
+      return new CouldNotStart(message, `read ${dir.logFile}; --timeout gives it longer`)
+    })
+  } catch (error) {
+    if (child.exitCode === null && child.signalCode === null) {
+      const ended = once(child, 'exit')
+      child.kill('SIGTERM')
+      await withTimeout(systemClock, endLimitMs, ended, () => new Error('it does not end')).catch(() =>
+        child.kill('SIGKILL'),
+      )
+    }
+    throw error
+  } finally {
+    signal.removeEventListener('abort', interrupt)
+    await output.close()
+    if (child.connected) child.disconnect()
+    child.unref()
+  }
+}
+
+/** Stopping an embedded server takes the longest. */
+const endLimitMs = 60_000
+
+/** Sends a message to the launching process, if there is one. */
+export function tellLauncher(message: LaunchMessage): Promise<void> {
+  return new Promise((resolve) => {
+    if (!process.connected || !process.send) return resolve()
+    process.send(message, undefined, undefined, () => resolve())
+  })
+}

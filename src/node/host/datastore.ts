@@ -1,0 +1,108 @@
+// Connects to the configured datastore, or starts the embedded one, and migrates its schema.
+import { readFile } from 'node:fs/promises'
+import type { ConnectionOptions } from 'node:tls'
+import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Random } from '../../base/random.ts'
+import type { Config } from '../../config/config.ts'
+import { Database, type DatabaseOptions } from '../../database/database.ts'
+import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
+import {
+  findNarrowEncoding,
+  type MigrationModule,
+  type MigrationReport,
+  migrateUp,
+  ownModules,
+  requirePostgres15,
+} from '../../database/migrate.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+
+export interface SystemServices {
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+export interface Datastore {
+  readonly options: DatabaseOptions
+  /** Without secrets. */
+  readonly description: string
+}
+
+/** A migration may rewrite tables. */
+const migrationStatementMs = 30 * 60_000
+
+/** In the order of migration. */
+export function migrationModules(plugins: readonly Plugin[]): readonly MigrationModule[] {
+  return [...ownModules, ...plugins.filter(hasMigrations)]
+}
+
+function hasMigrations({ migrations }: Plugin): boolean {
+  return Object.keys(migrations).length > 0
+}
+
+/** Starts the embedded server if none is configured, and registers its stop. */
+export async function openDatastore(
+  config: Config,
+  { clock, random, logger }: SystemServices,
+  resources: CleanupStack,
+  signal?: AbortSignal,
+): Promise<Datastore> {
+  const common = {
+    poolSize: config['postgres.pool_size'],
+    connectTimeoutMs: config['postgres.connect_timeout'],
+    queryTimeoutMs: config['postgres.query_timeout'],
+    readUrl: config['postgres.read_url'],
+  }
+  if (config.database === undefined) {
+    const dir = config['postgres.embedded_dir'] ?? (await defaultEmbeddedDir())
+    const server = resources.use('embedded postgres', new EmbeddedPostgres({ dir, clock, random, logger }))
+    const address = await server.start(signal)
+    return {
+      options: { ...address, ...common },
+      description: `embedded postgres on port ${address.port} in ${dir}`,
+    }
+  }
+  const { 'postgres.host': host, 'postgres.port': port, 'postgres.user': user } = config
+  const { 'postgres.password': password, 'postgres.database': database } = config
+  return {
+    options: { host, port, user, password, database, ssl: await tlsOptions(config), ...common },
+    description: `postgres host=${host} port=${port} database=${database} user=${user}`,
+  }
+}
+
+/**
+ * Runs pending migrations, one node at a time.
+ * @param report  called with a line for each module and each migration
+ */
+export async function migrateDatastore(
+  { options }: Datastore,
+  plugins: readonly Plugin[],
+  { clock, logger }: SystemServices,
+  report: (line: string) => void,
+  signal?: AbortSignal,
+): Promise<void> {
+  // A separate pool with a longer time limit.
+  const database = new Database({ ...options, poolSize: 2, queryTimeoutMs: migrationStatementMs }, { logger })
+  try {
+    await requirePostgres15(database.primary)
+    const encoding = await findNarrowEncoding(database.primary)
+    if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
+    const progress: MigrationReport = {
+      migrating: (module) => report(`Migrating ${module} (postgres)`),
+      migrated: (module, migration) => report(`${module} migrated up to: ${migration}`),
+      blocked: (session) => report(`Waiting for session ${session}, which holds tables to migrate`),
+    }
+    await migrateUp(database.primary, migrationModules(plugins), clock, progress, signal)
+  } finally {
+    await database.stop()
+  }
+}
+
+async function tlsOptions(config: Config): Promise<false | ConnectionOptions> {
+  if (!config['postgres.ssl.enabled']) return false
+  const path = config['postgres.ssl.certificate_authority']
+  const ca = path && (await readFile(path, 'utf8'))
+  return { rejectUnauthorized: config['postgres.ssl.verify'], ...(ca ? { ca } : {}) }
+}

@@ -1,0 +1,187 @@
+// Errors of starting and stopping a node, and of its threads.
+
+import { codeOf, describeError, TroopError } from '../../base/errors.ts'
+import { describeFault, FileFault } from '../../declarative/errors.ts'
+import type { ReportedError } from '../../reports/configuration-change.ts'
+
+/** The working directory is invalid, full, or not accessible. */
+export class WorkingDirUnusable extends TroopError {
+  constructor(path: string, why: string, cause?: unknown) {
+    const isFull = ['ENOSPC', 'EDQUOT'].includes(codeOf(cause) ?? '')
+    super('working-dir-unusable', `working directory ${path} ${isFull ? 'has no room left' : why}`, {
+      cause,
+      hint: isFull
+        ? 'make room on its disk, or in the quota of this user, or set working_dir to a directory elsewhere'
+        : 'set working_dir to a directory that this user can read, write and enter',
+    })
+  }
+}
+
+export class NodeRunning extends TroopError {
+  constructor(pid: number, pidFile: string) {
+    super('node-running', 'Troop is currently running', {
+      hint: `process ${pid} holds ${pidFile}: stop it, or set another working_dir`,
+    })
+  }
+}
+
+export interface TakenPort {
+  /** Name of the setting with the address. */
+  readonly setting: string
+  readonly address: string
+  /** Error code of the system. */
+  readonly code: string
+}
+
+export class PortTaken extends TroopError {
+  readonly ports: readonly TakenPort[]
+
+  constructor(ports: readonly TakenPort[]) {
+    const reports = ports.map(({ setting, address, code }) => {
+      const [why, remedy] = bindFailures[code] ?? [`cannot be bound (${code})`, otherAddress]
+      return { line: `${setting}: ${address} ${why}`, remedy }
+    })
+    super('port-taken', reports.map(({ line }) => line).join(', '), {
+      hint: [...new Set(reports.map(({ remedy }) => remedy))].join('; '),
+    })
+    this.ports = ports
+  }
+}
+
+const otherAddress = 'set an address of this machine'
+
+/** Reason and remedy by error code. */
+const bindFailures: Readonly<Record<string, readonly [string, string]>> = {
+  EADDRINUSE: ['is in use by another program', 'stop that program, or set a free port'],
+  EADDRNOTAVAIL: ['is not an address of this machine', otherAddress],
+  EACCES: [
+    'needs the right to open ports below 1024',
+    'give it by AmbientCapabilities=CAP_NET_BIND_SERVICE in a systemd unit, or by the sysctl net.ipv4.ip_unprivileged_port_start',
+  ],
+}
+
+export interface NamedFile {
+  /** Name of the setting with the path or its directory. */
+  readonly setting: string
+  readonly path: string
+  /** Default remedy. */
+  readonly hint?: string
+}
+
+/** A certificate, key or list of authorities is invalid. */
+export class CertificateUnusable extends TroopError {
+  readonly file: NamedFile
+  readonly why: string
+
+  constructor(
+    file: NamedFile,
+    why: string,
+    options: { readonly cause?: unknown; readonly hint?: string } = {},
+  ) {
+    super('certificate-unusable', `${file.setting}: ${file.path} ${why}`, { hint: file.hint, ...options })
+    this.file = file
+    this.why = why
+  }
+}
+
+/** A reload would take away a plugin that the datastore has configurations of, so their requests would be refused. */
+export class PluginMissing extends TroopError {
+  constructor(name: string) {
+    super(
+      'plugin-missing',
+      `You are using a plugin that has not been enabled in the configuration: ${name}`,
+      {
+        hint: `add ${name} to custom_plugins, or delete its configurations`,
+      },
+    )
+  }
+}
+
+/** A reloaded plugin has other lookups, but the cache uses keys of the old ones. */
+export class LookupsChanged extends TroopError {
+  constructor(entity: string) {
+    super(
+      'lookups-changed',
+      `the lookups of the entity ${entity} are not those that this node started with`,
+      {
+        hint: 'restart the node: what it holds in memory is kept up to date by them',
+      },
+    )
+  }
+}
+
+/** A worker thread or child process ended or failed during a command. */
+export class WorkerFailed extends TroopError {
+  constructor(message: string, options: { hint?: string | undefined; cause?: unknown } = {}) {
+    super('worker-failed', message, options)
+  }
+}
+
+/** The result is unknown, or the request was not counted. */
+export class CountersAway extends TroopError {
+  constructor(message: string, cause?: unknown) {
+    super('counters-away', message, { cause })
+  }
+}
+
+/** The result is unknown, or nothing was written. */
+export class WriteFailed extends TroopError {
+  /** Code of the original error. */
+  readonly reason: string | undefined
+
+  constructor(message: string, reason: string | undefined) {
+    super('write-failed', message)
+    this.reason = reason
+  }
+}
+
+/** Files that the node applies cannot be read, or have errors. Nothing was changed. */
+export class FilesRefused extends TroopError {
+  readonly errors: readonly ReportedError[]
+
+  constructor(errors: readonly ReportedError[]) {
+    super('files-refused', errors.map(describeFault).join('; '))
+    this.errors = errors
+  }
+
+  static unreadable(error: unknown): FilesRefused {
+    if (error instanceof FileFault) return new FilesRefused([error.toJSON()])
+    const hint = (error instanceof TroopError && error.hint) || null
+    const nowhere = { file: null, line: null, entity: null, field: null }
+    return new FilesRefused([{ code: 'file-missing', message: describeError(error), hint, ...nowhere }])
+  }
+}
+
+export class StartInterrupted extends TroopError {
+  constructor() {
+    super('start-interrupted', 'stopped before it served')
+  }
+}
+
+/** Reasons that the command line shows as lists. */
+export interface StartFaults {
+  readonly ports?: readonly TakenPort[] | undefined
+  /** Of `FilesRefused`. */
+  readonly errors?: readonly ReportedError[] | undefined
+}
+
+/** The node ended, or did not serve in time. */
+export class CouldNotStart extends TroopError {
+  readonly ports: readonly TakenPort[]
+  readonly errors: readonly ReportedError[]
+
+  constructor(message: string, hint: string, { ports = [], errors = [] }: StartFaults = {}) {
+    super('could-not-start', message, { hint })
+    this.ports = ports
+    this.errors = errors
+  }
+}
+
+/** It is still there after SIGKILL. */
+export class WouldNotStop extends TroopError {
+  constructor(pid: number) {
+    super('would-not-stop', `process ${pid} still runs after SIGKILL`, {
+      hint: `it may wait for a disk: look at it with "ps -o pid,stat,wchan -p ${pid}"`,
+    })
+  }
+}

@@ -1,0 +1,91 @@
+// The node that runs in a working directory. Commands use its control port, or signals if it does not respond.
+import { systemClock } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
+import { lockHolderPid } from '../../base/os/pid-lock-file.ts'
+import { sendSignal } from '../../base/os/process.ts'
+import { type ControlClient, connectControl } from '../../control/control.ts'
+import { WouldNotStop } from './errors.ts'
+import { type WorkingDir, workingDirAt } from './working-dir.ts'
+
+/** Interval of checks for the end of the process. */
+const pollMs = 50
+/** Time for the system to remove a killed process. */
+const killedLimitMs = 5000
+
+export class NodeClient {
+  readonly pid: number
+  readonly #dir: WorkingDir
+
+  private constructor(pid: number, dir: WorkingDir) {
+    this.pid = pid
+    this.#dir = dir
+  }
+
+  /** Returns undefined if no node runs in this directory. */
+  static async find(workingDir: string): Promise<NodeClient | undefined> {
+    const dir = workingDirAt(workingDir)
+    const pid = await lockHolderPid(dir.pidFile)
+    return pid === undefined ? undefined : new NodeClient(pid, dir)
+  }
+
+  /**
+   * Runs `question` on a new control connection.
+   * @throws {ControlAway} if the node does not answer, {ControlRefused} without permission
+   */
+  async ask<T>(question: (client: ControlClient) => Promise<T>): Promise<T> {
+    const client = await connectControl(this.#dir.controlFile, systemClock)
+    try {
+      return await question(client)
+    } finally {
+      await client.close()
+    }
+  }
+
+  /**
+   * Stops the node and waits for the end of its process. `quit` lets requests finish, then becomes `stop`, which
+   * becomes SIGKILL.
+   * @param warn  called with a line for each of these steps
+   * @throws {WouldNotStop} if the process survives SIGKILL
+   */
+  async end(how: 'quit' | 'stop', timeoutMs: number, warn: (line: string) => void): Promise<void> {
+    if (how === 'quit') {
+      await this.#order('quit', warn)
+      if (await this.#gone(timeoutMs)) return
+      warn(`requests are still open after ${timeoutMs / 1000} s: stopping`)
+    }
+    await this.#order('stop', warn)
+    if (await this.#gone(how === 'stop' ? timeoutMs : stopTimeoutMs)) return
+    warn(`process ${this.pid} does not stop: killing it`)
+    sendSignal(this.pid, 'SIGKILL')
+    if (!(await this.#gone(killedLimitMs))) throw new WouldNotStop(this.pid)
+  }
+
+  async #order(order: 'quit' | 'stop', warn: (line: string) => void): Promise<void> {
+    try {
+      await this.ask((client) => client[order]())
+    } catch (error) {
+      const signal = order === 'quit' ? 'SIGQUIT' : 'SIGTERM'
+      if (!(await this.#isRunning())) return
+      warn(`the node does not take commands (${describeError(error)}): sending ${signal}`)
+      sendSignal(this.pid, signal)
+    }
+  }
+
+  async #gone(limitMs: number): Promise<boolean> {
+    const deadline = systemClock.monotonic() + limitMs
+    while (await this.#isRunning()) {
+      if (systemClock.monotonic() > deadline) return false
+      await systemClock.sleep(pollMs)
+    }
+    return true
+  }
+
+  async #isRunning(): Promise<boolean> {
+    return (await lockHolderPid(this.#dir.pidFile)) === this.pid
+  }
+}
+
+/** Includes the grace period of open requests, and the checkpoint of an embedded server. */
+export const stopTimeoutMs = 30_000
+/** Time for open requests, e.g. downloads. */
+export const quitTimeoutMs = 60_000

@@ -1,0 +1,81 @@
+// The pid file and the control file, by which commands find a node. Cleaners of temporary directories delete files that
+// have not changed for days, so the node writes them again.
+import { mkdir, rm, stat } from 'node:fs/promises'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/log-throttle.ts'
+import type { Logger } from '../../base/logger.ts'
+import { ifExists } from '../../base/os/if-exists.ts'
+import type { PidLockFile } from '../../base/os/pid-lock-file.ts'
+import type { Random } from '../../base/random.ts'
+import { type ControlAccess, writeControlAccess } from '../../control/token.ts'
+import { acquirePidFile, type WorkingDir } from './working-dir.ts'
+
+/** Commands miss the node for at most this long. A check costs two system calls. */
+const checkIntervalMs = 1000
+
+interface Services {
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+export class NodeFiles {
+  readonly #dir: WorkingDir
+  readonly #random: Random
+  #lock: PidLockFile
+  #timer: Timer | undefined
+  #check: Promise<void> | undefined
+
+  private constructor(dir: WorkingDir, random: Random, lock: PidLockFile) {
+    this.#dir = dir
+    this.#random = random
+    this.#lock = lock
+  }
+
+  /** Writes the pid file. @throws {NodeRunning} if a node runs or starts in the directory */
+  static async acquire(dir: WorkingDir, random: Random): Promise<NodeFiles> {
+    return new NodeFiles(dir, random, await acquirePidFile(dir.pidFile, random))
+  }
+
+  /** Writes the control file, and keeps both files in place until `withdraw`. */
+  async publish(access: ControlAccess, { clock, logger }: Services): Promise<void> {
+    await writeControlAccess(this.#dir.controlFile, access, this.#random)
+    const throttle = new LogThrottle(clock)
+    const onError = (error: unknown) =>
+      throttle.log('failed', (keptBack) => logger.warn('commands cannot find this node', { error, keptBack }))
+    const schedule = () => {
+      this.#timer = clock.after(checkIntervalMs, () => {
+        this.#check = this.#restore(access, logger).catch(onError).then(schedule)
+      })
+    }
+    schedule()
+  }
+
+  /** Removes the control file, unless another node has taken the directory. */
+  async withdraw(): Promise<void> {
+    this.#timer?.cancel()
+    await this.#check
+    // A check that was under way has set a new timer.
+    this.#timer?.cancel()
+    if (await this.#lock.isInPlace()) await rm(this.#dir.controlFile, { force: true })
+  }
+
+  /** Removes the pid file. */
+  release(): Promise<void> {
+    return this.#lock.release()
+  }
+
+  /** @throws {NodeRunning} if another node has taken the directory, whose files then stay */
+  async #restore(access: ControlAccess, logger: Logger): Promise<void> {
+    const { path, pidFile, controlFile } = this.#dir
+    const hasLock = await this.#lock.isInPlace()
+    if (hasLock && (await ifExists(stat(controlFile)))) return
+    if (!hasLock) {
+      await mkdir(path, { recursive: true })
+      const lost = this.#lock
+      this.#lock = await acquirePidFile(pidFile, this.#random)
+      await lost.release()
+    }
+    await writeControlAccess(controlFile, access, this.#random)
+    logger.warn('deleted files of the working directory were written again', { path })
+  }
+}

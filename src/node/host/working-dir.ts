@@ -1,0 +1,108 @@
+// The working directory of a node, which only one node can use at a time.
+import { access, constants, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ifExists } from '../../base/os/if-exists.ts'
+import { lockHolderPid, PidLockFile, takeoverLockPath } from '../../base/os/pid-lock-file.ts'
+import type { Random } from '../../base/random.ts'
+import { NodeRunning, WorkingDirUnusable } from './errors.ts'
+
+export interface WorkingDir {
+  readonly path: string
+  /** Contains the pid only. */
+  readonly pidFile: string
+  /** Log of a node in the background. */
+  readonly logFile: string
+  /** Other output: of plugins, warnings of Node, the cause of a crash. */
+  readonly outputFile: string
+  /** Address and token for commands, see control/token.ts. */
+  readonly controlFile: string
+  /** Keeps the node's name across restarts. */
+  readonly nameFile: string
+  /** The self-signed certificate and its key. */
+  readonly certificateFile: string
+  readonly keyFile: string
+}
+
+export function workingDirAt(path: string): WorkingDir {
+  return {
+    path,
+    pidFile: join(path, 'troop.pid'),
+    logFile: join(path, 'logs', 'troop.log'),
+    outputFile: join(path, 'logs', 'output.log'),
+    controlFile: join(path, 'control.json'),
+    nameFile: join(path, 'node-name'),
+    certificateFile: join(path, 'ssl', 'troop-default.crt'),
+    keyFile: join(path, 'ssl', 'troop-default.key'),
+  }
+}
+
+/**
+ * Creates missing directories. Returns true if `path` was missing.
+ * @throws {WorkingDirUnusable} if it is full, no directory, or not accessible
+ */
+export async function prepareWorkingDir(path: string, random: Random): Promise<boolean> {
+  const existing = await ifExists(stat(path)).catch((error) => {
+    throw new WorkingDirUnusable(path, 'cannot be looked at', error)
+  })
+  if (existing && !existing.isDirectory()) throw new WorkingDirUnusable(path, 'is not a directory')
+  try {
+    await mkdir(join(path, 'logs'), { recursive: true })
+  } catch (error) {
+    throw new WorkingDirUnusable(path, existing ? 'is not writable' : 'cannot be created', error)
+  }
+  for (const [mode, ability] of [
+    [constants.R_OK, 'readable'],
+    [constants.W_OK, 'writable'],
+    [constants.X_OK, 'executable'],
+  ] as const) {
+    await access(path, mode).catch((error) => {
+      throw new WorkingDirUnusable(path, `is not ${ability}`, error)
+    })
+  }
+  await requireRoom(path, random)
+  return existing === undefined
+}
+
+/** More than a node stores there, except for logs. */
+const roomBytes = 64 * 1024
+
+/** Only a test write shows whether there is space. */
+async function requireRoom(path: string, random: Random): Promise<void> {
+  const probe = join(path, `room.${random.hex(4)}`)
+  try {
+    await writeFile(probe, Buffer.alloc(roomBytes), { flush: true })
+  } catch (error) {
+    throw new WorkingDirUnusable(path, 'cannot be written to', error)
+  } finally {
+    await rm(probe, { force: true })
+  }
+}
+
+/** Returns undefined before the first registration. */
+export async function readName(file: string): Promise<string | undefined> {
+  return (await ifExists(readFile(file, 'utf8')))?.trim() || undefined
+}
+
+/** Reads the name from `file`, or stores a new one. */
+export async function loadOrCreateName(file: string, newName: string, random: Random): Promise<string> {
+  return (await readName(file)) ?? replaceName(file, newName, random)
+}
+
+/** Stores `name` in `file`, and returns it. */
+export async function replaceName(file: string, name: string, random: Random): Promise<string> {
+  const temporary = `${file}.${random.hex(4)}`
+  await writeFile(temporary, `${name}\n`, { flush: true })
+  await rename(temporary, file)
+  return name
+}
+
+/**
+ * Marks the directory as used by this process, and replaces the pid file of a crashed node.
+ * @throws {NodeRunning} if a node runs or starts there
+ */
+export async function acquirePidFile(path: string, random: Random): Promise<PidLockFile> {
+  const lock = await PidLockFile.acquire(path, random)
+  if (lock) return lock
+  const pid = (await lockHolderPid(path)) ?? (await lockHolderPid(takeoverLockPath(path)))
+  throw new NodeRunning(pid ?? 0, path)
+}

@@ -1,0 +1,236 @@
+// Asks all nodes about their activity, and merges the replies for the Admin API.
+import type { ActivityView, ChangePage } from '../../admin/server/routes/activity.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import type { Member } from '../../cluster/membership/member.ts'
+import type { Transaction, TransactionPage, TransactionRequest } from '../../event-log/transactions.ts'
+import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
+import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
+import {
+  errorShareMax,
+  type MemberList,
+  type MemberState,
+  type ProblemList,
+  type RecentTraffic,
+  type RefusalList,
+  type RouteTraffic,
+  type RouteTrafficList,
+  type TargetList,
+  type TargetState,
+  type Traffic,
+  type Unanswered,
+  type UpstreamList,
+} from '../../reports/cluster-activity.ts'
+import { describeProblem } from '../../reports/row-problem.ts'
+import {
+  type ActivityMethod,
+  type ActivityQuestion,
+  type ActivityReply,
+  activityReplies,
+} from './node-activity.ts'
+import type { RecentCounts } from './traffic-samples.ts'
+
+export interface ClusterActivityDeps {
+  readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'ask'>
+  readonly transactions: (request: TransactionRequest) => Promise<TransactionPage>
+  /** Those of this node. */
+  readonly upstreams: () => ActivityReply<'upstreams'>
+  readonly clock: Clock
+}
+
+interface Replies<Reply> extends Unanswered {
+  /** This node's comes first. */
+  readonly replies: readonly (readonly [node: string, reply: Reply])[]
+}
+
+/** People wait for these answers, so no failed node and no unreachable datastore is asked. */
+const quickly = { skipsFailed: true }
+
+export class ClusterActivity implements ActivityView {
+  readonly #deps: ClusterActivityDeps
+
+  constructor(deps: ClusterActivityDeps) {
+    this.#deps = deps
+  }
+
+  async members(): Promise<MemberList> {
+    const { cluster } = this.#deps
+    const { head, members: positions } = await cluster.positions(quickly)
+    const byName = new Map(positions.map((position) => [position.name, position]))
+    const data = cluster.members().map((member) => {
+      const { version, uptimeMs, applied, lag, freshnessMs, load } = byName.get(member.name) ?? {}
+      // Version 0.1.0 reports no uptime.
+      const answers = (uptimeMs ?? freshnessMs) != null
+      return {
+        ...this.#stateOf(member),
+        ...{ answers, version: version ?? null, uptime_ms: uptimeMs ?? null },
+        ...{ applied: applied ?? null, lag: lag ?? null, open_requests: load?.openRequests ?? null },
+        ...{ requests: load?.requests ?? null, errors: load?.errors ?? null },
+        ...{ admin_url: load?.adminUrl ?? null, proxy_port: load?.proxyPort ?? null },
+      }
+    })
+    return { data, total: data.length, node: cluster.name, head }
+  }
+
+  watchMembers(onChange: (member: MemberState) => void): { end(): void } {
+    return this.#deps.cluster.watchMembers((member) => onChange(this.#stateOf(member)))
+  }
+
+  async changes(request: TransactionRequest): Promise<ChangePage> {
+    const { transactions, before } = await this.#deps.transactions(request)
+    const { replies, unanswered } = await this.#ask('arrivals')
+    const data = transactions.map((transaction) => ({ ...transaction, ...timesOf(transaction, replies) }))
+    return { data, before, unanswered }
+  }
+
+  async traffic(route: string | undefined): Promise<Traffic> {
+    const { replies, unanswered } = await this.#ask('traffic', route === undefined ? {} : { id: route })
+    const all = replies.map(([, reply]) => reply)
+    const bounds = route === undefined ? latencyBoundsMs : routeBoundsMs
+    const byMinute = Map.groupBy(
+      all.flatMap(({ minutes }) => minutes),
+      ({ at }) => at,
+    )
+    const minutes = [...byMinute].map(([at, samples]) => ({
+      at,
+      seconds: Math.max(...samples.map(({ seconds }) => seconds)),
+      ...figuresOf(sumCounts(samples.map(({ counts }) => counts)), bounds),
+    }))
+    return {
+      minutes: minutes.sort((one, other) => one.at - other.at),
+      recent: sumRecent(
+        all.map(({ recent }) => recent),
+        bounds,
+      ),
+      gateway_p99_ms: quantileOf(sumCounts(all.map((one) => one.gatewayBuckets)), latencyBoundsMs, 0.99),
+      unanswered,
+    }
+  }
+
+  async routeTraffic(): Promise<RouteTrafficList> {
+    const { replies, unanswered } = await this.#ask('route-traffic')
+    const byRoute = Map.groupBy(
+      replies.flatMap(([, routes]) => routes),
+      ({ id }) => id,
+    )
+    const data = [...byRoute].map(([id, parts]) => ({ id, ...sumRecent(parts, routeBoundsMs) }))
+    return { data: data.sort(byUrgency), unanswered }
+  }
+
+  async refusals(withServiceErrors: boolean): Promise<RefusalList> {
+    const { replies, unanswered } = await this.#ask('refusals', { withServiceErrors })
+    const data = replies.flatMap(([node, refusals]) => refusals.map((refusal) => ({ ...refusal, node })))
+    return { data: data.reverse().sort((one, other) => other.at - one.at), unanswered }
+  }
+
+  async problems(): Promise<ProblemList> {
+    const { replies, unanswered } = await this.#ask('problems')
+    const merged = new Map<string, ProblemList['data'][number]>()
+    for (const [node, problems] of replies) {
+      for (const problem of problems) {
+        const key = describeProblem(problem)
+        merged.set(key, { ...problem, nodes: [...(merged.get(key)?.nodes ?? []), node] })
+      }
+    }
+    return { data: [...merged.values()].sort((a, b) => Number(b.closes) - Number(a.closes)), unanswered }
+  }
+
+  async upstreams(): Promise<UpstreamList> {
+    const { replies, unanswered } = await this.#ask('upstreams')
+    const views = Map.groupBy(
+      replies.flatMap(([, upstreams]) => upstreams),
+      ({ id }) => id,
+    )
+    const data = this.#deps.upstreams().map((upstream) => {
+      const unhealthy = new Set(views.get(upstream.id)?.flatMap(({ unhealthy }) => unhealthy))
+      const failing = new Set(views.get(upstream.id)?.flatMap(({ failing }) => failing))
+      return { ...upstream, unhealthy: [...unhealthy], failing: [...failing.difference(unhealthy)] }
+    })
+    return { data, unanswered }
+  }
+
+  async targets(upstream: string): Promise<TargetList> {
+    const { replies, unanswered } = await this.#ask('targets', { id: upstream })
+    const all = replies.flatMap(([node, addresses]) => addresses.map((address) => ({ ...address, node })))
+    const data = [...Map.groupBy(all, ({ target, address }) => `${target} ${address}`).values()].map(
+      mergeViews,
+    )
+    return { data, nodes: replies.length, unanswered }
+  }
+
+  async #ask<Method extends ActivityMethod>(
+    method: Method,
+    question: ActivityQuestion = {},
+  ): Promise<Replies<ActivityReply<Method>>> {
+    const { cluster } = this.#deps
+    const replies: [string, ActivityReply<Method>][] = []
+    const unanswered: string[] = []
+    for (const [node, reply] of await cluster.ask(method, question, quickly)) {
+      const parsed = 'value' in reply ? activityReplies[method].safeParse(reply.value).data : undefined
+      if (!parsed) unanswered.push(node)
+      else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
+    }
+    return { replies, unanswered }
+  }
+
+  #stateOf({ name, address, status, sinceMs }: Member): MemberState {
+    const { clock } = this.#deps
+    return { name, address, status, since: Math.round(clock.now() - clock.monotonic() + sinceMs) }
+  }
+}
+
+/** A node's own time counts. The writer's time of its acknowledgement stands in for a node that has lost it. */
+function timesOf({ position, event }: Transaction, replies: Replies<readonly Arrival[]>['replies']) {
+  const own = replies.flatMap(([node, arrivals]) => {
+    const found = arrivals.find((arrival) => arrival.after < position && position <= arrival.position)
+    return found ? [{ node, ...found }] : []
+  })
+  const written = own.find((arrival) => arrival.position === position && arrival.acknowledged)
+  const times = [
+    ...Object.entries(written?.acknowledged ?? {}),
+    ...own.map(({ node, at }) => [node, at] as const),
+  ]
+  const nodes = Object.fromEntries(times.map(([node, at]) => [node, Math.max(0, Math.round(at - event.at))]))
+  return { writer: written?.node ?? null, nodes }
+}
+
+type AddressView = ActivityReply<'targets'>[number] & { readonly node: string }
+
+/** @param views  of one address, by each node that has it */
+function mergeViews(views: readonly AddressView[]): TargetState {
+  const unhealthy = views.filter(({ isHealthy }) => !isHealthy)
+  const { id, target, address, weight, since, outages } = (unhealthy[0] ?? views[0]) as AddressView
+  const counts = views.map(({ recent }) => recent)
+  return {
+    id,
+    target,
+    address,
+    weight,
+    open_requests: views.reduce((sum, { open }) => sum + open, 0),
+    since,
+    unhealthy_on: unhealthy.map(({ node }) => node),
+    outages,
+    recent: sumRecent(counts, routeBoundsMs),
+    ...lastFailureOf(unhealthy.length > 0 ? unhealthy : views),
+  }
+}
+
+function lastFailureOf(views: readonly AddressView[]): Pick<TargetState, 'last_failure'> {
+  const failures = views.flatMap(({ node, lastFailure }) => (lastFailure ? { ...lastFailure, node } : []))
+  const [newest] = failures.sort((one, other) => other.at - one.at)
+  return newest ? { last_failure: newest } : {}
+}
+
+function sumRecent(parts: readonly RecentCounts[], boundsMs: readonly number[]): RecentTraffic {
+  const perSecond = parts.reduce((sum, { perSecond }) => sum + perSecond, 0)
+  const figures = figuresOf(sumCounts(parts.map(({ counts }) => counts)), boundsMs)
+  return { ...figures, requests_per_s: Number(perSecond.toPrecision(4)) }
+}
+
+function byUrgency(one: RouteTraffic, other: RouteTraffic): number {
+  const excess = ({ errors, requests }: RouteTraffic) => Math.max(errors / requests, errorShareMax)
+  return (
+    excess(other) - excess(one) || other.requests_per_s - one.requests_per_s || other.requests - one.requests
+  )
+}

@@ -1,0 +1,120 @@
+// Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at grafana.com.
+import { kongVersion } from '../../admin/kong3/routes/information.ts'
+import type { Health } from '../../balancing/monitored-upstream.ts'
+import { Histogram } from '../../base/histogram.ts'
+import type { SeriesMetric } from '../../plugin-api/plugin.ts'
+import { seriesMetrics } from '../../plugins/prometheus/metrics.ts'
+import type { Counter } from '../../proxy/stats/proxy-counters.ts'
+import { nodeIdOf } from '../host/node-id.ts'
+import type { Family, FamilyGroup, MetricsSnapshot } from './metrics-snapshot.ts'
+
+const healths: readonly Health[] = ['HEALTHCHECKS_OFF', 'HEALTHY', 'UNHEALTHY', 'DNS_ERROR']
+
+/** By the state in Kong. */
+const connectionCounters: Readonly<Record<string, Counter>> = {
+  ...{ accepted: 'accepted', handled: 'handled', total: 'requests' },
+  ...{ active: 'active', reading: 'reading', writing: 'writing', waiting: 'waiting' },
+}
+
+/** The cache of Kong that has configuration and credentials. */
+const dictionary = { shared_dict: 'kong_db_cache', kong_subsystem: 'http' }
+
+export const kongMetrics: FamilyGroup = {
+  title: 'Names of Kong',
+  families: [
+    ...seriesMetrics.map(ofPlugin),
+    {
+      name: 'kong_upstream_target_health',
+      type: 'gauge',
+      help: 'Health of the targets of upstreams: 1 for the state that an address has.',
+      labels: ['upstream', 'target', 'address', 'state', 'subsystem'],
+      read: ({ targets }) =>
+        targets.flatMap(({ health, ...target }) =>
+          healths.map((state) => ({
+            labels: { ...target, state: state.toLowerCase(), subsystem: 'http' },
+            value: state === health ? 1 : 0,
+          })),
+        ),
+    },
+    {
+      name: 'kong_nginx_connections_total',
+      type: 'gauge',
+      help: 'Client connections by state; `total` are requests.',
+      labels: ['node_id', 'subsystem', 'state'],
+      read: ({ name, proxy }) =>
+        Object.entries(connectionCounters).map(([state, counter]) => ({
+          labels: { node_id: nodeIdOf(name), subsystem: 'http', state },
+          value: proxy.get(counter),
+        })),
+    },
+    ofNode('kong_nginx_requests_total', 'Requests received.', { subsystem: 'http' }, ({ proxy }) =>
+      proxy.get('requests'),
+    ),
+    {
+      name: 'kong_nginx_metric_errors_total',
+      type: 'counter',
+      help: 'Times that the plugin prometheus counted for `other`, as there are more than 10,000 series.',
+      labels: [],
+      read: ({ series }) => [{ labels: {}, value: series.summed }],
+    },
+    {
+      name: 'kong_node_info',
+      type: 'gauge',
+      help: 'Always 1. The labels are those of `GET /`; `troop_info` has the name of the node and the version of Troop.',
+      labels: ['node_id', 'version'],
+      read: ({ name }) => [{ labels: { node_id: nodeIdOf(name), version: kongVersion }, value: 1 }],
+    },
+    {
+      name: 'kong_datastore_reachable',
+      type: 'gauge',
+      help: 'As `troop_datastore_reachable`.',
+      labels: [],
+      read: ({ datastore }) => [{ labels: {}, value: Number(datastore.reachable) }],
+    },
+    ofNode(
+      'kong_memory_lua_shared_dict_bytes',
+      'Memory of the caches.',
+      dictionary,
+      ({ caches }) => caches.node.bytes + caches.workers.bytes,
+    ),
+    ofNode(
+      'kong_memory_lua_shared_dict_total_bytes',
+      'Their limit, `memory_cache_size`.',
+      dictionary,
+      ({ cacheBytesMax }) => cacheBytesMax,
+    ),
+    ofNode(
+      'kong_memory_workers_lua_vms_bytes',
+      'JavaScript heap of all workers.',
+      { pid: String(process.pid), kong_subsystem: 'http' },
+      ({ heaps }) => heaps.workers?.usedBytes,
+    ),
+  ],
+}
+
+/** Counted for the requests that the plugin prometheus is configured for. */
+function ofPlugin(metric: SeriesMetric): Family {
+  const { name, help, labels, bounds } = metric
+  return {
+    ...{ name, help: `${help} Needs the plugin prometheus.`, labels, isInMs: true },
+    type: bounds ? 'histogram' : 'counter',
+    read: ({ series }) =>
+      series.read(metric).map(({ labels: values, numbers }) => ({
+        labels: Object.fromEntries(labels.map((label, i) => [label, values[i] ?? ''])),
+        value: bounds ? new Histogram(bounds, numbers) : numbers[0],
+      })),
+  }
+}
+
+/** A gauge of the node itself. */
+function ofNode(
+  name: string,
+  help: string,
+  others: Readonly<Record<string, string>>,
+  read: (snapshot: MetricsSnapshot) => number | undefined,
+): Family {
+  return {
+    ...{ name, help, type: 'gauge', labels: ['node_id', ...Object.keys(others)] },
+    read: (snapshot) => [{ labels: { node_id: nodeIdOf(snapshot.name), ...others }, value: read(snapshot) }],
+  }
+}

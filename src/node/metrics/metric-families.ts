@@ -1,0 +1,457 @@
+// All metrics of a node. docs/metrics.md is generated from this table. Names and labels are only ever added:
+// alert rules depend on them.
+
+import type { CacheCounters } from '../../cache/cache.ts'
+import { upstreamFailureReasons, upstreamFailures } from '../../proxy/http/errors.ts'
+import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
+import type { SubjectKind, SubjectLatency } from '../../proxy/stats/subject-counters.ts'
+import { kongMetrics } from './kong-metrics.ts'
+import type { Family, FamilyGroup, HeapUse, MetricsSnapshot, Series } from './metrics-snapshot.ts'
+
+/** Exported from the start: a counter that first appears with 1 would show no increase. */
+const statusesShown = [200, 400, 401, 403, 404, 429, 499, 500, 502, 503, 504]
+
+export const familyGroups: readonly FamilyGroup[] = [
+  {
+    title: 'Requests',
+    families: [
+      counter('requests_total', 'Requests received.', ({ proxy }) => proxy.get('requests')),
+      counter(
+        'requests_fast_total',
+        "Requests handled by Troop's own HTTP/1.1 parser (`proxy.fast_lane`).",
+        ({ proxy }) => proxy.get('fast'),
+      ),
+      counter('requests_multiplexed_total', 'Requests over HTTP/2.', ({ proxy }) => proxy.get('http2')),
+      counter('requests_routed_total', 'Requests that matched a route or an API.', ({ proxy }) =>
+        proxy.get('routed'),
+      ),
+      counters(
+        ['status'],
+        'responses_total',
+        'Responses by HTTP status, including those to invalid requests. 499: the client disconnected first.',
+        ({ proxy }) => by('status', answersOf(proxy)),
+      ),
+      histogram(
+        [],
+        'proxy_latency_seconds',
+        'Time from the request header until the request goes upstream: routing, plugins and their lookups.',
+        ({ proxy }) => one(proxy.latency('proxy')),
+      ),
+      histogram(
+        [],
+        'upstream_latency_seconds',
+        'Time from then until the response header of the upstream.',
+        ({ proxy }) => one(proxy.latency('upstream')),
+      ),
+      histogram(
+        [],
+        'request_duration_seconds',
+        'Time from the request header to the last byte of the response.',
+        ({ proxy }) => one(proxy.latency('request')),
+      ),
+      ...familiesOf('api', 'API'),
+      ...familiesOf('route', 'route'),
+      ...familiesOf('service', 'service'),
+      counters(
+        ['kind', 'reason'],
+        'upstream_failures_total',
+        'Requests that failed at the upstream. `kind` is the response: `invalid` 502, `unavailable` 503, `timeout` 504.',
+        ({ proxy }) => failuresOf(proxy),
+      ),
+      gauges(
+        ['state'],
+        'upstream_connections',
+        'Open connections to upstreams, with a request (`in_use`) or without (`idle`).',
+        ({ proxy }) => by('state', upstreamConnectionsOf(proxy)),
+      ),
+      counter(
+        'upstream_connections_opened_total',
+        'Connections opened to upstreams, TLS handshake included.',
+        ({ proxy }) => proxy.get('upstreamOpened'),
+      ),
+      counter(
+        'upstream_connections_failed_total',
+        'Connections to upstreams that could not be opened.',
+        ({ proxy }) => proxy.get('upstreamNotOpened'),
+      ),
+      counter(
+        'upstream_connections_reused_total',
+        'Requests that used an already open connection.',
+        ({ proxy }) => proxy.get('upstreamReused'),
+      ),
+      counters(
+        ['reason'],
+        'refused_total',
+        'Client requests and connections that were refused or cut, by reason. Those with a response also count in `troop_responses_total`.',
+        ({ proxy }) => by('reason', proxy.refusals),
+      ),
+      gauges(
+        ['state'],
+        'connections',
+        'Open client connections: new (`reading`), with a request (`writing`), idle (`waiting`).',
+        ({ proxy }) =>
+          by(
+            'state',
+            record(['reading', 'writing', 'waiting'], (state) => proxy.get(state)),
+          ),
+      ),
+      counter('connections_accepted_total', 'Client connections accepted.', ({ proxy }) =>
+        proxy.get('accepted'),
+      ),
+      counter(
+        'handshakes_failed_total',
+        'Client connections closed before the TLS handshake was complete.',
+        ({ proxy }) => proxy.get('handshakesFailed'),
+      ),
+    ],
+  },
+  {
+    title: 'Caches',
+    families: [
+      ofCaches(counters, 'hits_total', 'Lookups answered from memory.', ({ hits }) => hits),
+      ofCaches(
+        counters,
+        'misses_total',
+        'Lookups passed on: by workers to the node, by the node to Postgres.',
+        ({ misses, absences }) => misses - absences,
+      ),
+      ofCaches(
+        counters,
+        'absences_total',
+        'Lookups of unknown keys answered by the filter. `node` counts only those that a worker could not answer.',
+        ({ absences }) => absences,
+      ),
+      ofCaches(counters, 'fills_total', 'Results stored.', ({ fills }) => fills),
+      ofCaches(
+        counters,
+        'fills_refused_total',
+        'Results discarded because a change had made them outdated; they were loaded again.',
+        ({ refusedByFloor }) => refusedByFloor,
+      ),
+      ofCaches(counters, 'evictions_total', 'Entries removed to make room.', ({ evictions }) => evictions),
+      ofCaches(
+        counters,
+        'oversized_total',
+        'Entries not stored because they exceed a tenth of the cache.',
+        ({ oversized }) => oversized,
+      ),
+      ofCaches(gauges, 'entries', 'Entries stored.', ({ entries }) => entries),
+      ofCaches(gauges, 'bytes', 'Estimated size of the entries.', ({ bytes }) => bytes),
+      counter(
+        'cache_purges_total',
+        'Times that all entries were marked for revalidation: when nodes join, and by `DELETE /cache`.',
+        ({ caches }) => caches.node.purges,
+      ),
+      gauge(
+        'filter_in_use',
+        '1 if the filter answers unknown keys; 0 while it loads, or if there are more keys than `filter_keys_max`.',
+        ({ filter }) => Number(filter.inUse),
+      ),
+      gauge('filter_keys', 'Keys in the filter.', ({ filter }) => filter.keys),
+      gauge('filter_bytes', 'Memory of the filter.', ({ filter }) => filter.bytes),
+    ],
+  },
+  {
+    title: 'Changes',
+    families: [
+      gauge('log_head_position', 'Newest position of the log that this node knows.', ({ head }) => head),
+      gauge(
+        'log_applied_position',
+        'Newest position that this node has applied.',
+        ({ applied }) => applied ?? undefined,
+      ),
+      gauge('log_lag_events', 'Events that this node has not applied yet.', ({ applied, head }) =>
+        applied === null ? undefined : Math.max(0, head - applied),
+      ),
+      gauge(
+        'freshness_age_seconds',
+        'Time since this node last confirmed that it misses no change. Normally at most `cluster.heartbeat_interval`.',
+        ({ freshnessMs }) => freshnessMs && freshnessMs / 1000,
+      ),
+      histogram(
+        ['path'],
+        'propagation_seconds',
+        'Time from the commit of a change until this node applied it, by way of delivery: own `write`, `push` by the writing node, `notify` by Postgres, `pull` from the log, or a `peer` while Postgres is down.',
+        ({ propagation }) => by('path', propagation),
+      ),
+      counter('log_events_applied_total', 'Events applied.', ({ followed }) => followed.events),
+      counter(
+        'log_transactions_applied_total',
+        'Transactions applied.',
+        ({ followed }) => followed.transactions,
+      ),
+      counter('log_pulls_total', 'Reads of the log.', ({ followed }) => followed.pulls),
+      counters(
+        ['reason'],
+        'log_loads_total',
+        'Full loads of the configuration. Those not at `start` mean that the log could not be followed.',
+        ({ followed }) => by('reason', followed.loads),
+      ),
+      counter(
+        'log_events_pruned_total',
+        'Events that this node deleted from the log.',
+        ({ eventsPruned }) => eventsPruned,
+      ),
+      counter(
+        'acknowledgements_total',
+        'Acknowledgements by other nodes for changes made through this one.',
+        ({ cluster }) => cluster.push.acknowledged,
+      ),
+      counter(
+        'acknowledgements_missed_total',
+        'Acknowledgements that came too late: the response named the node in `X-Troop-Lagging`.',
+        ({ cluster }) => cluster.push.missed,
+      ),
+    ],
+  },
+  {
+    title: 'Configuration',
+    families: [
+      gauge(
+        'closed_rows',
+        'Stored rows that this node cannot run. The requests that they concern are refused.',
+        ({ closedRows }) => closedRows,
+      ),
+      gauges(
+        ['entity', 'id', 'field'],
+        'certificate_expiry_timestamp_seconds',
+        'When a certificate ends, for the 100 that end first. For the file of a listener, `id` is its setting.',
+        ({ certificates }) =>
+          certificates.map(({ entity, id, field, endsAtMs }) => ({
+            labels: { entity, id, field: field ?? '' },
+            value: endsAtMs / 1000,
+          })),
+      ),
+    ],
+  },
+  {
+    title: 'Cluster',
+    families: [
+      gauges(['status'], 'cluster_members', 'Members by state, this node included.', ({ members }) =>
+        by('status', members),
+      ),
+      gauge('cluster_peers', 'Members with a connection to this node.', ({ transport }) => transport?.peers),
+      gauge(
+        'cluster_connections',
+        'Open connections with authenticated nodes.',
+        ({ transport }) => transport?.connections,
+      ),
+      gauge(
+        'cluster_strangers',
+        'Open connections that are not authenticated yet.',
+        ({ transport }) => transport?.strangers,
+      ),
+      counters(
+        ['reason'],
+        'cluster_refused_connections_total',
+        'Refused connections to the cluster port.',
+        ({ transport }) => by('reason', transport?.refused ?? {}),
+      ),
+      histogram([], 'cluster_probe_round_trip_seconds', 'Round-trip time of probes.', ({ cluster }) =>
+        one(cluster.roundTrips),
+      ),
+      counter(
+        'cluster_accusations_total',
+        'Times that this node suspected a member.',
+        ({ cluster }) => cluster.membership.accusations,
+      ),
+      counter(
+        'cluster_refutations_total',
+        'Times that this node refuted a suspicion of itself.',
+        ({ cluster }) => cluster.membership.refutations,
+      ),
+      counter(
+        'cluster_syncs_total',
+        'Full membership exchanges with another node.',
+        ({ cluster }) => cluster.membership.syncs,
+      ),
+      counters(
+        ['reason'],
+        'cluster_renewals_total',
+        'Registrations repeated while the node ran: it had been removed (`forced-out`), or its name was `taken`.',
+        ({ cluster }) => by('reason', cluster.renewals),
+      ),
+    ],
+  },
+  {
+    title: 'Postgres',
+    families: [
+      gauge(
+        'datastore_reachable',
+        '1 if Postgres answered the last query for the newest position, else 0.',
+        ({ datastore }) => Number(datastore.reachable),
+      ),
+      gauges(
+        ['pool', 'state'],
+        'datastore_connections',
+        'Connections to the `primary` or the `replica`.',
+        ({ datastore }) =>
+          Object.entries(datastore.pools).flatMap(([pool, { inUse, idle }]) => [
+            { labels: { pool, state: 'in_use' }, value: inUse },
+            { labels: { pool, state: 'idle' }, value: idle },
+          ]),
+      ),
+      gauges(['pool'], 'datastore_waiting', 'Callers waiting for a connection.', ({ datastore }) =>
+        Object.entries(datastore.pools).map(([pool, { waiting }]) => ({ labels: { pool }, value: waiting })),
+      ),
+    ],
+  },
+  {
+    title: 'Process',
+    families: [
+      gauges(
+        ['version', 'name'],
+        'info',
+        'Always 1. The labels have version and name of the node.',
+        (snapshot) => [{ labels: { version: snapshot.version, name: snapshot.name }, value: 1 }],
+      ),
+      gauge('uptime_seconds', 'Time since the node started.', ({ uptimeMs }) => uptimeMs / 1000),
+      gauge('workers_running', 'Workers that serve traffic.', ({ workers }) => workers.running),
+      gauge('workers_wanted', 'Workers that should serve traffic.', ({ workers }) => workers.wanted),
+      gauge(
+        'workers_hanging',
+        'Workers that block and cannot be ended. Each keeps its connections and still gets new ones.',
+        ({ workers }) => workers.hanging,
+      ),
+      counter(
+        'worker_deaths_total',
+        'Workers that ended and were replaced.',
+        ({ workers }) => workers.deaths,
+      ),
+      counter(
+        'worker_hangs_total',
+        'Workers replaced because they blocked for longer than `worker_timeout`.',
+        ({ workers }) => workers.hangs,
+      ),
+      histogram(
+        ['thread'],
+        'event_loop_delay_seconds',
+        'Delay of the event loop, sampled ten times a second.',
+        ({ loopDelay }) => by('thread', loopDelay),
+      ),
+      counters(
+        ['mode'],
+        'cpu_seconds_total',
+        'CPU time, in `user` or `system` mode.',
+        ({ cpuMicroseconds: { user, system } }) => by('mode', { user: user / 1e6, system: system / 1e6 }),
+      ),
+      gauge('open_files', 'Open file descriptors: connections and files.', ({ files }) => files.open),
+      gauge('open_files_max', 'Limit of open file descriptors (`ulimit -n`).', ({ files }) => files.max),
+      gauge('resident_memory_bytes', 'Resident memory of the process.', ({ residentBytes }) => residentBytes),
+      ofHeaps('heap_used_bytes', 'JavaScript heap in use.', ({ usedBytes }) => usedBytes),
+      ofHeaps('heap_size_bytes', 'JavaScript heap reserved.', ({ sizeBytes }) => sizeBytes),
+      ofHeaps(
+        'external_memory_bytes',
+        'Memory outside the heap that JavaScript objects hold.',
+        ({ externalBytes }) => externalBytes,
+      ),
+    ],
+  },
+  kongMetrics,
+]
+
+type ReadOne = (snapshot: MetricsSnapshot) => number | undefined
+
+function counter(name: string, help: string, read: ReadOne): Family {
+  return counters([], name, help, (snapshot) => one(read(snapshot)))
+}
+
+function gauge(name: string, help: string, read: ReadOne): Family {
+  return gauges([], name, help, (snapshot) => one(read(snapshot)))
+}
+
+function counters(labels: readonly string[], name: string, help: string, read: Family['read']): Family {
+  return { name: `troop_${name}`, type: 'counter', help, labels, read }
+}
+
+function gauges(labels: readonly string[], name: string, help: string, read: Family['read']): Family {
+  return { name: `troop_${name}`, type: 'gauge', help, labels, read }
+}
+
+function histogram(labels: readonly string[], name: string, help: string, read: Family['read']): Family {
+  return { name: `troop_${name}`, type: 'histogram', help, labels, read }
+}
+
+function ofCaches(
+  make: typeof counters,
+  name: string,
+  help: string,
+  read: (counters: CacheCounters) => number,
+): Family {
+  return make(['level'], `cache_${name}`, help, ({ caches: { node, workers } }) =>
+    by('level', { node: read(node), workers: read(workers) }),
+  )
+}
+
+function ofHeaps(name: string, help: string, read: (heap: HeapUse) => number): Family {
+  return gauges(['thread'], name, help, ({ heaps: { agent, workers } }) =>
+    by('thread', { agent: read(agent), workers: workers && read(workers) }),
+  )
+}
+
+function answersOf(proxy: ProxyCounters): Record<string, number> {
+  const none = record(statusesShown, () => 0)
+  return { ...none, ...Object.fromEntries(proxy.responses) }
+}
+
+/** @param name  in sentences */
+function familiesOf(kind: SubjectKind, name: string): readonly Family[] {
+  /** Omits those without traffic. */
+  const latencies = ({ subjects }: MetricsSnapshot, latency: SubjectLatency) =>
+    [...subjects[kind]].flatMap(([label, counts]) => {
+      const value = counts.latency(latency)
+      return value.count > 0 ? [{ labels: { [kind]: label }, value }] : []
+    })
+  return [
+    counters(
+      [kind, 'status'],
+      `${kind}_responses_total`,
+      `Responses per ${name}, by HTTP status.`,
+      ({ subjects }) =>
+        [...subjects[kind]].flatMap(([label, { responses }]) =>
+          [...responses].map(([status, value]) => ({
+            labels: { [kind]: label, status: String(status) },
+            value,
+          })),
+        ),
+    ),
+    ...(['proxy', 'upstream'] as const).map((latency) =>
+      histogram(
+        [kind],
+        `${kind}_${latency}_latency_seconds`,
+        `\`troop_${latency}_latency_seconds\` per ${name}, in coarser buckets.`,
+        (snapshot) => latencies(snapshot, latency),
+      ),
+    ),
+  ]
+}
+
+function failuresOf({ failures }: ProxyCounters): readonly Series[] {
+  return upstreamFailureReasons.map((reason) => ({
+    labels: { kind: upstreamFailures[reason], reason },
+    value: failures[reason],
+  }))
+}
+
+/** Connections that are closing may briefly be counted only once. */
+function upstreamConnectionsOf(proxy: ProxyCounters): Record<string, number> {
+  const inUse = proxy.get('upstreamInUse')
+  return { in_use: inUse, idle: Math.max(0, proxy.get('upstreamOpen') - inUse) }
+}
+
+/** A single series without labels. */
+function one(value: Series['value']): readonly Series[] {
+  return [{ labels: {}, value }]
+}
+
+/** One series per label value. */
+function by(label: string, values: Readonly<Record<string, Series['value']>>): readonly Series[] {
+  return Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
+}
+
+function record<Name extends string | number>(
+  names: readonly Name[],
+  value: (name: Name) => number,
+): Record<string, number> {
+  return Object.fromEntries(names.map((name) => [name, value(name)]))
+}

@@ -1,0 +1,101 @@
+// The state of a node at the time of a scrape, from which its metrics are made.
+import type { Health } from '../../balancing/monitored-upstream.ts'
+import type { Histogram } from '../../base/histogram.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { CacheCounters } from '../../cache/cache.ts'
+import type { FilterStats } from '../../catalog/filter-projection.ts'
+import type { ClusterStats } from '../../cluster/cluster.ts'
+import type { MemberStatus } from '../../cluster/membership/member.ts'
+import type { TransportStats } from '../../cluster/transport/transport.ts'
+import type { PoolUse } from '../../database/connection-pool.ts'
+import type { DeliveryPath } from '../../event-log/event-log.ts'
+import type { FollowerStats } from '../../event-log/follower.ts'
+import type { SeriesTable } from '../../plugins/prometheus/series-table.ts'
+import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
+import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
+import type { CertificateEnd } from '../problems/findings.ts'
+
+/** State of a node. Histograms are in ms. */
+export interface MetricsSnapshot {
+  readonly version: string
+  readonly name: string
+  readonly uptimeMs: number
+  readonly proxy: ProxyCounters
+  /** By name, see subject-series.ts. */
+  readonly subjects: Readonly<Record<SubjectKind, ReadonlyMap<string, SubjectCounts>>>
+  /** Of all targets of upstreams. */
+  readonly targets: readonly TargetState[]
+  /** Stored rows that this node can't run. */
+  readonly closedRows: number
+  readonly certificates: readonly CertificateEnd[]
+  /** Counted by plugins. */
+  readonly series: Pick<SeriesTable, 'read' | 'summed'>
+  readonly workers: {
+    readonly running: number
+    readonly wanted: number
+    readonly hanging: number
+    readonly deaths: number
+    readonly hangs: number
+  }
+  /** Limit of both caches together. */
+  readonly cacheBytesMax: number
+  /** The node's own cache (L2), and the sum of its workers' caches (L1). */
+  readonly caches: { readonly node: CacheCounters; readonly workers: CacheCounters }
+  readonly filter: FilterStats
+  /** Null before the first load. */
+  readonly applied: Position | null
+  readonly head: Position
+  /** Undefined if it has never been confirmed. */
+  readonly freshnessMs: number | undefined
+  readonly propagation: Readonly<Record<DeliveryPath, Histogram>>
+  readonly followed: FollowerStats
+  readonly eventsPruned: number
+  readonly members: Readonly<Record<MemberStatus, number>>
+  readonly cluster: ClusterStats
+  readonly transport: TransportStats | undefined
+  readonly datastore: { readonly reachable: boolean; readonly pools: Readonly<Record<string, PoolUse>> }
+  readonly residentBytes: number
+  /** Undefined if unknown. */
+  readonly files: { readonly open: number | undefined; readonly max: number | undefined }
+  /** `workers` is a sum; undefined if one of them did not respond. */
+  readonly heaps: { readonly agent: HeapUse; readonly workers: HeapUse | undefined }
+  readonly cpuMicroseconds: { readonly user: number; readonly system: number }
+  readonly loopDelay: { readonly agent: Histogram; readonly workers: Histogram }
+}
+
+export interface TargetState {
+  readonly upstream: string
+  readonly target: string
+  /** Empty if the target has none. */
+  readonly address: string
+  readonly health: Health
+}
+
+export interface HeapUse {
+  readonly usedBytes: number
+  readonly sizeBytes: number
+  /** Memory outside the heap, mostly buffers. */
+  readonly externalBytes: number
+}
+
+/** Omitted without a value. */
+export interface Series {
+  readonly labels: Readonly<Record<string, string>>
+  readonly value: number | Histogram | undefined
+}
+
+export interface Family {
+  readonly name: string
+  readonly type: 'counter' | 'gauge' | 'histogram'
+  readonly help: string
+  /** Label names. Values never come from clients, so their number is limited. */
+  readonly labels: readonly string[]
+  /** Histograms are in seconds unless this is set. */
+  readonly isInMs?: boolean
+  read(snapshot: MetricsSnapshot): readonly Series[]
+}
+
+export interface FamilyGroup {
+  readonly title: string
+  readonly families: readonly Family[]
+}

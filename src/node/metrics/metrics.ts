@@ -1,0 +1,186 @@
+// Creates the response of `GET /metrics`. Counters are read on demand, so requests pay nothing for it.
+import { getHeapStatistics, type HeapInfo } from 'node:v8'
+import type { Metric } from '@prometheus-io/client'
+import type { HealthMonitor } from '../../balancing/health-monitor.ts'
+import type { MonitoredUpstream } from '../../balancing/monitored-upstream.ts'
+import { formatAddress } from '../../base/address.ts'
+import type { Clock } from '../../base/clock.ts'
+import { Histogram } from '../../base/histogram.ts'
+import { openFiles, openFilesMax } from '../../base/os/open-files.ts'
+import type { MemberStatus } from '../../cluster/membership/member.ts'
+import type { Database } from '../../database/database.ts'
+import { SeriesTable } from '../../plugins/prometheus/series-table.ts'
+import type { Agent } from '../agent/agent.ts'
+import type { ProblemMonitor } from '../problems/problem-monitor.ts'
+import { LoopDelay, loopDelayBoundsMs } from '../workers/loop-delay.ts'
+import type { WorkerPool } from '../workers/worker-pool.ts'
+import { familyGroups } from './metric-families.ts'
+import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
+
+export interface MetricsDeps {
+  readonly agent: Agent
+  readonly database: Database
+  readonly workers: WorkerPool
+  readonly upstreams: Pick<HealthMonitor, 'upstreams'>
+  readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
+  readonly version: string
+  /** Limit of the caches of the node and its workers. */
+  readonly cacheBytesMax: number
+  /** By the monotonic clock. */
+  readonly startedAtMs: number
+  readonly clock: Clock
+}
+
+/** Each is a series, and a gateway can have thousands. Alerts need those that end first. */
+const certificatesMax = 100
+
+export class Metrics {
+  readonly #deps: MetricsDeps
+  readonly #loopDelay = new Histogram(loopDelayBoundsMs)
+  readonly #loop: LoopDelay
+  readonly #series: SeriesTable
+
+  constructor(deps: MetricsDeps) {
+    this.#deps = deps
+    this.#series = new SeriesTable(deps.clock)
+    this.#loop = new LoopDelay(deps.clock, this.#loopDelay)
+  }
+
+  /** Starts to measure the event loop of this thread. */
+  start(): void {
+    this.#loop.start()
+  }
+
+  stop(): void {
+    this.#loop.stop()
+  }
+
+  /** In Prometheus' text format, version 0.0.4. */
+  async text(): Promise<string> {
+    // Awaited first, so that all other values are from the same moment.
+    const [workers] = await Promise.all([this.#workerHeaps(), this.#deps.workers.collectSeries(this.#series)])
+    const heaps = { agent: heapUse([getHeapStatistics()]), workers }
+    return exposition({ ...this.#read(), heaps })
+  }
+
+  #read(): Omit<MetricsSnapshot, 'heaps'> {
+    const { agent, database, workers, upstreams, problems, version, cacheBytesMax, startedAtMs, clock } =
+      this.#deps
+    const { cluster, catalog } = agent
+    return {
+      version,
+      name: cluster.name,
+      uptimeMs: clock.monotonic() - startedAtMs,
+      proxy: workers.counters(),
+      subjects: workers.subjectCounts(),
+      targets: [...upstreams.upstreams].flatMap(statesOf),
+      closedRows: problems.problems.filter(({ closes }) => closes).length,
+      certificates: problems.certificates.slice(0, certificatesMax),
+      series: this.#series,
+      cacheBytesMax,
+      workers: { ...workers.state, deaths: workers.deaths, hangs: workers.hangs },
+      caches: { node: catalog.counters, workers: workers.cacheCounters() },
+      filter: catalog.filter,
+      applied: agent.position,
+      head: cluster.headPosition,
+      freshnessMs: cluster.freshnessMs,
+      propagation: cluster.propagation.histograms,
+      followed: agent.followed,
+      eventsPruned: agent.eventsPruned,
+      members: countStatuses(cluster.members()),
+      cluster: cluster.counts(),
+      transport: cluster.transportCounts(),
+      datastore: { reachable: agent.reachability.reachable, pools: database.pools() },
+      files: { open: openFiles(), max: openFilesMax() },
+      residentBytes: process.memoryUsage.rss(),
+      cpuMicroseconds: process.cpuUsage(),
+      loopDelay: { agent: this.#loopDelay, workers: workers.loopDelay() },
+    }
+  }
+
+  /** Undefined if a worker does not respond, since the sum would be wrong. */
+  async #workerHeaps(): Promise<HeapUse | undefined> {
+    try {
+      return heapUse(await this.#deps.workers.heaps())
+    } catch {
+      return undefined
+    }
+  }
+}
+
+/** Includes families without series. */
+export async function exposition(snapshot: MetricsSnapshot): Promise<string> {
+  // Imported on demand, to keep the start short.
+  const { Registry } = await import('@prometheus-io/client')
+  const registry = new Registry()
+  for (const { families } of familyGroups) {
+    for (const family of families) registry.registerMetric(metricOf(family, snapshot))
+  }
+  return registry.metrics()
+}
+
+/**
+ * The library's metrics count for themselves. This object provides the part that `Registry` uses, which is less than
+ * its type requires.
+ */
+function metricOf({ name, type, help, read, isInMs }: Family, snapshot: MetricsSnapshot): Metric<string> {
+  const unit = isInMs ? 1 : 1000
+  const get = () => ({
+    name,
+    type,
+    help,
+    values: read(snapshot).flatMap((series) => valuesOf(name, series, unit)),
+  })
+  return { name, type, help, get } as unknown as Metric<string>
+}
+
+interface Value {
+  readonly metricName: string
+  readonly labels: Readonly<Record<string, string | number>>
+  readonly value: number
+}
+
+/** @param unitMs  histograms are measured in ms */
+function valuesOf(name: string, { labels, value }: Series, unitMs: number): readonly Value[] {
+  if (value === undefined) return []
+  if (typeof value === 'number') return [{ metricName: name, labels, value }]
+  const { bounds, counts, sum } = value
+  let below = 0
+  const buckets = counts.map((count, i) => {
+    const boundMs = bounds[i]
+    const le = boundMs === undefined ? '+Inf' : boundMs / unitMs
+    below += count
+    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: below }
+  })
+  return [
+    ...buckets,
+    { metricName: `${name}_sum`, labels, value: sum / unitMs },
+    { metricName: `${name}_count`, labels, value: below },
+  ]
+}
+
+function statesOf(upstream: MonitoredUpstream): readonly TargetState[] {
+  return upstream.targets.flatMap(({ target: { target }, health, addresses }) => {
+    const common = { upstream: upstream.name, target: String(target) }
+    if (addresses.length === 0) return [{ ...common, address: '', health }]
+    return addresses.map(({ ip, port, health }) => ({
+      ...common,
+      ...{ address: formatAddress({ host: ip, port }), health },
+    }))
+  })
+}
+
+function countStatuses(members: readonly { readonly status: MemberStatus }[]): Record<MemberStatus, number> {
+  const counts: Record<MemberStatus, number> = { alive: 0, leaving: 0, left: 0, failed: 0 }
+  for (const { status } of members) counts[status]++
+  return counts
+}
+
+function heapUse(heaps: readonly HeapInfo[]): HeapUse {
+  const sum = (read: (heap: HeapInfo) => number) => heaps.reduce((sum, heap) => sum + read(heap), 0)
+  return {
+    usedBytes: sum((heap) => heap.used_heap_size),
+    sizeBytes: sum((heap) => heap.total_heap_size),
+    externalBytes: sum((heap) => heap.external_memory),
+  }
+}

@@ -1,0 +1,196 @@
+// This node's answers when another one asks about its traffic, refused requests, changes and targets.
+import { z } from 'zod'
+import type { HealthMonitor } from '../../balancing/health-monitor.ts'
+import type { AddressReport } from '../../balancing/monitored-upstream.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import { type Arrival, arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import { keepRecent } from '../../proxy/stats/recent-refusals.ts'
+import { countsOf, figuresOf } from '../../proxy/stats/traffic-counts.ts'
+import { hasManyErrors, type RefusedRequest, serviceError } from '../../reports/cluster-activity.ts'
+import type { NodeLoad } from '../../reports/node-reports.ts'
+import { type RowProblem, rowProblem } from '../../reports/row-problem.ts'
+import type { WorkerPool } from '../workers/worker-pool.ts'
+import type { WorkerActivity } from '../workers/worker-protocol.ts'
+import {
+  minuteMs,
+  nodeTraffic,
+  recentCounts,
+  routeTraffic,
+  type Totals,
+  TrafficSamples,
+} from './traffic-samples.ts'
+
+const name = z.string().nullable()
+const reference = z.object({ id: z.string(), name }).nullable()
+
+/** The replies by method. Wire format: fields may only be added, with a default for the replies of older nodes. */
+export const activityReplies = {
+  arrivals: z.array(arrival).readonly(),
+  problems: z.array(rowProblem).readonly(),
+  traffic: nodeTraffic,
+  'route-traffic': routeTraffic,
+  refusals: z.array(
+    z.object({
+      ...{
+        at: z.number(),
+        id: name,
+        method: z.string(),
+        scheme: z.string(),
+        host: z.string(),
+        path: z.string(),
+      },
+      ...{ route: reference, status: z.int(), plugin: name },
+      ...{ reason: name.default(null), address: name.default(null), consumer: reference.default(null) },
+    }),
+  ),
+  upstreams: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      targets: z.int(),
+      unhealthy: z.array(z.string()),
+      failing: z.array(z.string()).default([]),
+    }),
+  ),
+  targets: z.array(
+    z.object({
+      ...{ id: z.string(), target: z.string(), address: name, weight: z.number() },
+      ...{ open: z.int(), since: z.number(), isHealthy: z.boolean() },
+      outages: z
+        .array(z.object({ from: z.number(), to: z.number().nullable(), by: z.string(), failure: name }))
+        .readonly(),
+      lastFailure: z
+        .object({ at: z.number(), by: z.string(), failure: z.string(), reason: z.string() })
+        .exactOptional(),
+      recent: recentCounts.default({ counts: [], perSecond: 0 }),
+    }),
+  ),
+}
+export type ActivityMethod = keyof typeof activityReplies
+export type ActivityReply<Method extends ActivityMethod> = z.infer<(typeof activityReplies)[Method]>
+
+const question = z.object({
+  /** Names a route or an upstream. */
+  id: z.string().exactOptional(),
+  /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
+  withServiceErrors: z.boolean().exactOptional(),
+})
+export type ActivityQuestion = z.infer<typeof question>
+
+export interface NodeActivityDeps {
+  readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collectActivity'>
+  readonly upstreams: Pick<HealthMonitor, 'upstreams' | 'find'>
+  readonly arrivals: () => readonly Arrival[]
+  readonly problems: () => readonly RowProblem[]
+  readonly addresses: () => Pick<NodeLoad, 'adminUrl' | 'proxyPort'>
+  readonly clock: Clock
+}
+
+/** @param activity  returns undefined while the node starts; it then counts as not answering */
+export function activityAnswers(activity: () => NodeActivity | undefined): Answers {
+  const methods = Object.keys(activityReplies) as ActivityMethod[]
+  return Object.fromEntries(
+    methods.map((method) => [method, (params) => activity()?.answer(method, params) ?? null]),
+  )
+}
+
+export class NodeActivity {
+  readonly #deps: NodeActivityDeps
+  readonly #samples: TrafficSamples
+  #refusals: RefusedRequest[] = []
+  #timer: Timer | undefined
+
+  constructor(deps: NodeActivityDeps) {
+    this.#deps = deps
+    this.#samples = new TrafficSamples(deps.clock.now(), this.#totals())
+  }
+
+  /** Collects at the end of each minute. */
+  start(): void {
+    const { clock } = this.#deps
+    this.#timer = clock.after(minuteMs - (clock.now() % minuteMs), () => {
+      this.start()
+      void this.#collect()
+    })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  /** Asks no worker, so a hanging one does not delay it. */
+  load(): NodeLoad {
+    const { workers, addresses, clock } = this.#deps
+    this.#samples.update(clock.now(), this.#totals())
+    const { requests, errors } = figuresOf(this.#samples.read().recent.counts, [])
+    return { ...addresses(), openRequests: workers.count('open'), requests, errors }
+  }
+
+  async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
+    const { id, withServiceErrors } = question.parse(params)
+    if (method === 'arrivals') return this.#deps.arrivals()
+    if (method === 'problems') return this.#deps.problems()
+    await this.#collect()
+    switch (method) {
+      case 'upstreams':
+        // All of 10,000 upstreams would exceed a frame.
+        return this.upstreams().filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
+      case 'targets':
+        return this.#targets(id ?? '')
+      case 'refusals':
+        return this.#refusals.filter(({ reason }) => withServiceErrors || reason !== serviceError)
+      case 'traffic':
+        return this.#samples.read(id)
+      case 'route-traffic':
+        return this.#samples.readRoutes()
+    }
+  }
+
+  upstreams(): ActivityReply<'upstreams'> {
+    const trafficOf = this.#samples.readTargets()
+    const isFailing = ({ addressId, weight }: AddressReport) =>
+      weight > 0 && hasManyErrors(figuresOf(trafficOf(addressId).counts, []))
+    return [...this.#deps.upstreams.upstreams].map(({ id, name, state, addressReports }) => ({
+      id,
+      name,
+      targets: state.targets,
+      unhealthy: targetsOf(addressReports.filter(({ isHealthy }) => !isHealthy)),
+      failing: targetsOf(addressReports.filter(isFailing)),
+    }))
+  }
+
+  #targets(upstream: string): ActivityReply<'targets'> {
+    const trafficOf = this.#samples.readTargets()
+    const reports = this.#deps.upstreams.find(upstream)?.addressReports ?? []
+    return reports.map(({ addressId, ...report }) => ({ ...report, recent: trafficOf(addressId) }))
+  }
+
+  /** The part of a worker that does not respond is added once it continues. */
+  async #collect(): Promise<void> {
+    await this.#deps.workers.collectActivity((activity) => this.#add(activity))
+    this.#samples.update(this.#deps.clock.now(), this.#totals())
+  }
+
+  #add({ routes, targets, refusals }: WorkerActivity): void {
+    this.#samples.addRoutes(routes)
+    this.#samples.addTargets(targets)
+    this.#refusals = keepRecent([...this.#refusals, ...refusals].sort((a, b) => a.at - b.at))
+  }
+
+  #totals(): Totals {
+    const counters = this.#deps.workers.counters()
+    const responses = [...counters.responses]
+    const between = (least: number, most: number) =>
+      responses.reduce((sum, [status, count]) => sum + (+status >= least && +status <= most ? count : 0), 0)
+    return {
+      counts: countsOf(between(500, 599), between(400, 499), counters.latency('request').counts),
+      gatewayBuckets: counters.latency('proxy').counts,
+    }
+  }
+}
+
+/** A target can have several addresses. */
+function targetsOf(reports: readonly AddressReport[]): string[] {
+  return [...new Set(reports.map(({ target }) => target))]
+}

@@ -1,0 +1,105 @@
+// Writes rows on behalf of plugins.
+import type { Row } from '../../base/json.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Where, Writer } from '../../plugin-api/plugin.ts'
+import type { Store, WriteResult } from '../../store/store.ts'
+import type { Entity } from '../../tables/define.ts'
+
+/** `Writer` with entity names. */
+export interface RowWriter {
+  read(entity: string, where: Where): Promise<Row | null>
+  update(entity: string, where: Where, values: Row): Promise<boolean>
+  insert(entity: string, values: Row): Promise<Row>
+  exchange(from: string, where: Where, to: string, values: Row): Promise<Row | null>
+  remove(entity: string, where: Where): Promise<boolean>
+}
+
+export interface RowWriterOptions {
+  readonly store: Pick<Store, 'read' | 'write'>
+  /** Includes plugins of the last reload. */
+  readonly entities: () => readonly Entity[]
+  /** Applies a committed write here, then waits up to `waitMs` for the other nodes. */
+  readonly publish: (written: WriteResult, waitMs: number) => Promise<unknown>
+  /** Limit of the wait for a new row. */
+  readonly ackTimeoutMs: () => number
+  readonly logger: Logger
+}
+
+/** Recorded in events. */
+const actor = 'plugins'
+
+export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: RowWriterOptions): RowWriter {
+  const entityOf = (name: string): Entity => {
+    const entity = entities().find((entity) => entity.name === name)
+    if (!entity) throw new TypeError(`no plugin has rows ${name}`)
+    return entity
+  }
+
+  /** The write is committed, so a failure is only logged. */
+  const publishCommitted = async (written: WriteResult, waitMs: number): Promise<void> => {
+    try {
+      await publish(written, waitMs)
+    } catch (error) {
+      logger.warn('a committed write is not applied here yet', { position: written.stamp.position, error })
+    }
+  }
+
+  /** Publishes the last written row, unless no node caches it. */
+  const publishRow = async ({ logged = true }: Entity, written: WriteResult): Promise<Row | null> => {
+    const row = written.rows.at(-1)?.row ?? null
+    if (row && logged) await publishCommitted(written, ackTimeoutMs())
+    return row
+  }
+
+  return {
+    read: async (name, where) => store.read(entityOf(name), where),
+
+    async update(name, where, values) {
+      const entity = entityOf(name)
+      const revise = (current: Row) => ({ ...current, ...values })
+      const written = await store.write(actor, (rows) => rows.update(entity, where, revise))
+      if (written.rows.length === 0) return false
+      void publishCommitted(written, 0)
+      return true
+    },
+
+    async insert(name, values) {
+      const entity = entityOf(name)
+      const written = await store.write(actor, (rows) => rows.insert(entity, values))
+      return (await publishRow(entity, written)) as Row
+    },
+
+    async exchange(from, where, to, values) {
+      const [old, next] = [entityOf(from), entityOf(to)]
+      const written = await store.write(actor, async (rows) => {
+        const taken = await rows.take(old, where)
+        if (taken) await rows.insert(next, { ...commonColumns(taken, next), ...values })
+      })
+      return publishRow(next, written)
+    },
+
+    async remove(name, where) {
+      const written = await store.write(actor, (rows) => rows.take(entityOf(name), where))
+      if (written.rows.length === 0) return false
+      await publishCommitted(written, ackTimeoutMs())
+      return true
+    },
+  }
+}
+
+/** Adapts it to the interface of plugins. */
+export function byEntity({ read, update, insert, exchange, remove }: RowWriter): Writer {
+  return {
+    read: (entity, where) => read(entity.name, where),
+    update: (entity, where, values) => update(entity.name, where, values),
+    insert: (entity, values) => insert(entity.name, values),
+    exchange: (from, where, to, values) => exchange(from.name, where, to.name, values),
+    remove: (entity, where) => remove(entity.name, where),
+  }
+}
+
+/** Columns of `row` that `entity` has too. */
+function commonColumns(row: Row, { fields }: Entity): Row {
+  const isKept = (column: string) => column !== 'id' && column !== 'created_at' && column in fields
+  return Object.fromEntries(Object.entries(row).filter(([column]) => isKept(column)))
+}

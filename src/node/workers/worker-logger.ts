@@ -1,0 +1,53 @@
+// The logger of a worker. The agent writes its lines, because it owns the file and reopens it.
+import { describeError } from '../../base/errors.ts'
+import type { LogFields, Logger, LogLevel } from '../../base/logger.ts'
+import type { WorkerLogLine } from './worker-protocol.ts'
+
+const severity: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
+
+/** @param write  throws if a field can't be cloned */
+export function workerLogger(
+  write: (line: WorkerLogLine) => void,
+  least: LogLevel,
+  scope = 'worker',
+): Logger {
+  const at =
+    (level: LogLevel) =>
+    (sentence: string, fields: LogFields = {}) => {
+      if (severity[level] < severity[least]) return
+      // Structured cloning would drop properties of errors, such as `code`.
+      const plain = 'error' in fields ? { ...fields, error: plainError(fields.error) } : fields
+      try {
+        write({ level, scope, sentence, fields: plain })
+      } catch {
+        const entries = Object.entries(plain).map(([name, value]) => [
+          name,
+          name === 'error' ? value : describeError(value),
+        ])
+        write({ level, scope, sentence, fields: Object.fromEntries(entries) })
+      }
+    }
+  return {
+    scope: (inner) => workerLogger(write, least, inner),
+    debug: at('debug'),
+    info: at('info'),
+    warn: at('warn'),
+    error: at('error'),
+  }
+}
+
+/** An error as a plain object, with all properties that can be cloned. */
+function plainError(error: unknown): unknown {
+  if (!(error instanceof Error)) return error
+  const own = Object.entries(error).filter(([, value]) => !['object', 'function'].includes(typeof value))
+  return {
+    ...Object.fromEntries(own),
+    type: error.constructor.name,
+    message: describeError(error),
+    stack: stackOf(error),
+  }
+}
+
+function stackOf({ stack = '', cause }: Error): string {
+  return cause instanceof Error ? `${stack}\ncaused by: ${stackOf(cause)}` : stack
+}

@@ -1,0 +1,382 @@
+// Runs the configured number of workers, and replaces those that end or hang.
+import type { HeapInfo } from 'node:v8'
+import type { HealthMonitor } from '../../balancing/health-monitor.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { withTimeout } from '../../base/clock.ts'
+import { Histogram } from '../../base/histogram.ts'
+import type { LogFields, Logger } from '../../base/logger.ts'
+import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
+import { SharedCounters, sumArrays } from '../../base/shared-counters.ts'
+import { type CacheCounters, cacheCounterNames } from '../../cache/cache.ts'
+import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
+import { api } from '../../kong08/entities/api.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
+import type { SeriesTable } from '../../plugins/prometheus/series-table.ts'
+import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
+import { type Counter, counterCount, ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
+import {
+  forEachKind,
+  type SubjectCounts,
+  type SubjectKind,
+  SubjectSlots,
+  subjectCountersLength,
+} from '../../proxy/stats/subject-counters.ts'
+import type { RequestExplanation } from '../../reports/request-explanation.ts'
+import { localCountersBuffer, releaseLocks } from '../counters/local-counters.ts'
+import type { SystemServices } from '../host/datastore.ts'
+import { WorkerFailed } from '../host/errors.ts'
+import { loopDelayBoundsMs } from './loop-delay.ts'
+import type { RowWriter } from './row-writer.ts'
+import { SubjectSeries } from './subject-series.ts'
+import { type Stall, Watchdog } from './watchdog.ts'
+import type {
+  ProxyAddresses,
+  ProxySetup,
+  WorkerActivity,
+  WorkerSetup,
+  WorkerStats,
+} from './worker-protocol.ts'
+import { WorkerThread } from './worker-thread.ts'
+
+export interface WorkerPoolOptions {
+  readonly count: number
+  readonly listen: ProxyAddresses
+  readonly catalog: AgentCatalog
+  readonly balancing: Pick<HealthMonitor, 'connect' | 'disconnect'>
+  readonly countBatch: CountBatch
+  readonly rowWriter: RowWriter
+  /** Number of APIs with their own metrics, and of routes, and of services. */
+  readonly apisMax: number
+  /** Time that a worker may block before it is replaced; 0 for no limit. */
+  readonly stallLimitMs: number
+  readonly setup: Pick<
+    WorkerSetup,
+    'nodeId' | 'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
+  >
+  readonly services: SystemServices
+}
+
+/** A worker and its replacements, which continue its counters. */
+interface WorkerSlot {
+  /** From 1. */
+  readonly number: number
+  readonly stats: WorkerStats
+  /** View of `stats.proxy`. */
+  readonly counters: ProxyCounters
+  thread: WorkerThread | undefined
+  startedAtMs: number
+  /** Consecutive threads that ended within `stableMs`. */
+  failures: number
+}
+
+export interface WorkersState {
+  readonly running: number
+  readonly wanted: number
+  readonly hanging: number
+}
+
+const { routes: route, services: service } = gatewayTables
+const subjectEntities = { api, route, service }
+
+/** Delay of a replacement, so that a worker that always fails at its start uses little CPU time. */
+const replacementDelay = { initialMs: 100, maxMs: 5000 }
+/** A worker that ran this long is replaced without delay. */
+const stableMs = 10_000
+/** Stored responses, as in Kong's usual memory. It is taken from the system as they fill it. */
+const responseBytesMax = 128 * 2 ** 20
+/** Longer than the grace period of open requests. */
+const closeLimitMs = 3000
+/** A thread ends within milliseconds, unless it blocks outside of JavaScript. */
+const terminateLimitMs = 2000
+
+export class WorkerPool {
+  readonly #options: WorkerPoolOptions
+  readonly #slots: readonly WorkerSlot[]
+  readonly #localCounters = localCountersBuffer()
+  readonly #responseCache = sharedCacheBuffer(responseBytesMax)
+  /** Responses that proxy-cache stores, shared by all workers. */
+  readonly responseCache = new SharedCache(this.#responseCache)
+  readonly #subjectSlots: WorkerSetup['subjectSlots']
+  readonly #series: Readonly<Record<SubjectKind, SubjectSeries>>
+  #proxy: ProxySetup
+  #addresses: ProxyAddresses
+  readonly #watchdog: Watchdog<WorkerThread>
+  #launched: readonly WorkerThread[] = []
+  /** Threads that can't be terminated: they block in a system call. */
+  readonly #hanging = new Set<WorkerThread>()
+  #closing = false
+  #deaths = 0
+  #hangs = 0
+
+  constructor(options: WorkerPoolOptions) {
+    this.#options = options
+    this.#proxy = options.setup.proxy
+    this.#addresses = options.listen
+    const { catalog, apisMax } = options
+    this.#slots = Array.from({ length: options.count }, (_, i) => createSlot(i + 1, apisMax))
+    this.#subjectSlots = forEachKind(() => SubjectSlots.bufferFor(apisMax))
+    this.#series = forEachKind((kind) => {
+      const entity = subjectEntities[kind]
+      const series = new SubjectSeries({
+        slots: this.#subjectSlots[kind],
+        table: entity.name,
+        rows: () => catalog.rows(entity),
+        counters: this.#slots.map(({ stats }) => new Float64Array(stats.subjects[kind])),
+      })
+      catalog.attach(series)
+      return series
+    })
+    this.#watchdog = new Watchdog({
+      clock: options.services.clock,
+      limitMs: options.stallLimitMs,
+      threads: () => this.#threads().filter(({ isListening }) => isListening),
+      onStuck: (thread, stall) => void this.#replaceHanging(thread, stall),
+    })
+  }
+
+  /** Starts the threads. Those that run before the catalog loads receive its tables at the same time. */
+  launch(): void {
+    this.#launched = this.#slots.map((slot) => this.#spawn(slot))
+  }
+
+  /** Resolves once all launched workers listen. @throws {WorkerFailed} if one has ended since, too */
+  async open(): Promise<void> {
+    const threads = this.#launched
+    await Promise.all(threads.map((thread) => thread.prepare()))
+    // The system may choose the first one's port, which the others share.
+    const [first, ...others] = threads
+    if (first) this.#addresses = await first.open(this.#options.listen)
+    await Promise.all(others.map((thread) => thread.open(this.#addresses)))
+    this.#watchdog.start()
+  }
+
+  /** `hanging` threads can't be terminated and keep their connections. */
+  get state(): WorkersState {
+    return { running: this.running, wanted: this.#slots.length, hanging: this.#hanging.size }
+  }
+
+  /** Bound addresses. */
+  get addresses(): ProxyAddresses {
+    return this.#addresses
+  }
+
+  get running(): number {
+    return this.#slots.filter(({ thread }) => thread !== undefined).length
+  }
+
+  /** Workers that ended unexpectedly or hung. */
+  get deaths(): number {
+    return this.#deaths
+  }
+
+  get hangs(): number {
+    return this.#hangs
+  }
+
+  /** See `stallLimitMs`. */
+  setStallLimit(ms: number): void {
+    this.#watchdog.setLimit(ms)
+  }
+
+  /** Sum of all workers, including ended ones, like the next four. */
+  count(counter: Counter): number {
+    return this.#slots.reduce((sum, { counters }) => sum + counters.get(counter), 0)
+  }
+
+  counters(): ProxyCounters {
+    return new ProxyCounters(this.#sum('proxy'))
+  }
+
+  /** By name; see subject-series.ts. */
+  subjectCounts(): Readonly<Record<SubjectKind, ReadonlyMap<string, SubjectCounts>>> {
+    return forEachKind((kind) => this.#series[kind].read())
+  }
+
+  cacheCounters(): CacheCounters {
+    return new SharedCounters(cacheCounterNames, this.#sum('cache')).all()
+  }
+
+  loopDelay(): Histogram {
+    return new Histogram(loopDelayBoundsMs, this.#sum('loopDelay'))
+  }
+
+  /** Adds what plugins have counted to `series`; without what a worker has that does not respond. */
+  async collectSeries(series: SeriesTable): Promise<void> {
+    await Promise.allSettled(this.#threads().map((thread) => thread.collectSeries(series)))
+  }
+
+  /** Calls `add` for each worker, and does not wait long for one that does not respond. */
+  async collectActivity(add: (activity: WorkerActivity) => void): Promise<void> {
+    await Promise.allSettled(this.#threads().map((thread) => thread.collectActivity(add)))
+  }
+
+  /** @throws {WorkerFailed} if a worker does not respond */
+  heaps(): Promise<readonly HeapInfo[]> {
+    return Promise.all(this.#threads().map((thread) => thread.heap()))
+  }
+
+  /** Changes the setup of all workers, or of none if one fails. Connections stay open. @throws {WorkerFailed} */
+  async reload(proxy: ProxySetup): Promise<void> {
+    const threads = this.#threads()
+    const outcomes = await Promise.allSettled(threads.map((thread) => thread.reload(proxy)))
+    const failed = outcomes.find((outcome) => outcome.status === 'rejected')
+    if (failed) {
+      await Promise.allSettled(threads.map((thread) => thread.reload(this.#proxy)))
+      throw failed.reason
+    }
+    this.#proxy = proxy
+  }
+
+  /** Asks one worker, as all do the same. @throws {WorkerFailed} */
+  async explain(question: Omit<ExplainedRequest, 'ports'>): Promise<RequestExplanation> {
+    const thread = this.#threads().find(({ isListening }) => isListening)
+    if (!thread) throw new WorkerFailed('no worker thread serves requests')
+    const { plain, tls } = this.#addresses
+    return thread.explain({ ...question, ports: { plain: plain.port, tls: tls.port } })
+  }
+
+  /** Accepts no more requests and resolves once the open ones have finished, or `stop` has cut them. */
+  async drain(): Promise<void> {
+    this.#closing = true
+    await Promise.all(this.#threads().map((thread) => thread.close(false).catch(() => undefined)))
+  }
+
+  /** Terminates all workers after a short grace period for open requests. */
+  async stop(): Promise<void> {
+    this.#closing = true
+    const { clock } = this.#options.services
+    const closed = Promise.all(this.#threads().map((thread) => thread.close(true).catch(() => undefined)))
+    const timeout = () => new WorkerFailed(`a worker thread did not close within ${closeLimitMs / 1000} s`)
+    await withTimeout(clock, closeLimitMs, closed, timeout).catch((error) => {
+      this.#logger.warn('a worker is terminated with open requests', { error })
+    })
+    this.#watchdog.stop()
+    await Promise.all([...this.#threads(), ...this.#hanging].map((thread) => this.#terminate(thread)))
+  }
+
+  #sum(of: Exclude<keyof WorkerStats, 'subjects'>): Float64Array {
+    return sumArrays(this.#slots.map(({ stats }) => new Float64Array(stats[of])))
+  }
+
+  #threads(): WorkerThread[] {
+    return this.#slots.flatMap(({ thread }) => thread ?? [])
+  }
+
+  #spawn(slot: WorkerSlot): WorkerThread {
+    const { catalog, balancing, countBatch, rowWriter, setup, services } = this.#options
+    const { clock, logger } = services
+    const { number, stats } = slot
+    const thread = new WorkerThread({
+      catalog,
+      setup: {
+        ...{ ...setup, number, stats, proxy: this.#proxy, balancing: balancing.connect(number) },
+        ...{ subjectSlots: this.#subjectSlots, localCounters: this.#localCounters },
+        responseCache: this.#responseCache,
+      },
+      countBatch,
+      rowWriter,
+      clock,
+      logger,
+    })
+    slot.thread = thread
+    slot.startedAtMs = clock.monotonic()
+    void thread.ended.then((error) => {
+      this.#hanging.delete(thread)
+      if (slot.thread !== thread) return
+      if (!this.#closing)
+        this.#logger.error('a worker died and is replaced', { ...describeWorker(slot), error })
+      this.#onThreadExit(slot, clock.monotonic() - slot.startedAtMs)
+    })
+    return thread
+  }
+
+  #onThreadExit(slot: WorkerSlot, ranMs: number): void {
+    slot.thread = undefined
+    slot.counters.resetGauges()
+    releaseLocks(this.#localCounters, slot.number)
+    this.#options.balancing.disconnect(slot.number)
+    if (this.#closing) return
+    this.#deaths++
+    slot.failures = ranMs > stableMs ? 0 : slot.failures + 1
+    void this.#replace(slot)
+  }
+
+  async #replace(slot: WorkerSlot): Promise<void> {
+    const { clock, random } = this.#options.services
+    const { failures } = slot
+    if (failures > 0) await clock.sleep(backoffMs(failures - 1, replacementDelay, random))
+    if (this.#closing) return
+    const thread = this.#spawn(slot)
+    try {
+      await thread.prepare()
+      if (this.#closing) return
+      await thread.open(this.#addresses)
+      this.#logger.info('a worker was replaced', { worker: slot.number })
+    } catch (error) {
+      this.#logger.error('a worker could not be replaced yet', { worker: slot.number, error })
+      await thread.terminate()
+    }
+  }
+
+  /** Does not replace a thread that continues while its stack is read. */
+  async #replaceHanging(thread: WorkerThread, { ms, ran }: Stall): Promise<void> {
+    const slot = this.#slots.find((slot) => slot.thread === thread)
+    if (!slot) return
+    const { beats } = thread.sample()
+    const stack = await thread.stack()
+    const fields = { ...describeWorker(slot), stoodStillMs: Math.round(ms), busy: ran, stack }
+    if (slot.thread !== thread) return
+    if (thread.sample().beats !== beats) {
+      this.#logger.warn('a worker was blocked for long, and continues', fields)
+      return
+    }
+    this.#hangs++
+    this.#logger.error('a worker hangs and is replaced', fields)
+    const ranMs = this.#options.services.clock.monotonic() - slot.startedAtMs - ms
+    slot.thread = undefined
+    await this.#terminate(thread)
+    this.#onThreadExit(slot, ranMs)
+  }
+
+  /** A thread that blocks in a system call ends when the call returns. */
+  async #terminate(thread: WorkerThread): Promise<void> {
+    const { clock } = this.#options.services
+    const timeout = () => new WorkerFailed('it blocks in a system call, which cannot be interrupted')
+    try {
+      await withTimeout(clock, terminateLimitMs, thread.terminate(), timeout)
+    } catch (error) {
+      this.#hanging.add(thread)
+      const sentence = 'a worker that hangs cannot be ended: it keeps its connections until its call returns'
+      const { isRunning, ...where } = thread.pluginActivity ?? {}
+      this.#logger.error(sentence, { where: { ...where, inside: isRunning }, error })
+    }
+  }
+
+  get #logger(): Logger {
+    return this.#options.services.logger.scope('node')
+  }
+}
+
+/** With the running plugin, or the `last` one. */
+function describeWorker({ number, thread }: WorkerSlot): LogFields {
+  const where = thread?.pluginActivity
+  if (!where) return { worker: number }
+  const { isRunning, ...last } = where
+  return isRunning ? { worker: number, ...last } : { worker: number, last }
+}
+
+function createSlot(number: number, apisMax: number): WorkerSlot {
+  const stats = {
+    proxy: sharedArray(counterCount),
+    subjects: forEachKind(() => sharedArray(subjectCountersLength(apisMax))),
+    cache: sharedArray(cacheCounterNames.length),
+    loopDelay: sharedArray(Histogram.lengthFor(loopDelayBoundsMs)),
+  }
+  const counters = new ProxyCounters(new Float64Array(stats.proxy))
+  return { number, stats, counters, thread: undefined, startedAtMs: 0, failures: 0 }
+}
+
+function sharedArray(count: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(count * Float64Array.BYTES_PER_ELEMENT)
+}

@@ -1,0 +1,103 @@
+// Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
+import type { BalancingEnd } from '../../balancing/balancing.ts'
+import type { Address } from '../../base/address.ts'
+import type { LogFields, LogLevel } from '../../base/logger.ts'
+import type { LinkEnd } from '../../catalog/worker-link.ts'
+import type { PublicConfig } from '../../config/config.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
+import type { PluginVersions } from '../../plugins/plugins.ts'
+import type { SeriesGrowth } from '../../plugins/prometheus/series-table.ts'
+import type { UpstreamTlsContextOptions } from '../../proxy/outbound/upstream-tls-context.ts'
+import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
+import type { SubjectKind } from '../../proxy/stats/subject-counters.ts'
+import type { CountsEntry } from '../../proxy/stats/traffic-counts.ts'
+import type { RefusedRequest } from '../../reports/cluster-activity.ts'
+import type { RequestExplanation } from '../../reports/request-explanation.ts'
+
+export interface ProxyAddresses {
+  readonly plain: Address
+  readonly tls: Address
+}
+
+/** How a worker handles requests; `reload` replaces it. */
+export interface ProxySetup {
+  readonly config: PublicConfig
+  /** For the TLS listener. */
+  readonly pair: KeyPair
+  readonly upstreamTls: UpstreamTlsContextOptions
+  /** Where relative paths of `custom_plugins` start. */
+  readonly pluginDir: string
+  /** The code of the custom plugins, so that a failed reload returns to the same code. */
+  readonly pluginVersions: PluginVersions
+}
+
+/** Shared memory in which a worker counts. */
+export interface WorkerStats {
+  /** See proxy/stats/proxy-counters.ts. */
+  readonly proxy: SharedArrayBuffer
+  /** See proxy/stats/subject-counters.ts. */
+  readonly subjects: Readonly<Record<SubjectKind, SharedArrayBuffer>>
+  /** Counters of its own cache (L1), see cache/cache.ts. */
+  readonly cache: SharedArrayBuffer
+  /** Histogram with the bounds of node/workers/loop-delay.ts. */
+  readonly loopDelay: SharedArrayBuffer
+}
+
+export interface WorkerSetup {
+  /** From 1. */
+  readonly number: number
+  /** Has the text by the time that the worker listens. */
+  readonly nodeId: SharedArrayBuffer
+  readonly catalog: LinkEnd
+  readonly balancing: BalancingEnd
+  readonly stats: WorkerStats
+  /** Assign subjects to their counters, see proxy/stats/subject-counters.ts. */
+  readonly subjectSlots: Readonly<Record<SubjectKind, SharedArrayBuffer>>
+  /** Request counts of all workers, see counters/local-counters.ts. */
+  readonly localCounters: SharedArrayBuffer
+  /** See base/shared-cache.ts. */
+  readonly responseCache: SharedArrayBuffer
+  /** The running plugin and its request, see proxy/pipeline/plugin-activity-tracker.ts. */
+  readonly pluginActivity: SharedArrayBuffer
+  /** Limit of its own cache (L1), in estimated bytes. */
+  readonly cacheBytes: number
+  /** True if several workers listen on one port. */
+  readonly reusePort: boolean
+  /** 48 random bytes, shared so that each worker can resume the TLS sessions of the others. */
+  readonly ticketKeys: Uint8Array
+  /** The worker refuses requests after this deadline (base/deadline.ts). */
+  readonly freshness: SharedArrayBuffer | undefined
+  readonly proxy: ProxySetup
+  readonly version: string
+}
+
+/** The requests of a worker since it was last asked. */
+export interface WorkerActivity {
+  readonly routes: readonly CountsEntry[]
+  /** By the id of the address. */
+  readonly targets: readonly CountsEntry<number>[]
+  readonly refusals: readonly RefusedRequest[]
+}
+
+/** Methods of a worker that the agent calls, one after the other except for `close`. */
+export interface WorkerMethods {
+  /** Resolves once it can serve requests, with the thread's name (base/os/process.ts). */
+  prepare(): Promise<string | undefined>
+  /** Listens, and returns the bound addresses. */
+  open(listen: ProxyAddresses): Promise<ProxyAddresses>
+  reload(proxy: ProxySetup): Promise<void>
+  explain(request: ExplainedRequest): Promise<RequestExplanation>
+  /** Returns the series that plugins have counted since the last call. */
+  takeSeries(): readonly SeriesGrowth[]
+  takeActivity(): WorkerActivity
+  /** Accepts no more requests and resolves once the open ones have finished; `cut` limits their time. */
+  close(cut: boolean): Promise<void>
+}
+
+/** Written to the node's log by the agent. */
+export interface WorkerLogLine {
+  readonly level: LogLevel
+  readonly scope: string
+  readonly sentence: string
+  readonly fields: LogFields
+}

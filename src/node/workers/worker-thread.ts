@@ -1,0 +1,201 @@
+// A worker thread as the agent sees it.
+import type { HeapInfo } from 'node:v8'
+import { Worker } from 'node:worker_threads'
+import { type Clock, withTimeout } from '../../base/clock.ts'
+import { Histogram } from '../../base/histogram.ts'
+import type { Logger } from '../../base/logger.ts'
+import { threadTimes } from '../../base/os/process.ts'
+import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
+import { AgentLink, openLink } from '../../catalog/worker-link.ts'
+import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
+import type { SeriesTable } from '../../plugins/prometheus/series-table.ts'
+import {
+  type PluginActivity,
+  PluginActivityTracker,
+  pluginActivityBytes,
+} from '../../proxy/pipeline/plugin-activity-tracker.ts'
+import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
+import type { RequestExplanation } from '../../reports/request-explanation.ts'
+import { WorkerFailed } from '../host/errors.ts'
+import type { AgentMethods } from './agent-client.ts'
+import { loopDelayBoundsMs } from './loop-delay.ts'
+import type { RowWriter } from './row-writer.ts'
+import { stackOf } from './stack.ts'
+import { ThreadRpc } from './thread-rpc.ts'
+import type { ThreadSample, WatchedThread } from './watchdog.ts'
+import type {
+  ProxyAddresses,
+  ProxySetup,
+  WorkerActivity,
+  WorkerMethods,
+  WorkerSetup,
+} from './worker-protocol.ts'
+
+export interface WorkerThreadOptions {
+  readonly catalog: AgentCatalog
+  readonly setup: Omit<WorkerSetup, 'catalog' | 'pluginActivity'>
+  readonly countBatch: CountBatch
+  readonly rowWriter: RowWriter
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** Loading plugins and a first snapshot of 100,000 APIs takes seconds on a busy machine. */
+const prepareLimitMs = 60_000
+const openLimitMs = 10_000
+/** Comparing 100,000 routes beside traffic takes up to a second. */
+const explainLimitMs = 10_000
+/** Prometheus gives up after 10 s. */
+const collectLimitMs = 1000
+/** Other nodes wait a second for this node's answer. */
+const activityLimitMs = 500
+/** Interrupts wait for JavaScript: a thread that takes longer blocks outside of it. */
+const interruptLimitMs = 1000
+/** Enough for tens of samples. */
+const profileMs = 50
+
+export class WorkerThread implements WatchedThread {
+  /** Resolves when the thread has ended, with the error that ended it if there was one. */
+  readonly ended: Promise<unknown>
+  readonly #clock: Clock
+  readonly #thread: Worker
+  readonly #link: AgentLink
+  readonly #worker: ThreadRpc<WorkerMethods>
+  readonly #prepared: Promise<string | undefined>
+  readonly #loopDelay: Histogram
+  readonly #pluginActivity: PluginActivityTracker
+  /** See base/os/process.ts. */
+  #name: string | undefined
+  #isListening = false
+
+  constructor({ catalog, setup, countBatch, rowWriter, clock, logger }: WorkerThreadOptions) {
+    this.#clock = clock
+    const { agent, worker } = openLink()
+    const pluginActivity = new SharedArrayBuffer(pluginActivityBytes)
+    this.#pluginActivity = new PluginActivityTracker(pluginActivity)
+    this.#loopDelay = new Histogram(loopDelayBoundsMs, new Float64Array(setup.stats.loopDelay))
+    // The file is .ts in a checkout and .js in the package, like this one.
+    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+    this.#thread = new Worker(new URL(`./worker.${extension}`, import.meta.url), {
+      workerData: { ...setup, catalog: worker, pluginActivity } satisfies WorkerSetup,
+      transferList: [worker.port, setup.balancing.port],
+      name: 'troop worker',
+    })
+    const { threadId } = this.#thread
+    const methods: AgentMethods = {
+      ...rowWriter,
+      count: countBatch,
+      log: ({ level, scope, sentence, fields }) =>
+        logger.scope(scope)[level](sentence, { ...fields, thread: threadId }),
+    }
+    this.#link = new AgentLink({ end: agent, catalog, logger, onLost: () => void this.#thread.terminate() })
+    this.#worker = new ThreadRpc(
+      this.#thread,
+      methods,
+      ({ message, hint }) => new WorkerFailed(message, { hint }),
+    )
+    this.ended = this.#waitForExit()
+    this.#prepared = this.#worker.call('prepare')
+    // A rejection before `prepare` is called must not end the process.
+    this.#prepared.catch(() => undefined)
+  }
+
+  /** Resolves once the worker can serve requests. @throws {WorkerFailed} */
+  async prepare(): Promise<void> {
+    this.#name = await this.#limit(this.#prepared, prepareLimitMs, 'get ready')
+  }
+
+  /** Listens, and returns the bound addresses. @throws {WorkerFailed} */
+  async open(listen: ProxyAddresses): Promise<ProxyAddresses> {
+    const bound = await this.#limit(this.#worker.call('open', listen), openLimitMs, 'listen')
+    this.#isListening = true
+    return bound
+  }
+
+  /** Keeps the previous setup if it fails. @throws {WorkerFailed} */
+  async reload(proxy: ProxySetup): Promise<void> {
+    await this.#limit(this.#worker.call('reload', proxy), prepareLimitMs, 'reload')
+  }
+
+  /** @throws {WorkerFailed} */
+  explain(request: ExplainedRequest): Promise<RequestExplanation> {
+    return this.#limit(this.#worker.call('explain', request), explainLimitMs, 'explain the request')
+  }
+
+  /** Resolves once all requests have finished; `cut` limits their time. */
+  async close(cut: boolean): Promise<void> {
+    await this.#worker.call('close', cut)
+  }
+
+  /** @throws {WorkerFailed} */
+  heap(): Promise<HeapInfo> {
+    return this.#limit(this.#thread.getHeapStatistics(), interruptLimitMs, 'tell its heap')
+  }
+
+  /**
+   * Adds what plugins have counted to `series`. If the worker blocks, that happens once it continues.
+   * @throws {WorkerFailed}
+   */
+  async collectSeries(series: SeriesTable): Promise<void> {
+    const collected = this.#worker.call('takeSeries').then((growths) => series.merge(growths))
+    await this.#limit(collected, collectLimitMs, 'return its metrics')
+  }
+
+  /** Like `collectSeries`. */
+  async collectActivity(add: (activity: WorkerActivity) => void): Promise<void> {
+    await this.#limit(this.#worker.call('takeActivity').then(add), activityLimitMs, 'return its traffic')
+  }
+
+  /** False while it loads, which may block it for long. */
+  get isListening(): boolean {
+    return this.#isListening
+  }
+
+  sample(): ThreadSample {
+    return {
+      beats: this.#loopDelay.count,
+      times: this.#name === undefined ? undefined : threadTimes(this.#name),
+    }
+  }
+
+  /** The running plugin, or the last one. */
+  get pluginActivity(): PluginActivity | undefined {
+    return this.#pluginActivity.read()
+  }
+
+  /** The functions that it executes; undefined if it has ended or blocks outside of JavaScript. */
+  async stack(): Promise<readonly string[] | undefined> {
+    try {
+      const profile = await this.#limit(this.#thread.startCpuProfile(), interruptLimitMs, 'show its stack')
+      await this.#clock.sleep(profileMs)
+      return stackOf(await this.#limit(profile.stop(), interruptLimitMs, 'show its stack'))
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Resolves when the thread has ended: a call outside of JavaScript has to return first. */
+  async terminate(): Promise<void> {
+    this.#link.close()
+    await this.#thread.terminate()
+  }
+
+  #waitForExit(): Promise<unknown> {
+    return new Promise((resolve) => {
+      let cause: unknown
+      this.#thread.once('error', (error) => {
+        cause = error
+      })
+      this.#thread.once('exit', (code) => {
+        this.#link.close()
+        this.#worker.abort(new WorkerFailed(`a worker thread ended with code ${code}`, { cause }))
+        resolve(cause)
+      })
+    })
+  }
+
+  #limit<T>(result: Promise<T>, limitMs: number, act: string): Promise<T> {
+    const error = () => new WorkerFailed(`a worker thread did not ${act} within ${limitMs / 1000} s`)
+    return withTimeout(this.#clock, limitMs, result, error)
+  }
+}

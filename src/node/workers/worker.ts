@@ -1,0 +1,251 @@
+// The thread that serves traffic: creates and connects its catalog, router, plugins, listeners and upstream connections.
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { Balancing } from '../../balancing/balancing.ts'
+import { systemClock } from '../../base/clock.ts'
+import { Deadline } from '../../base/deadline.ts'
+import { Histogram } from '../../base/histogram.ts'
+import type { Logger } from '../../base/logger.ts'
+import { currentThread } from '../../base/os/process.ts'
+import { systemRandom } from '../../base/random.ts'
+import { SharedCache } from '../../base/shared-cache.ts'
+import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
+import type { PublicConfig } from '../../config/config.ts'
+import { api } from '../../kong08/entities/api.ts'
+import { shippedPlugins } from '../../kong08/plugins/plugins.ts'
+import { ApiRouting } from '../../kong08/routing/api-routing.ts'
+import { Router } from '../../kong08/routing/router.ts'
+import type { Counters, Writer } from '../../plugin-api/plugin.ts'
+import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
+import { loadPlugins } from '../../plugins/plugins.ts'
+import { type SeriesGrowth, SeriesTable } from '../../plugins/prometheus/series-table.ts'
+import { refusalPage } from '../../proxy/http/errors.ts'
+import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
+import type { ClientLimits } from '../../proxy/inbound/limits.ts'
+import type { ContextFor } from '../../proxy/inbound/tls-server.ts'
+import { HostResolver } from '../../proxy/outbound/host-resolver.ts'
+import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
+import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts'
+import { PluginActivityTracker } from '../../proxy/pipeline/plugin-activity-tracker.ts'
+import { createProxy, type Gateway } from '../../proxy/proxy.ts'
+import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
+import { RouteTables } from '../../proxy/routing/route-tables.ts'
+import { RecentRefusals } from '../../proxy/stats/recent-refusals.ts'
+import {
+  forEachKind,
+  SubjectCounters,
+  type SubjectKind,
+  SubjectSlots,
+} from '../../proxy/stats/subject-counters.ts'
+import { BusiestCounts } from '../../proxy/stats/traffic-counts.ts'
+import type { RequestExplanation } from '../../reports/request-explanation.ts'
+import { LocalCounters } from '../counters/local-counters.ts'
+import { routePlugins } from '../host/plugins.ts'
+import { createAgentClient } from './agent-client.ts'
+import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
+import { workerLogger } from './worker-logger.ts'
+import type {
+  ProxyAddresses,
+  ProxySetup,
+  WorkerActivity,
+  WorkerMethods,
+  WorkerSetup,
+} from './worker-protocol.ts'
+
+class ProxyWorker implements WorkerMethods {
+  readonly #setup: WorkerSetup
+  readonly #logger: Logger
+  readonly #counters: Float64Array
+  readonly #subjects: Readonly<Record<SubjectKind, SubjectCounters>>
+  readonly #counting: Counters & { readonly cluster: ClusterCounters }
+  readonly #writer: Writer
+  readonly #series = new SeriesTable(systemClock)
+  readonly #routeCounts = new BusiestCounts()
+  readonly #targetCounts = new BusiestCounts<number>()
+  readonly #refusals = new RecentRefusals()
+  readonly #router = new Router()
+  readonly #routes: RouteTables
+  readonly #catalog: WorkerCatalog
+  readonly #inbound: HttpInbound
+  readonly #tlsInbound: HttpInbound
+  readonly #hosts = new HostResolver({ clock: systemClock })
+  readonly #balancing: Balancing
+  readonly #pluginActivity: PluginActivityTracker
+  #upstreamTls = new UpstreamTlsContext()
+  #gateway: Gateway | undefined
+
+  constructor(setup: WorkerSetup, port: MessagePort) {
+    this.#setup = setup
+    const { catalog: end, stats, cacheBytes: maxBytes, reusePort, version, proxy } = setup
+    const { config } = proxy
+    const agent = createAgentClient(port, this)
+    const logger = workerLogger((line) => agent.log(line), config.log_level)
+    this.#logger = logger
+    this.#routes = new RouteTables(logger.scope('proxy'))
+    this.#counters = new Float64Array(stats.proxy)
+    this.#balancing = new Balancing({
+      end: setup.balancing,
+      worker: setup.number,
+      random: systemRandom,
+      clock: systemClock,
+    })
+    this.#pluginActivity = new PluginActivityTracker(setup.pluginActivity)
+    this.#subjects = forEachKind(
+      (kind) =>
+        new SubjectCounters(
+          new SubjectSlots(setup.subjectSlots[kind]),
+          new Float64Array(stats.subjects[kind]),
+        ),
+    )
+    const common = { clock: systemClock, logger: logger.scope('node') }
+    this.#counting = {
+      local: new LocalCounters({ buffer: setup.localCounters, owner: setup.number, ...common }),
+      cluster: new ClusterCounters({ count: agent.count, ...common }),
+    }
+    this.#writer = agent.writer
+    new LoopDelay(systemClock, new Histogram(loopDelayBoundsMs, new Float64Array(stats.loopDelay))).start()
+    this.#catalog = new WorkerCatalog({
+      ...{
+        end,
+        projections: { [api.name]: this.#router, ...this.#routes.projections },
+        clock: systemClock,
+        maxBytes,
+      },
+      counters: new Float64Array(stats.cache),
+    })
+    const inboundOptions: HttpInboundOptions = {
+      // Read for each request, since a reload replaces the gateway while connections stay open.
+      handler: (incoming, reply) => this.#gateway?.handle(incoming, reply),
+      refusalPage: (reason) => (this.#gateway?.refusalPage ?? refusalPage)(reason),
+      clock: systemClock,
+      logger,
+      product: `troop/${version}`,
+      counters: this.#counters,
+      limits: clientLimits(config),
+      fastLane: config['proxy.fast_lane'],
+      http2: config['proxy.http2'],
+      reusePort,
+    }
+    this.#inbound = new HttpInbound(inboundOptions)
+    const ticketKeys = Buffer.from(setup.ticketKeys)
+    const contextFor: ContextFor = (serverName) => this.#gateway?.contextFor(serverName)
+    this.#tlsInbound = new HttpInbound({
+      ...inboundOptions,
+      tls: {
+        ...{ pair: proxy.pair, contextFor, ticketKeys },
+        needsHellos: () => this.#gateway?.needsHellos() ?? false,
+        handshakeTimeoutMs: config['proxy.tls_handshake_timeout'],
+      },
+    })
+  }
+
+  async prepare(): Promise<string | undefined> {
+    this.#gateway = await this.#makeGateway(this.#setup.proxy)
+    await this.#catalog.ready
+    return currentThread()
+  }
+
+  async open({ plain, tls }: ProxyAddresses): Promise<ProxyAddresses> {
+    return { plain: await this.#inbound.start(plain), tls: await this.#tlsInbound.start(tls) }
+  }
+
+  async reload(setup: ProxySetup): Promise<void> {
+    const before = this.#gateway
+    this.#tlsInbound.present(setup.pair)
+    this.#gateway = await this.#makeGateway(setup)
+    // Resolves after its last request, so it is not awaited.
+    before?.stop().catch((error) => this.#logger.error('plugins failed to stop', { error }))
+  }
+
+  async explain(request: ExplainedRequest): Promise<RequestExplanation> {
+    return (this.#gateway as Gateway).explain(request)
+  }
+
+  takeSeries(): readonly SeriesGrowth[] {
+    return this.#series.take()
+  }
+
+  takeActivity(): WorkerActivity {
+    return {
+      routes: this.#routeCounts.take(),
+      targets: this.#targetCounts.take(),
+      refusals: this.#refusals.take(),
+    }
+  }
+
+  async close(cut: boolean): Promise<void> {
+    const inbounds = [this.#inbound, this.#tlsInbound]
+    await Promise.all(inbounds.map((inbound) => (cut ? inbound.stop() : inbound.drain())))
+    await this.#gateway?.stop()
+    await this.#counting.cluster.stop()
+  }
+
+  async #makeGateway({ config, upstreamTls, pluginDir, pluginVersions }: ProxySetup): Promise<Gateway> {
+    const heldBytesMax = config['proxy.held_body_max']
+    const logger = this.#logger
+    const freshness = this.#setup.freshness && new Deadline(this.#setup.freshness, systemClock)
+    const plugins = await loadPlugins(shippedPlugins, config.custom_plugins, pluginDir, pluginVersions)
+    // Creating one is slow, so a reload keeps it unless its options changed.
+    if (!this.#upstreamTls.hasOptions(upstreamTls)) this.#upstreamTls = new UpstreamTlsContext(upstreamTls)
+    return createProxy({
+      catalog: this.#catalog,
+      routes: this.#routes,
+      routePlugins: routePlugins(plugins),
+      rival: (chains, product) => new ApiRouting(this.#router, chains, product),
+      plugins,
+      host: {
+        ...{ logger, clock: systemClock, random: systemRandom },
+        nodeId: () => Buffer.from(this.#setup.nodeId).toString(),
+        ...{ counters: this.#counting, writer: this.#writer, series: this.#series },
+        authorities: upstreamTls.authorities,
+        verifiesLogReceivers: config['proxy.log_receiver_verify'],
+        responseCache: new SharedCache(this.#setup.responseCache),
+      },
+      outbound: new HttpOutbound({
+        clock: systemClock,
+        timeouts: {
+          connectMs: config['proxy.connect_timeout'],
+          sendMs: config['proxy.send_timeout'],
+          readMs: config['proxy.read_timeout'],
+        },
+        counters: this.#counters,
+        resolver: this.#hosts,
+        balancing: this.#balancing,
+        freshness,
+        tlsContext: this.#upstreamTls,
+        // Idle connections use descriptors that requests to other upstreams may need.
+        keptMax: Math.ceil(config['proxy.connections_max'] / 2),
+        heldBytesMax,
+      }),
+      trustedIps: config.trusted_ips,
+      freshness,
+      minPositionWaitMs: config['proxy.min_position_wait'],
+      heldBytesMax,
+      version: this.#setup.version,
+      counters: this.#counters,
+      subjects: this.#subjects,
+      routeCounts: this.#routeCounts,
+      targetCounts: this.#targetCounts,
+      refusals: this.#refusals,
+      pluginActivity: this.#pluginActivity,
+      logger,
+      clock: systemClock,
+    })
+  }
+}
+
+function clientLimits(config: PublicConfig): ClientLimits {
+  return {
+    headMs: config['proxy.head_timeout'],
+    idleMs: config['proxy.idle_timeout'],
+    upload: { graceMs: config['proxy.upload_grace'], bytesPerSecond: config['proxy.upload_rate_min'] },
+    download: { graceMs: config['proxy.download_grace'], bytesPerSecond: config['proxy.download_rate_min'] },
+    requestLineBytesMax: config['proxy.request_line_max'],
+    fieldLineBytesMax: config['proxy.head_line_max'],
+    fieldsMax: config['proxy.head_lines_max'],
+    headBytesMax: config['proxy.head_max'],
+    connectionsMax: config['proxy.connections_max'],
+    streamsMax: config['proxy.http2_streams_max'],
+  }
+}
+
+new ProxyWorker(workerData as WorkerSetup, parentPort as MessagePort)

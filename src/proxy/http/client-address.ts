@@ -1,0 +1,71 @@
+// The client's address behind trusted proxies.
+import { isIP } from 'node:net'
+import { AddressList, faultOfRange } from '../../base/address-list.ts'
+import { TroopError } from '../../base/errors.ts'
+import type { Headers } from './headers.ts'
+
+/** @param headers  read only when the peer is trusted */
+export type ClientAddress = (peer: string, headers: Pick<Headers, 'all'>) => string
+
+/**
+ * Returns the rule for `trusted`: the client is the rightmost address of `X-Forwarded-For` that is not trusted, or the
+ * leftmost of all. Headers of an untrusted peer are ignored.
+ * @param trusted  addresses and ranges, e.g. `10.0.0.0/8`, `::1`
+ * @throws {TroopError} `trusted-ips` for an invalid value
+ */
+export function clientAddressRule(trusted: readonly string[]): ClientAddress {
+  if (trusted.length === 0) return (peer) => plainAddress(peer)
+  const isTrusted = trustRule(trusted)
+  return (peer, headers) => {
+    let client = plainAddress(peer)
+    if (!isTrusted(client)) return client
+    const claims = headers.all('x-forwarded-for').flatMap((value) => value.split(','))
+    for (const claim of claims.reverse()) {
+      const address = plainAddress(withoutPort(claim.trim()))
+      // Entries left of an invalid one can't be attributed to a trusted proxy.
+      if (isIP(address) === 0) return client
+      client = address
+      if (!isTrusted(client)) return client
+    }
+    return client
+  }
+}
+
+/** True for a peer whose forwarding headers are trusted. Undefined if no peer is. */
+export type PeerTrust = ((peer: string) => boolean) | undefined
+
+/** @throws {TroopError} as `clientAddressRule` */
+export function peerTrustRule(trusted: readonly string[]): PeerTrust {
+  if (trusted.length === 0) return undefined
+  const isTrusted = trustRule(trusted)
+  return (peer) => isTrusted(plainAddress(peer))
+}
+
+/**
+ * Returns a test for addresses in `trusted`.
+ * @throws {TroopError} as `clientAddressRule`
+ */
+export function trustRule(trusted: readonly string[]): (address: string) => boolean {
+  const wrong = trusted.find((text) => faultOfRange(text) !== undefined)
+  if (wrong !== undefined) {
+    throw new TroopError('trusted-ips', `trusted_ips: expected an address or a range, got "${wrong}"`, {
+      hint: 'write 10.1.2.3, 10.0.0.0/8 or fd00::/8',
+    })
+  }
+  const list = new AddressList(trusted)
+  return (address) => list.has(address)
+}
+
+/** Unwraps an IPv4 address of an IPv6 socket, and drops a zone. */
+export function plainAddress(address: string): string {
+  if (!address.includes(':') && !address.includes('%')) return address
+  const mapped = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(address)
+  return mapped?.[1] ?? address.split('%', 1)[0] ?? ''
+}
+
+/** Some proxies write `1.2.3.4:5678` or `[::1]:5678`. */
+function withoutPort(text: string): string {
+  const bracketed = /^\[([^\]]+)\](?::\d+)?$/.exec(text)
+  if (bracketed) return bracketed[1] as string
+  return /^\d+\.\d+\.\d+\.\d+:\d+$/.test(text) ? text.slice(0, text.indexOf(':')) : text
+}

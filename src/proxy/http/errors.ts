@@ -1,0 +1,250 @@
+// Errors of proxied requests, and the responses that clients get. Only this file chooses HTTP statuses of proxied
+// traffic.
+
+import { codeOf, TroopError } from '../../base/errors.ts'
+import { http } from '../../base/http.ts'
+import type { Row } from '../../base/json.ts'
+import type { Position } from '../../base/stamp.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { GatewayResponse } from './request.ts'
+
+/**
+ * Reasons why an upstream fails, with the kind of response. These are labels of a metric: add new ones, never remove
+ * any.
+ */
+export const upstreamFailures = {
+  /** The connection was refused, or there is no route. */
+  refused: 'invalid',
+  /** Its name has no address, or DNS does not respond. */
+  unresolved: 'invalid',
+  /** Its certificate is not trusted, or the handshake failed. */
+  tls: 'invalid',
+  /** It closed the connection before the end of its response. */
+  broken: 'invalid',
+  /** Its response is not valid HTTP, or does not fit the request. */
+  protocol: 'invalid',
+  /** A plugin has to change the response, which is too large to buffer or has an unknown encoding. */
+  unchangeable: 'invalid',
+  'connect-timeout': 'timeout',
+  'send-timeout': 'timeout',
+  'read-timeout': 'timeout',
+  /** It has no healthy target, or too few. */
+  'no-target': 'unavailable',
+  /** All connections to it are in use. */
+  busy: 'unavailable',
+  /** This node has no file descriptor or port left. */
+  exhausted: 'unavailable',
+  /** The certificate that the gateway has to present to it is missing, or TLS refuses it. */
+  'client-certificate': 'unavailable',
+} as const
+
+export type UpstreamFailureReason = keyof typeof upstreamFailures
+
+export const upstreamFailureReasons = Object.keys(upstreamFailures) as UpstreamFailureReason[]
+
+/** `code` is `upstream-<kind>`. */
+export class UpstreamFailed extends TroopError {
+  readonly reason: UpstreamFailureReason
+  readonly kind: (typeof upstreamFailures)[UpstreamFailureReason]
+
+  constructor(reason: UpstreamFailureReason, message: string, cause?: unknown) {
+    const kind = upstreamFailures[reason]
+    const hint = untrusted.has(codeOf(cause) ?? '')
+      ? 'name the authority of its certificate in proxy.upstream_certificate_authority'
+      : undefined
+    super(`upstream-${kind}`, message, { cause, ...(hint && { hint }) })
+    this.reason = reason
+    this.kind = kind
+  }
+}
+
+/** Codes of OpenSSL for a certificate without a trusted authority. */
+const untrusted: ReadonlySet<string> = new Set([
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+])
+
+export class ListenFailed extends TroopError {
+  constructor(address: string, cause: unknown) {
+    const inUse = codeOf(cause) === 'EADDRINUSE'
+    const hint = inUse ? 'stop what listens there, or choose another address' : undefined
+    super('listen-failed', `cannot listen on ${address}`, { cause, ...(hint && { hint }) })
+  }
+}
+
+/** A stored row that this node can't run. Requests that it could concern are refused, never proxied without it. */
+export class RowUnusable extends TroopError {
+  readonly id: string
+
+  constructor(kind: 'route' | 'plugin', { id, name }: Row, reason: string) {
+    const label = typeof name === 'string' ? `${name} (${id})` : id
+    super('row-unusable', `${kind} ${label}: ${reason}`, { hint: 'troop status lists such rows' })
+    this.id = String(id)
+  }
+}
+
+/** An error of a plugin. Clients don't see its text. */
+export class PluginFailed extends TroopError {
+  readonly plugin: string
+
+  constructor(plugin: string, phase: 'open' | 'headers' | 'certificate', cause: unknown) {
+    super('plugin-failed', `the plugin ${plugin} failed in its phase ${phase}`, { cause })
+    this.plugin = plugin
+  }
+}
+
+/** The node did not apply the requested position in time. */
+export class PositionNotReached extends TroopError {
+  constructor(position: Position) {
+    super('position-not-reached', `position ${position} is not applied on this node`)
+  }
+}
+
+/** The node could not confirm its state for longer than `cluster.max_staleness`. */
+export class NotFresh extends TroopError {
+  constructor() {
+    super('not-fresh', 'configuration not confirmed up to date within cluster.max_staleness')
+  }
+}
+
+/** An upstream could read the path as one that has another match, or none. */
+export class PathAmbiguous extends TroopError {
+  /** What the path leaves. */
+  readonly left: 'API' | 'match' | 'service'
+
+  constructor(path: string, left: PathAmbiguous['left'] = 'API') {
+    const shown = path.length > 200 ? `${path.slice(0, 200)}…` : path
+    super('path-ambiguous', `decoded and normalized, the path ${shown} leaves its ${left}`)
+    this.left = left
+  }
+}
+
+/** Messages of responses to requests that failed, by status. */
+export const failureTexts: Readonly<Record<number, string>> = {
+  500: 'An unexpected error occurred',
+  502: 'An invalid response was received from the upstream server',
+  503: 'The upstream server is currently unavailable',
+  504: 'The upstream server is timing out',
+}
+
+const statusOfKind = { invalid: 502, unavailable: 503, timeout: 504 } as const
+
+/** Returns the status for an error of the upstream, or of the gateway itself. */
+export function statusOf(error: unknown): number {
+  return error instanceof UpstreamFailed ? statusOfKind[error.kind] : 500
+}
+
+/** The message is the reason phrase of `status`. */
+export function plainRefusal(status: number): GatewayResponse {
+  return { status, body: { message: http.STATUS_CODES[status] ?? 'Error' } }
+}
+
+/**
+ * Reasons to refuse a request or to close its connection, with the response; null where none is possible. These are
+ * labels of a metric: add new ones, never remove any.
+ */
+const refusals = {
+  syntax: [400, 'The request is not valid HTTP'],
+  framing: [400, 'The length of the body is missing or ambiguous'],
+  'unknown-coding': [400, 'The length of the body is missing or ambiguous'],
+  host: [400, 'The request needs exactly one Host, a name or an address'],
+  target: [400, 'The request target has a fragment, a user, or no valid host'],
+  unencoded: [400, 'Characters beyond ASCII in the URL have to be percent-encoded'],
+  method: [405, 'The method is not allowed'],
+  /** CONNECT with a host and port. */
+  tunnel: [405, 'The method is not allowed'],
+  'slow-head': [408, 'The header took too long'],
+  'slow-upload': [408, 'The body came too slowly'],
+  'chunk-extensions': [413, 'The chunk extensions are too long'],
+  'long-line': [414, 'The request line is too long'],
+  expectation: [417, 'The only supported expectation is 100-continue'],
+  'large-head': [431, 'The header has too many lines, a line that is too long, or too many bytes'],
+  coding: [501, 'The only supported transfer coding is chunked'],
+  version: [505, 'The supported versions are HTTP/1.1 and HTTP/1.0'],
+  'slow-download': null,
+  http2: null,
+  'http2-flood': null,
+  pipelined: null,
+  connections: null,
+} as const satisfies Record<string, readonly [status: number, message: string] | null>
+
+export type RefusalReason = keyof typeof refusals
+
+export const refusalReasons = Object.keys(refusals) as RefusalReason[]
+
+/** Required with 405 (RFC 9110, 15.5.6). */
+const allowed = { Allow: 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS' }
+
+/** Returns undefined where no response is possible. */
+export type RefusalPage = (reason: RefusalReason) => GatewayResponse | undefined
+
+/** Always JSON, since the client's `Accept` may be unreadable. */
+export function refusalPage(reason: RefusalReason): GatewayResponse | undefined {
+  const [status, message] = refusals[reason] ?? []
+  if (status === undefined) return undefined
+  return { status, body: { message }, ...(status === 405 && { headers: allowed }) }
+}
+
+/** @param value  as received; the message has its first 40 characters */
+export function minPositionInvalid(value: string): Refusal {
+  const got = value.length > 40 ? `${value.slice(0, 40)}…` : value
+  const expected = 'expected a non-negative integer, as X-Troop-Position of a write gives it'
+  return new Refusal(400, `X-Troop-Min-Position: ${expected}, got "${got}"`)
+}
+
+export function loopDetected(): Refusal {
+  return new Refusal(508, 'The request has passed the gateway too often: its upstream leads back to it')
+}
+
+/** The connection closes, since the rest of the body is of no use. */
+export const bodyTooLarge: GatewayResponse = {
+  status: 413,
+  body: { message: 'The request body is larger than can be buffered for a plugin' },
+  headers: { Connection: 'close' },
+}
+
+/** A plugin needs a body that is too large. */
+export class BodyRefused extends Refusal {
+  override readonly answer: GatewayResponse
+
+  constructor(answer: GatewayResponse) {
+    super(answer.status, 'the body is too large')
+    this.answer = answer
+  }
+}
+
+/** The response to an error of `RequestResolver`, always JSON. */
+export function resolutionFailed(error: unknown): GatewayResponse {
+  if (error instanceof PositionNotReached) return unavailable(`X-Troop-Min-Position: ${error.message} yet`)
+  if (error instanceof NotFresh)
+    return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
+  if (error instanceof PathAmbiguous) return pathRefused(error)
+  if (error instanceof RowUnusable) return unavailable('The configuration for this request cannot be used')
+  if (codeOf(error) === 'write-failed')
+    return unavailable('The changes of this request cannot be stored at the moment')
+  if (codeOf(error) !== 'unknown') return { status: 500, body: { message: failureTexts[500] } }
+  return unavailable('The datastore is unreachable, and the configuration for this request is not cached')
+}
+
+/** Without the path, so that a link can't put text of its choice on the page. */
+function pathRefused({ left }: PathAmbiguous): GatewayResponse {
+  const message = `The path is ambiguous: decoded and normalized, it leaves its ${left}`
+  return { status: 400, body: { message } }
+}
+
+function unavailable(message: string): GatewayResponse {
+  return { status: 503, body: { message }, headers: { 'Retry-After': '1' } }
+}
+
+export const changedTooOften = unavailable(
+  'The configuration changed too often while the request was resolved',
+)
+
+/** HTTP/1.1 clients can't read the trailers of gRPC. */
+export const http2Needed: GatewayResponse = {
+  status: 426,
+  body: { message: 'Please use HTTP2 protocol' },
+  headers: { Connection: 'Upgrade', Upgrade: 'HTTP/2' },
+}

@@ -1,0 +1,122 @@
+// One header line, validated when it is created. A line that was received is passed on as it is.
+
+import { detachText } from '../../base/detach-text.ts'
+import { http } from '../../base/http.ts'
+import { type HeaderName, headerNameOf } from './field-names.ts'
+
+export class HeaderField {
+  readonly header: HeaderName
+  /** `Name: value\r\n`; written as latin1, since each character is a byte. */
+  readonly line: string
+  /** Undefined until first read. */
+  #value: string | undefined
+
+  /** Use `makeHeaderField`, or `sliceHeaderField` for a line that a parser has validated. */
+  constructor(of: HeaderName, line: string) {
+    this.header = of
+    this.line = line
+  }
+
+  /** With its original spelling. */
+  get name(): string {
+    return this.header.text
+  }
+
+  get value(): string {
+    this.#value ??= this.line.slice(this.header.text.length + separator.length, -lineEnd.length)
+    return this.#value
+  }
+
+  /** A sum of `headerFlags`. */
+  get flags(): number {
+    return this.header.flags
+  }
+}
+
+const separator = ': '
+const lineEnd = '\r\n'
+
+/** @throws {TypeError} for an invalid name or value; the message contains the name, never the value */
+export function makeHeaderField(name: string, given: string): HeaderField {
+  return makeNamedField(headerNameOf(name), given)
+}
+
+/** As `makeHeaderField`, for a name that was looked up before. */
+export function makeNamedField(of: HeaderName, given: string): HeaderField {
+  // Plugins in JavaScript can pass other types.
+  const value = typeof given === 'string' ? given : String(given)
+  if (of.lastValue === value) {
+    // V8 keeps a joined text as its pieces, and would go through them for each head.
+    of.lastLine ??= detachText(lineOf(of, value))
+    return new HeaderField(of, of.lastLine)
+  }
+  requireValid(of, value)
+  if (value.length <= lastCharsMax) {
+    of.lastValue = value
+    of.lastLine = undefined
+  }
+  return new HeaderField(of, lineOf(of, value))
+}
+
+function lineOf({ text }: HeaderName, value: string): string {
+  return `${text}${separator}${value}${lineEnd}`
+}
+
+/**
+ * Longest value that is cached by name. A cached value can keep the head that it is part of in memory; only names that
+ * the gateway and its plugins set have one.
+ */
+const lastCharsMax = 200
+
+/**
+ * Returns a field of `text` without copying it if the line has the usual form.
+ * @param text       the line starts at `from` and ends at `to`, without CRLF
+ * @param valueFrom  start of the value, without white space around it
+ */
+export function sliceHeaderField(
+  text: string,
+  of: HeaderName,
+  from: number,
+  valueFrom: number,
+  valueTo: number,
+  to: number,
+): HeaderField {
+  const nameTo = from + of.text.length
+  const isCanonical =
+    valueTo === to && valueFrom === nameTo + separator.length && text.charCodeAt(nameTo + 1) === space
+  const line = isCanonical
+    ? text.slice(from, to + lineEnd.length)
+    : `${of.text}${separator}${text.slice(valueFrom, valueTo)}${lineEnd}`
+  return new HeaderField(of, line)
+}
+
+/** @param raw  names and values in turn that a parser has validated */
+export function parsedFields(raw: readonly string[]): HeaderField[] {
+  const fields: HeaderField[] = []
+  for (let i = 0; i < raw.length; i += 2) {
+    const name = raw[i] as string
+    fields.push(new HeaderField(headerNameOf(name), `${name}${separator}${raw[i + 1]}${lineEnd}`))
+  }
+  return fields
+}
+
+export function canBeField(name: string, value: string): boolean {
+  return headerNameOf(name).isToken && !notInValue.test(value)
+}
+
+/** Returns names and values in turn. */
+export function rawOf(fields: readonly HeaderField[]): string[] {
+  const raw: string[] = []
+  for (const { name, value } of fields) raw.push(name, value)
+  return raw
+}
+
+function requireValid({ text, isToken }: HeaderName, value: string): void {
+  if (isToken && !notInValue.test(value)) return
+  http.validateHeaderName(text)
+  http.validateHeaderValue(text, value)
+}
+
+/** Characters that a value can't contain (RFC 9110, 5.5). */
+export const notInValue = /[^\t\x20-\x7e\x80-\xff]/
+const space = 0x20

@@ -1,0 +1,44 @@
+// Requests and responses as the gateway sees them, independent of the protocol version.
+import type { Readable } from 'node:stream'
+import type { PluginAnswer } from '../../plugin-api/plugin.ts'
+import type { Headers } from './headers.ts'
+
+/** A request as received. Never changed. */
+export interface IncomingRequest {
+  readonly method: string
+  /** The request target as sent, but with bytes beyond ASCII percent-encoded, e.g. `/a%2Fb?x=1`. */
+  readonly target: string
+  readonly httpVersion: string
+  /** As received, with hop-by-hop fields. */
+  readonly headers: Headers
+  /** Null for a request without a body. Nothing is read from the client before this stream is read. */
+  readonly body: RequestStream | null
+  /** Names and values in turn. Complete once `body` has ended. */
+  readonly trailers: () => readonly string[]
+  /** Address of the connection's peer, which can be a proxy. */
+  readonly remoteAddress: string
+  readonly localPort: number
+  /** The same object for all requests on one connection. */
+  readonly connection?: object
+  readonly encrypted: boolean
+  /** The protocol that the client asks for. Upstream and plugins decide whether it gets it. */
+  readonly upgrade: 'websocket' | null
+  /** When the head was complete, in milliseconds since 1970. */
+  readonly receivedAt: number
+}
+
+export interface RequestStream extends Readable {
+  /** Returns the whole body in place of its chunks, each byte as one character. Undefined if it is long, incomplete or being read. */
+  takeText?(): string | undefined
+}
+
+/** The `httpVersion` of requests over HTTP/2, as node:http2 spells it. */
+export const http2Version = '2.0'
+
+export interface Client {
+  /** Aborts when the client disconnects before the response. Created on first access, since few requests need it. */
+  readonly abortSignal: AbortSignal
+}
+
+/** A response of the gateway or a plugin, in place of the upstream's. */
+export type GatewayResponse = PluginAnswer

@@ -1,0 +1,90 @@
+// Runs the `access` phase of the plugins that apply to a request.
+import type { Row } from '../../base/json.ts'
+import type { View } from '../../catalog/catalog.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import type { GatewayResponse } from '../http/request.ts'
+import type { Match } from './match.ts'
+import { emptyChain, type PluginStep } from './plugin-chains.ts'
+import type { ProxyRequest } from './proxy-request.ts'
+
+/**
+ * The access phase of one request. Synchronous as long as the catalog has all rows in memory.
+ * `steps` are all that apply, run or not: the later phases run all of them, even after a refusal.
+ */
+export class AccessPhase {
+  readonly #view: View
+  readonly #match: Match
+  readonly #request: ProxyRequest
+  /** Without the configurations of a consumer. */
+  #general = emptyChain
+  #steps: readonly PluginStep[] = []
+  #next = 0
+
+  constructor(view: View, match: Match, request: ProxyRequest) {
+    this.#view = view
+    this.#match = match
+    this.#request = request
+  }
+
+  get steps(): readonly PluginStep[] {
+    return this.#steps
+  }
+
+  /** The plugin that ran last, for error messages. */
+  get current(): string | undefined {
+    return this.#steps[this.#next - 1]?.plugin.name
+  }
+
+  /**
+   * @returns  the response of a plugin, or undefined if the request may go upstream
+   * @throws {Refusal} of a plugin, {LookupUnavailable}, {RowUnusable}, and any error of a plugin
+   */
+  start(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
+    return andThen(this.#match.plugins(this.#view), (chain) => {
+      this.#general = chain
+      this.#steps = chain.steps
+      if (chain.unusable) throw chain.unusable
+      return this.#run()
+    })
+  }
+
+  #run(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
+    for (let step = this.#steps[this.#next]; step; step = this.#steps[this.#next]) {
+      this.#next++
+      const answer = this.#runStep(step)
+      if (answer instanceof Promise) return answer.then((answer) => answer ?? this.#run())
+      if (answer) return answer
+    }
+    return undefined
+  }
+
+  #runStep({
+    phases,
+    config,
+    row,
+    vaults,
+  }: PluginStep): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
+    if (!phases.access) return undefined
+    const before = this.#request.consumer
+    const answer = phases.access(this.#request, config, { catalog: this.#view, plugin: row, vaults })
+    return andThen(answer, (answer) => {
+      const { consumer } = this.#request
+      if (answer || !consumer || consumer === before) return answer
+      return this.#applyConsumerPlugins(consumer)
+    })
+  }
+
+  /** Applies a consumer's configurations to the plugins that have not run yet. */
+  #applyConsumerPlugins(consumer: Row): undefined | Promise<undefined> {
+    return andThen(this.#match.consumerPlugins(this.#view, consumer, this.#general), (chain) => {
+      if (chain.unusable) throw chain.unusable
+      // Usually the consumer has no configurations and no other was identified before, so nothing changes.
+      if (chain.steps !== this.#steps) {
+        const run = this.#steps.slice(0, this.#next)
+        const last = run.at(-1)?.order ?? -1
+        this.#steps = [...run, ...chain.steps.filter(({ order }) => order > last)]
+      }
+      return undefined
+    })
+  }
+}

@@ -1,0 +1,603 @@
+// The life of one request, from its head to its log record:
+//
+//   start       finds its match and runs the plugins' `access` phase (request-resolver.ts)
+//   #forward    sends it to the upstream, unless a plugin has responded
+//   onHead      runs the plugins' `headers` phase and starts the client's response
+//   onData      passes the body on, through the plugins that change it
+//   onEnd       ends the response
+//   #finish     counts the request and runs the plugins' `log` phase, exactly once, however the request ended
+//
+// An error here, whether a plugin's or our own, must end this request and no other. So every callback catches what it
+// throws and gives it to `#fail`.
+import type { Duplex, Readable } from 'node:stream'
+import type { Clock } from '../../base/clock.ts'
+import type { LogThrottle } from '../../base/log-throttle.ts'
+import type { LogFields, Logger } from '../../base/logger.ts'
+import type { BodyLimit, ResponseObserver } from '../../plugin-api/plugin.ts'
+import { serviceError } from '../../reports/cluster-activity.ts'
+import {
+  BodyRefused,
+  http2Needed,
+  loopDetected,
+  PluginFailed,
+  statusOf,
+  UpstreamFailed,
+} from '../http/errors.ts'
+import { passableTrailers, upstreamResponseHeaders } from '../http/header-forwarding.ts'
+import { Headers } from '../http/headers.ts'
+import { type Client, type GatewayResponse, http2Version, type IncomingRequest } from '../http/request.ts'
+import { isBodilessStatus } from '../http/response-encoding.ts'
+import type { Upstream } from '../http/upstream.ts'
+import { upstreamTarget } from '../http/url.ts'
+import type { Reply, ReplyObserver } from '../inbound/inbound.ts'
+import type { Exchange, Outbound, OutboundRequest, ResponseReceiver } from '../outbound/outbound.ts'
+import type { ProxyCounters } from '../stats/proxy-counters.ts'
+import { type Cause, type RecentRefusals, reasonOf } from '../stats/recent-refusals.ts'
+import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
+import type { BusiestCounts } from '../stats/traffic-counts.ts'
+import { BufferedResponse } from './buffered-response.ts'
+import { isLooping } from './forwarding-loop.ts'
+import type { Match, ResponseContext, Routing, Wording } from './match.ts'
+import { MutableResponse } from './mutable-response.ts'
+import type { PipedResponse } from './piped-body.ts'
+import type { PluginStep } from './plugin-chains.ts'
+import type { ProxyRequest } from './proxy-request.ts'
+import type { RequestResolver, Resolution } from './request-resolver.ts'
+import type { UpstreamFailureLog } from './upstream-failure-log.ts'
+
+export interface ActiveRequestDeps {
+  readonly resolver: RequestResolver
+  readonly outbound: Outbound
+  readonly routing: Routing
+  /** Bounds a response body that is buffered for a plugin. */
+  readonly heldBytesMax: number
+  readonly counters: ProxyCounters
+  readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
+  readonly routeCounts: BusiestCounts
+  /** By the id of the address. Each attempt counts, up to the head of its response. */
+  readonly targetCounts: BusiestCounts<number>
+  readonly refusals: RecentRefusals
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly logThrottle: LogThrottle
+  readonly upstreamFailures: UpstreamFailureLog
+  readonly onFinish: () => void
+}
+
+/** The status that nginx logs for a request whose client closed the connection before the response. */
+const clientClosedRequest = 499
+
+const noBytes = new Uint8Array()
+
+export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
+  readonly #deps: ActiveRequestDeps
+  readonly #incoming: IncomingRequest
+  readonly #reply: Reply
+  #isResolved = false
+  #isFinished = false
+  /** Both are null without a match. */
+  #match: Match | null = null
+  #request: ProxyRequest | null = null
+  #steps: readonly PluginStep[] = []
+  #upstream: Upstream | undefined
+  /** Its upstream is that of the newest attempt: a target of `#upstream`, or the same. */
+  #outgoing: OutboundRequest | undefined
+  #exchange: Exchange | undefined
+  #abortController: AbortController | undefined
+  /** This is set while plugins change the response's body. */
+  #bodyTransform: BufferedResponse | PipedResponse | undefined
+  /** Plugins that read along. */
+  #observers: readonly ResponseObserver[] = []
+  /** The client got this status and these headers. */
+  #status: number | undefined
+  #responseHeaders: Headers | undefined
+  #upstreamStatus: number | undefined
+  readonly #startedAt: number
+  #sentAt: number | undefined
+  /** The newest attempt began then, unless it is the first. */
+  #retriedAt: number | undefined
+  #headAt: number | undefined
+
+  constructor(deps: ActiveRequestDeps, incoming: IncomingRequest, reply: Reply) {
+    this.#deps = deps
+    this.#incoming = incoming
+    this.#reply = reply
+    this.#startedAt = deps.clock.monotonic()
+    reply.observer = this
+  }
+
+  start(): void {
+    this.#deps.counters.add('open', 1)
+    const resolution = this.#deps.resolver.resolve(this.#incoming, this)
+    if (resolution instanceof Promise) void resolution.then((resolution) => this.#onResolved(resolution))
+    else this.#onResolved(resolution)
+  }
+
+  get abortSignal(): AbortSignal {
+    this.#abortController ??= new AbortController()
+    return this.#abortController.signal
+  }
+
+  #onResolved({ match, request, steps, response, plugin, error }: Resolution): void {
+    this.#isResolved = true
+    this.#match = match
+    this.#request = request
+    this.#steps = steps
+    try {
+      if (match && !match.answer) this.#deps.counters.add('routed', 1)
+      if (!this.#reply.isOpen) this.#finish()
+      else if (response) this.#respond(response, { plugin, reason: reasonOf(error) })
+      else if (request?.bodyLimit && request.isOverLimit)
+        this.#respond(this.#bodyRefusal(request.bodyLimit.answer))
+      else if (match && request) this.#forward(match, request)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  #forward(match: Match, request: ProxyRequest): void {
+    const upstream = match.upstreamOf(request)
+    if (!upstream) {
+      const response = this.#wording.withoutUpstream(request)
+      // A route may do without a service.
+      if (response.status === 500)
+        this.#log('error', 'requests answered 500: the upstream_url of their API cannot be used')
+      this.#respond(response, { reason: 'no-service' })
+      return
+    }
+    if (upstream.isGrpc && !upstream.service && this.#incoming.httpVersion !== http2Version) {
+      this.#respond(http2Needed)
+      return
+    }
+    if (isLooping(this.#incoming)) {
+      this.#log('error', 'requests answered 508: their upstream leads back to the gateway')
+      this.#respond(this.#wording.refusal(loopDetected(), request), { reason: 'loop' })
+      return
+    }
+    this.#upstream = upstream
+    this.#sentAt = this.#deps.clock.monotonic()
+    this.#deps.counters.observeLatency('proxy', this.#sentAt - this.#startedAt)
+    try {
+      const outgoing = outboundRequest(match, request, upstream)
+      if (request.isBodyPiped) outgoing.body?.on('error', (error) => this.#onPipeError(error))
+      else this.#limitBody(outgoing.body, request.bodyLimit)
+      this.#outgoing = outgoing
+      this.#exchange = this.#deps.outbound.send(outgoing, this)
+    } catch (error) {
+      this.#log('warn', 'a request cannot be encoded for its upstream', { error })
+      this.#respondWithError(error)
+    }
+  }
+
+  /** Ends the request when its body exceeds `limit`. Plugins' own and buffered bodies were checked before. */
+  #limitBody(body: Readable | null, limit: BodyLimit | undefined): void {
+    if (!limit || !body || body !== this.#incoming.body) return
+    let bytes = 0
+    const count = (chunk: Buffer) => {
+      bytes += chunk.length
+      if (bytes <= limit.bytesMax) return
+      body.off('data', count)
+      this.onRequestAborted(this.#bodyRefusal(limit.answer))
+    }
+    // Called before the exchange listens, so that the upstream never gets the excess, nor the end of the body. Unlike `on`, this does
+    // not begin to read.
+    body.prependListener('data', count)
+  }
+
+  /** Handles the error of a plugin that changes the request's body. */
+  #onPipeError(error: unknown): void {
+    const { body } = this.#incoming
+    const isClientGone = body?.destroyed && !body.readableEnded
+    if (error instanceof BodyRefused) this.onRequestAborted(this.#bodyRefusal(error.answer))
+    // The inbound reports a client that closed the connection.
+    else if (!isClientGone) this.#fail(error)
+  }
+
+  /** Clients of routes get it in the format that they accept. */
+  #bodyRefusal(answer: GatewayResponse): GatewayResponse {
+    return this.#request ? this.#wording.refusal(new BodyRefused(answer), this.#request) : answer
+  }
+
+  onRequestAborted(response: GatewayResponse): void {
+    this.#guard(() => {
+      if (!this.#reply.isOpen) return
+      this.#abortExchange()
+      if (this.#status === undefined) this.#respond(response)
+      else this.#reply.abort()
+    })
+  }
+
+  onInformational(status: number, headers: Headers): void {
+    this.#guard(() => this.#reply.writeInformational(status, upstreamResponseHeaders(status, headers)))
+  }
+
+  onHead(status: number, upstreamReason: string, headers: Headers): void {
+    try {
+      if (status > 599 && this.#incoming.httpVersion === http2Version)
+        throw new UpstreamFailed(
+          'protocol',
+          `the upstream responded with status ${status}, unknown to HTTP/2`,
+        )
+      const response = this.#runHeadersPhase(status, this.#receiveHead(status, headers))
+      if (status >= 500 && response.status >= 500)
+        this.#recordRefusal(response.status, response.headers, { reason: serviceError })
+      const reason = response.status === status ? upstreamReason : undefined
+      // A plugin has changed the method: the client waits for a body that does not come.
+      if (this.#outgoing?.method === 'HEAD' && this.#incoming.method !== 'HEAD') response.dropBody()
+      if (response.isBodyDropped) {
+        this.#abortExchange()
+        this.#sendWhole(response, noBytes)
+      } else if (!response.isBodyChanged) {
+        this.#sendHead(response, reason)
+      } else if (this.#incoming.method === 'HEAD' || isBodilessStatus(status)) {
+        response.removeContentFields()
+        this.#sendHead(response, reason)
+      } else if (response.isBodyBuffered) {
+        this.#buffer(response, reason)
+      } else {
+        this.#pipe(response, reason)
+      }
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  onUpgrade(protocol: string, upstreamHeaders: Headers): Duplex | undefined {
+    return this.#guard(() => {
+      const headers = this.#receiveHead(101, upstreamHeaders)
+      this.#runHeadersPhase(101, headers)
+      const client = this.#reply.upgrade(protocol, headers)
+      this.#status = 101
+      this.#responseHeaders = headers
+      return client
+    })
+  }
+
+  onData(chunk: Uint8Array): boolean {
+    try {
+      for (const observer of this.#observers) observer.onData(chunk)
+      return (this.#bodyTransform ?? this.#reply).write(chunk)
+    } catch (error) {
+      this.#fail(error)
+      return true
+    }
+  }
+
+  onDrain(): void {
+    this.#guard(() => (this.#bodyTransform ? this.#bodyTransform.onDrain() : this.#exchange?.resume()))
+  }
+
+  onEnd(trailers: readonly string[]): void {
+    try {
+      if (this.#outgoing) this.#deps.upstreamFailures.recovered(this.#outgoing.upstream)
+      for (const observer of this.#observers) observer.onEnd(trailers)
+      if (this.#bodyTransform) this.#bodyTransform.end()
+      else this.#reply.end(passableTrailers(trailers))
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  onRetry(error: UpstreamFailed, upstream: Upstream): void {
+    this.#guard(() => {
+      this.#logUpstreamFailure(error, upstream)
+      this.#countFailedAttempt(error, upstream)
+      this.#retriedAt = this.#deps.clock.monotonic()
+    })
+  }
+
+  onFailure(error: UpstreamFailed): void {
+    this.#guard(() => {
+      this.#bodyTransform?.destroy()
+      this.#bodyTransform = undefined
+      this.#deps.counters.countFailure(error.reason)
+      this.#logUpstreamFailure(error, this.#outgoing?.upstream)
+      if (this.#headAt === undefined) this.#countFailedAttempt(error, this.#outgoing?.upstream)
+      if (this.#status === undefined) this.#respondWithError(error)
+      // Part of the response is sent. Closing the connection is the only way to say that the rest is missing.
+      else this.#reply.abort()
+    })
+  }
+
+  onClose(isComplete: boolean): void {
+    try {
+      if (!isComplete) this.#abortExchange()
+      this.#abortController?.abort()
+      // Otherwise `#onResolved` finishes the request.
+      if (this.#isResolved) this.#finish()
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  /** Catches errors of `act`. Callbacks that every request runs have a `try` of their own, which saves the closure. */
+  #guard<T>(act: () => T): T | undefined {
+    try {
+      return act()
+    } catch (error) {
+      this.#fail(error)
+      return undefined
+    }
+  }
+
+  /** Ends the request with an error page, or by closing the connection if the response has begun. */
+  #fail(error: unknown): void {
+    this.#abortExchange()
+    if (error instanceof UpstreamFailed) this.onFailure(error)
+    else this.#failWithoutPlugins(error)
+  }
+
+  /** Sends an error page past the plugins, since one of them may have failed. */
+  #failWithoutPlugins(error: unknown): void {
+    try {
+      const plugin = error instanceof PluginFailed ? error.plugin : undefined
+      this.#log('error', 'a request failed in the gateway', { error, plugin })
+      if (this.#status === undefined) {
+        const page = this.#wording.errorPage(error, this.#incoming, this.#request)
+        const { body, headers } = this.#wording.encode(page, this.#context)
+        this.#recordRefusal(page.status, headers, { plugin, reason: reasonOf(error) })
+        this.#sendWhole(new MutableResponse(page.status, headers), body)
+      } else {
+        this.#reply.abort()
+      }
+    } catch {
+      this.#reply.abort()
+    }
+  }
+
+  #abortExchange(): void {
+    this.#bodyTransform?.destroy()
+    this.#exchange?.abort()
+  }
+
+  #respondWithError(error: unknown): void {
+    this.#respond(this.#wording.errorPage(error, this.#incoming, this.#request), { reason: reasonOf(error) })
+  }
+
+  /** Sends a response of the gateway or of a plugin. */
+  #respond(gatewayResponse: GatewayResponse, cause: Cause = {}): void {
+    const { body, headers } = this.#wording.encode(gatewayResponse, this.#context)
+    this.#recordRefusal(gatewayResponse.status, headers, cause)
+    const response = this.#runHeadersPhase(gatewayResponse.status, headers)
+    if (response.isBodyChanged && body.length > 0) void this.#sendChanged(response, body)
+    else this.#sendWhole(response, response.isBodyDropped ? noBytes : body)
+  }
+
+  #recordRefusal(status: number, headers: Headers, { plugin, reason }: Cause): void {
+    if (status < 400) return
+    this.#deps.refusals.record({
+      incoming: this.#incoming,
+      id: headers.get('x-kong-request-id'),
+      route: this.#request?.route,
+      consumer: this.#request?.consumer,
+      attempt: this.#exchange?.attempts.at(-1),
+      status,
+      plugin,
+      reason,
+    })
+  }
+
+  #countFailedAttempt(error: UpstreamFailed, upstream: Upstream | undefined): void {
+    if (!upstream?.target) return
+    const { targetCounts, clock } = this.#deps
+    targetCounts.count(upstream.target.id, statusOf(error), clock.monotonic() - this.#attemptedAt)
+  }
+
+  get #attemptedAt(): number {
+    return this.#retriedAt ?? (this.#sentAt as number)
+  }
+
+  #buffer(response: MutableResponse, reason: string | undefined): void {
+    const buffered = new BufferedResponse(this.#deps.heldBytesMax, (body) => {
+      void this.#sendChanged(response, body, reason)
+    })
+    buffered.requireRoom(Number(response.headers.get('content-length') ?? 0))
+    this.#bodyTransform = buffered
+  }
+
+  #pipe(response: MutableResponse, reason: string | undefined): void {
+    const startPipe = response.preparePipe()
+    const sendHeadOnce = () => {
+      if (this.#status === undefined) this.#sendHead(response, reason)
+    }
+    if (!response.isHeadHeld) sendHeadOnce()
+    this.#bodyTransform = startPipe({
+      write: (chunk) =>
+        this.#guard(() => {
+          sendHeadOnce()
+          return this.#reply.write(chunk)
+        }) ?? true,
+      end: (isWhole) =>
+        this.#guard(() => {
+          if (!isWhole) this.#abortExchange()
+          sendHeadOnce()
+          this.#reply.end()
+        }),
+      onError: (error) => this.#fail(error),
+      resume: () => this.#guard(() => this.#exchange?.resume()),
+    })
+  }
+
+  /** Never rejects. */
+  async #sendChanged(response: MutableResponse, body: Buffer, reason?: string): Promise<void> {
+    try {
+      const changed = await response.change(body, this.#deps.heldBytesMax)
+      this.#bodyTransform = undefined
+      this.#sendWhole(response, changed, reason)
+    } catch (error) {
+      // A page of the gateway can't be replaced by another: the same plugin would fail again.
+      if (this.#bodyTransform) this.#fail(error)
+      else this.#failWithoutPlugins(error)
+    }
+  }
+
+  #sendWhole(response: MutableResponse, body: Uint8Array, reason?: string): void {
+    // A response to HEAD may have the length that GET would get.
+    const hasLength = this.#incoming.method === 'HEAD' && response.headers.has('content-length')
+    if (!isBodilessStatus(response.status) && !hasLength)
+      response.headers.set('Content-Length', String(body.length))
+    this.#sendHead(response, reason)
+    if (body.length > 0) this.#reply.write(body)
+    this.#reply.end()
+  }
+
+  /** @throws {RangeError} if a plugin has set a status that HTTP does not have */
+  #sendHead({ status, headers }: MutableResponse, reason: string | undefined): void {
+    this.#reply.writeHead(status, reason, headers)
+    this.#status = status
+    this.#responseHeaders = headers
+  }
+
+  /** Measures the upstream's latency, and returns the headers that the client gets. */
+  #receiveHead(status: number, upstreamHeaders: Headers): Headers {
+    const sentAt = this.#sentAt as number
+    this.#headAt = this.#deps.clock.monotonic()
+    this.#upstreamStatus = status
+    this.#deps.counters.observeLatency('upstream', this.#headAt - sentAt)
+    const target = this.#outgoing?.upstream.target
+    if (target) this.#deps.targetCounts.count(target.id, status, this.#headAt - this.#attemptedAt)
+    const headers = upstreamResponseHeaders(status, upstreamHeaders)
+    this.#observers = this.#request?.responseObservers ?? []
+    for (const observer of this.#observers) observer.onHead(status, headers)
+    this.#wording.addResponseHeaders(headers, this.#context, status)
+    const cookie = this.#exchange?.cookie
+    if (cookie !== undefined) headers.append('Set-Cookie', cookie)
+    return headers
+  }
+
+  /** @throws {PluginFailed} */
+  #runHeadersPhase(status: number, headers: Headers): MutableResponse {
+    const response = new MutableResponse(status, headers)
+    if (!this.#request) return response
+    for (const { plugin, phases, config } of this.#steps) {
+      let result: unknown
+      try {
+        result = phases.headers?.(response, config, this.#request)
+      } catch (error) {
+        throw new PluginFailed(plugin.name, 'headers', error)
+      }
+      this.#logRejection(result, 'a plugin failed after the head had gone', plugin.name)
+    }
+    return response
+  }
+
+  #finish(): void {
+    if (this.#isFinished) return
+    this.#isFinished = true
+    for (const observer of this.#observers) observer.onClose?.()
+    const { clock, counters, onFinish } = this.#deps
+    const endedAt = clock.monotonic()
+    counters.add('open', -1)
+    counters.countResponse(this.#status ?? clientClosedRequest)
+    counters.observeLatency('request', endedAt - this.#startedAt)
+    this.#countForSubjects(endedAt)
+    try {
+      this.#runLogPhase(endedAt)
+    } finally {
+      onFinish()
+    }
+  }
+
+  #countForSubjects(endedAt: number): void {
+    const match = this.#match
+    if (!match || !this.#request || match.answer) return
+    const { subjects, routeCounts } = this.#deps
+    this.#countFor(subjects[match.wording.subject].of(match.subject.id as string))
+    const { route, service } = this.#request
+    if (route)
+      routeCounts.count(route.id as string, this.#status ?? clientClosedRequest, endedAt - this.#startedAt)
+    if (service) this.#countFor(subjects.service.of(service.id as string))
+  }
+
+  #countFor(counts: SubjectCounts): void {
+    counts.countResponse(this.#status ?? clientClosedRequest)
+    if (this.#sentAt === undefined) return
+    counts.observeLatency('proxy', this.#sentAt - this.#startedAt)
+    if (this.#headAt !== undefined) counts.observeLatency('upstream', this.#headAt - this.#sentAt)
+  }
+
+  #runLogPhase(endedAt: number): void {
+    const request = this.#request
+    const steps = this.#steps.filter(hasLogPhase)
+    if (!request || steps.every(({ plugin }) => plugin.addsToRecord)) return
+    const record = this.#wording.logRecord({
+      request,
+      bodyBytes: request.bodyBytes(this.#exchange?.bodyBytes ?? 0),
+      exchange: this.#exchange,
+      status: this.#status ?? clientClosedRequest,
+      responseHeaders: this.#responseHeaders ?? new Headers(),
+      bytesSent: this.#reply.bytesSent,
+      upstreamStatus: this.#upstreamStatus,
+      startedAt: this.#startedAt,
+      sentAt: this.#sentAt,
+      headAt: this.#headAt,
+      endedAt,
+    })
+    for (const { plugin, phases, config } of steps) {
+      const sentence = 'a plugin failed to log'
+      try {
+        this.#logRejection(phases.log?.(record, config), sentence, plugin.name)
+      } catch (error) {
+        this.#log('warn', sentence, { error, plugin: plugin.name })
+      }
+    }
+  }
+
+  /** Logs what a plugin's promise rejects with. Unhandled, the rejection would end the thread. */
+  #logRejection(result: unknown, sentence: string, plugin: string): void {
+    if (!(result instanceof Promise)) return
+    result.catch((error) => this.#guard(() => this.#log('warn', sentence, { error, plugin })))
+  }
+
+  #logUpstreamFailure(error: UpstreamFailed, upstream: Upstream | undefined): void {
+    if (upstream) this.#deps.upstreamFailures.failed(upstream, error, this.#match)
+  }
+
+  #log(level: 'warn' | 'error', sentence: string, fields: LogFields = {}): void {
+    const { logThrottle, logger } = this.#deps
+    const subject = this.#match?.subject.id
+    logThrottle.log(`${sentence} ${subject} ${fields.plugin}`, (keptBack) =>
+      logger[level](sentence, { ...fields, [this.#wording.subject]: subject, keptBack }),
+    )
+  }
+
+  get #context(): ResponseContext {
+    const sentAt = this.#sentAt
+    const doneAt = this.#headAt ?? this.#deps.clock.monotonic()
+    return {
+      incoming: this.#incoming,
+      request: this.#request,
+      upstream: this.#upstream,
+      proxyMs: (sentAt ?? doneAt) - this.#startedAt,
+      upstreamMs: doneAt - (sentAt ?? doneAt),
+    }
+  }
+
+  get #wording(): Wording {
+    return (this.#match ?? this.#deps.routing).wording
+  }
+}
+
+function hasLogPhase({ phases }: PluginStep): boolean {
+  return phases.log !== undefined
+}
+
+/** @throws {TypeError} if a plugin has set a host that cannot stand in a header */
+function outboundRequest(match: Match, request: ProxyRequest, upstream: Upstream): OutboundRequest {
+  const { incoming, clientAddress, method, path, query, host } = request
+  return {
+    upstream,
+    method,
+    target: upstreamTarget(upstream, path, query),
+    headers: match.wording.upstreamHeaders(request),
+    body: request.takeBody(),
+    needsLength: match.buffersRequest === true,
+    trailers: () => passableTrailers(request.trailers()),
+    upgrade: incoming.upgrade,
+    connection: incoming.connection,
+    clientAddress,
+    preservesHost: match.preservesHost,
+    origin: request,
+    tlsHost: upstream.encrypted && match.preservesHost ? host : undefined,
+  }
+}

@@ -1,0 +1,115 @@
+// What the log records of all models say about a request.
+import type { JsonObject } from '../../base/json.ts'
+import { parseQuery } from '../../base/query.ts'
+import type { Headers } from '../http/headers.ts'
+import type { Exchange } from '../outbound/outbound.ts'
+import type { ProxyRequest } from './proxy-request.ts'
+
+/** The state of a request after its last byte. Times are in ms on one monotonic clock. */
+export interface CompletedRequest {
+  readonly request: ProxyRequest
+  /** Bytes read of the request's body. */
+  readonly bodyBytes: number
+  /** Undefined if the request did not go upstream. */
+  readonly exchange: Exchange | undefined
+  /** 499 if the client disconnected before the response. */
+  readonly status: number
+  readonly responseHeaders: Headers
+  readonly bytesSent: number
+  /** Undefined if the upstream did not respond. */
+  readonly upstreamStatus: number | undefined
+  readonly startedAt: number
+  /** Undefined if the request did not go upstream. */
+  readonly sentAt: number | undefined
+  /** Undefined if the upstream did not respond. */
+  readonly headAt: number | undefined
+  readonly endedAt: number
+}
+
+/**
+ * Returns what the records of all models have. Headers and query are those that plugins left, so credentials hidden from the
+ * upstream are not logged.
+ */
+export function recordParts(completed: CompletedRequest) {
+  const { request, responseHeaders, status, bytesSent } = completed
+  const { incoming, query } = request
+  const uri = uriOf(incoming.target, query)
+  const host = request.headers.get('host') ?? ''
+  return {
+    request: {
+      uri,
+      url: `${request.scheme}://${hostAndPort(host, portOf(request))}${uri}`,
+      querystring: parseQuery(query),
+      method: incoming.method,
+      headers: readable(request.headers),
+      size: headBytes(completed) + completed.bodyBytes,
+    },
+    response: { status, headers: readable(responseHeaders), size: bytesSent },
+    latencies: latencies(completed),
+  }
+}
+
+export const defaultPorts = { http: '80', https: '443' } as const
+
+/** Returns lower-case names with repeated fields joined. */
+function readable(headers: Headers): JsonObject {
+  const object: Record<string, string> = {}
+  for (const { header, value } of headers.fields) {
+    const name = header.lower
+    const before = Object.hasOwn(object, name) ? `${object[name]}, ` : ''
+    const text = before + readableText(value)
+    if (name === '__proto__') Object.defineProperty(object, name, memberOf(text))
+    else object[name] = text
+  }
+  return object
+}
+
+/** An assignment to `__proto__` would set the prototype. */
+function memberOf(value: string): PropertyDescriptor {
+  return { value, enumerable: true, writable: true, configurable: true }
+}
+
+/** Decodes a value. Headers are bytes, one character each, and usually UTF-8 if they are not ASCII. */
+function readableText(bytes: string): string {
+  if (!/[\x80-\xff]/.test(bytes)) return bytes
+  const text = Buffer.from(bytes, 'latin1').toString('utf8')
+  // Other encodings stay as they are, byte for byte.
+  return text.includes('\uFFFD') ? bytes : text
+}
+
+/** Returns the received path with the query that plugins left. */
+function uriOf(target: string, query: string | undefined): string {
+  const mark = target.indexOf('?')
+  const whole = mark < 0 ? target : target.slice(0, mark)
+  const path = whole.startsWith('/') ? whole : whole.replace(/^https?:\/\/[^/]*/i, '') || '/'
+  return query === undefined ? path : `${path}?${query}`
+}
+
+/** Returns the port for a host without one. A proxy that terminates TLS listens on another port than the gateway. */
+function portOf({ incoming, headers, scheme }: ProxyRequest): string | number {
+  const isOurs = (scheme === 'https') === incoming.encrypted
+  return headers.get('x-forwarded-port') ?? (isOurs ? incoming.localPort : defaultPorts[scheme])
+}
+
+function hostAndPort(host: string, port: string | number): string {
+  return /:\d+$/.test(host) ? host : `${host}:${port}`
+}
+
+/** Request line and headers, each line with its CRLF, and the empty line. */
+function headBytes({ request: { incoming } }: CompletedRequest): number {
+  const { method, target, headers } = incoming
+  let bytes = method.length + target.length + ' HTTP/1.1\r\n'.length + 1 + '\r\n'.length
+  for (const { line } of headers.fields) bytes += line.length
+  return bytes
+}
+
+/** Whole milliseconds, rounded down, so that the parts never exceed the sum. */
+function latencies({ startedAt, sentAt, headAt, endedAt }: CompletedRequest): JsonObject {
+  const answeredAt = headAt ?? endedAt
+  const waited = sentAt === undefined ? 0 : answeredAt - sentAt
+  return {
+    kong: Math.floor(endedAt - startedAt - waited),
+    proxy: sentAt === undefined ? -1 : Math.floor(waited),
+    request: Math.floor(endedAt - startedAt),
+  }
+}

@@ -1,0 +1,132 @@
+// The interfaces between the proxy and a model (Kong 3, Kong 0.8): routing, matches, headers and error pages. The matching itself: routing/route-routing.ts for routes, kong08/routing/router.ts for APIs.
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { View } from '../../catalog/catalog.ts'
+import type { KeyPair, Refusal } from '../../plugin-api/plugin.ts'
+import type { PeerTrust } from '../http/client-address.ts'
+import type { RefusalPage } from '../http/errors.ts'
+import type { Headers } from '../http/headers.ts'
+import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
+import type { Upstream } from '../http/upstream.ts'
+import type { Target } from '../http/url.ts'
+import type { CompletedRequest } from './log-record.ts'
+import type { Chain } from './plugin-chains.ts'
+import type { ProxyRequest } from './proxy-request.ts'
+
+/** Finds the upstreams of requests. */
+export interface Routing {
+  /** Rises with every change that could change a match. */
+  readonly revision: number
+  readonly wording: Wording
+  /** @throws {PathAmbiguous} if an upstream could read the path as one that has another match */
+  match(request: RoutedRequest): Match | null
+  /** Returns what decides about the certificate for a TLS client, whose path is not known yet. */
+  matchServerName(serverName: string): CertificateMatch | undefined
+}
+
+/** The routing of an older model, whose matches routes have to beat. */
+export interface Rival extends Routing {
+  /** Nothing can match. */
+  readonly isEmpty: boolean
+  /** @param isReading  the path is one of the ways to read the request's own, and is taken as it is */
+  match(request: RoutedRequest, isReading?: boolean): RivalMatch | null
+}
+
+export interface RivalMatch extends Match {
+  readonly exactness: Exactness
+}
+
+export interface RoutedRequest {
+  readonly incoming: IncomingRequest
+  readonly target: Target
+  /** As received, with the host of a target in absolute form. */
+  readonly headers: Headers
+}
+
+export interface Match {
+  /** What plugins, logs and metrics are about. The same object as long as the row is unchanged. */
+  readonly subject: Row
+  /** In place of the plugins' `access` phases and the upstream. */
+  readonly answer?: GatewayResponse | undefined
+  /** The upstream gets the host that the client named, and TLS asks for it. */
+  readonly preservesHost: boolean
+  /** The upstream gets a length with each body that can be buffered (`request_buffering` of a route). */
+  readonly buffersRequest?: boolean
+  readonly wording: Wording
+  /**
+   * Returns the request that the first plugin sees.
+   * @param clientAddress  behind trusted proxies
+   */
+  open(request: RoutedRequest, clientAddress: string, options: OpenOptions): ProxyRequest
+  /**
+   * Returns undefined if the configured one can't be used.
+   * @param request  as plugins have left it
+   */
+  upstreamOf(request: ProxyRequest): Upstream | undefined
+  /** Returns the plugins that apply as long as no consumer is known. Rejects as a lookup does. */
+  plugins(view: View): Chain | Promise<Chain>
+  /** Returns the plugins that apply to a consumer: `general`, the result of `plugins`, unless it has configurations of its own. */
+  consumerPlugins(view: View, consumer: Row, general: Chain): Chain | Promise<Chain>
+  /** True if `other` sends the request to the same upstream, through the same plugins. */
+  isSame(other: Match | null): boolean
+}
+
+export interface OpenOptions {
+  readonly peerTrust?: PeerTrust
+  /** Bounds a request body that is buffered for a plugin. Default 8 MiB. */
+  readonly heldBytesMax?: number | undefined
+}
+
+export interface CertificateMatch {
+  /** 2: exact name, 1: wildcard, 0: any name. */
+  readonly exactness: number
+  /** Returns undefined for the listener's own certificate. */
+  pair(view: View): KeyPair | undefined | Promise<KeyPair | undefined>
+}
+
+/** How a model speaks to upstreams, clients and loggers. There is one object for each model. */
+export interface Wording {
+  /** The field of log lines that has the id of the match's subject. */
+  readonly subject: 'api' | 'route'
+  /**
+   * Returns the headers for the upstream: `Host` first, and last the fields about the client, which clients can't change.
+   * @throws {TypeError} for an invalid host
+   */
+  upstreamHeaders(request: ProxyRequest): Headers
+  /** Adds the gateway's own fields to the upstream's headers. */
+  addResponseHeaders(headers: Headers, context: ResponseContext, status: number): void
+  /** Returns headers and body of a response that the gateway or a plugin gives. */
+  encode(
+    response: GatewayResponse,
+    context: ResponseContext,
+  ): { readonly body: Buffer; readonly headers: Headers }
+  /** The response to an invalid request, of which nothing may be known. */
+  readonly refusalPage: RefusalPage
+  /** The response to a request target that names no path, such as `*`. */
+  targetRefused(incoming: IncomingRequest): GatewayResponse
+  notFound(request: RoutedRequest): GatewayResponse
+  refusal(refusal: Refusal, request: ProxyRequest): GatewayResponse
+  /** The response if the match has no upstream that can be used. */
+  withoutUpstream(request: ProxyRequest): GatewayResponse
+  /** Returns the page for an error of the upstream, or of the gateway itself. */
+  errorPage(error: unknown, incoming: IncomingRequest, request: ProxyRequest | null): GatewayResponse
+  logRecord(request: CompletedRequest): JsonObject
+}
+
+export interface ResponseContext {
+  readonly incoming: IncomingRequest
+  /** Null if the request was refused before its match was known. */
+  readonly request: ProxyRequest | null
+  /** Undefined if the request did not go upstream. */
+  readonly upstream: Upstream | undefined
+  /** From the start of the request until it went upstream, else until now. */
+  readonly proxyMs: number
+  /** From then until the upstream responded, else until now. */
+  readonly upstreamMs: number
+}
+
+export interface Exactness {
+  /** Of the value that matched. 2: exact name, 1: wildcard, 0: any host. */
+  readonly host: 0 | 1 | 2
+  /** In characters of the normalized path; 0 for `/`, for any path, and for a regular expression. */
+  readonly pathLength: number
+}

@@ -1,0 +1,106 @@
+// The response that plugins see and change.
+import type { BodyChange, BodyPipe, PluginResponse } from '../../plugin-api/plugin.ts'
+import { decodeWhole, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
+import { readContentFields, removeContentFields } from '../http/content-fields.ts'
+import type { Headers } from '../http/headers.ts'
+import { concatChunks, PipedResponse, type PipeSink, pipeThrough, singleChunk } from './piped-body.ts'
+
+/** A change of the body as a whole, or chunk by chunk. */
+type BodyTransform = { readonly change: BodyChange } | { readonly pipe: BodyPipe }
+
+export class MutableResponse implements PluginResponse {
+  status: number
+  readonly headers: Headers
+  #isBodyDropped = false
+  #isHeadHeld = false
+  #transforms: BodyTransform[] | undefined = undefined
+  #originalFields: readonly (string | undefined)[] | undefined
+
+  constructor(status: number, headers: Headers) {
+    this.status = status
+    this.headers = headers
+  }
+
+  dropBody(): void {
+    this.#isBodyDropped = true
+    removeContentFields(this.headers)
+    for (const name of ['content-type', 'content-encoding', 'content-length']) this.headers.remove(name)
+  }
+
+  changeBody(change: BodyChange): void {
+    this.#addTransform({ change })
+  }
+
+  pipeBody(pipe: BodyPipe, { holdsHead = false } = {}): void {
+    this.#isHeadHeld ||= holdsHead
+    this.#addTransform({ pipe })
+  }
+
+  #addTransform(transform: BodyTransform): void {
+    this.#originalFields ??= readContentFields(this.headers)
+    this.#transforms ??= []
+    this.#transforms.push(transform)
+  }
+
+  get isBodyDropped(): boolean {
+    return this.#isBodyDropped
+  }
+
+  /** True if the head waits for the first chunk of a piped body. */
+  get isHeadHeld(): boolean {
+    return this.#isHeadHeld
+  }
+
+  get isBodyChanged(): boolean {
+    return this.#transforms !== undefined && !this.#isBodyDropped
+  }
+
+  /** True if a plugin changes the body as a whole. */
+  get isBodyBuffered(): boolean {
+    return this.#transforms?.some((transform) => 'change' in transform) === true
+  }
+
+  /**
+   * Applies all changes, and updates the headers that describe the body.
+   * @throws {UpstreamFailed} if the body can't be decoded, and the errors of plugins
+   */
+  async change(body: Buffer, bytesMax: number): Promise<Uint8Array> {
+    const plain = await decodeWhole(body, this.headers.get('content-encoding'), bytesMax)
+    let changed: Uint8Array = plain
+    for (const transform of this.#transforms ?? []) {
+      const before = asBuffer(changed)
+      if ('change' in transform) changed = await transform.change(before)
+      else changed = await concatChunks(pipeThrough(singleChunk(before), [transform.pipe]))
+    }
+    if (changed === plain) return body
+    removeContentFields(this.headers, this.#originalFields)
+    this.headers.remove('content-encoding')
+    return changed
+  }
+
+  /** Removes headers that the change will invalidate, for a body of unknown length. */
+  removeContentFields(): void {
+    removeContentFields(this.headers, this.#originalFields)
+    this.headers.remove('content-length')
+  }
+
+  /**
+   * Updates the headers for a body that is changed chunk by chunk.
+   * @returns  a function that starts the change
+   * @throws {UpstreamFailed} for an unknown encoding
+   */
+  preparePipe(): (sink: PipeSink) => PipedResponse {
+    const coding = this.headers.get('content-encoding')
+    requireKnownCoding(coding)
+    this.removeContentFields()
+    if (isEncoded(coding)) this.headers.remove('content-encoding')
+    const pipes = (this.#transforms ?? []).flatMap((transform) =>
+      'pipe' in transform ? [transform.pipe] : [],
+    )
+    return (sink) => new PipedResponse(pipes, coding, sink)
+  }
+}
+
+function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}

@@ -1,0 +1,186 @@
+// Records which plugin a worker runs, and for which request, in memory that another thread reads when the worker hangs.
+// A record costs three numbers and, once per request, some text: a fraction of a microsecond.
+import type { Row } from '../../base/json.ts'
+import type { Phases, PluginRequest } from '../../plugin-api/plugin.ts'
+
+const phases = ['open', 'certificate', 'access', 'headers', 'log', 'stop'] as const
+export type Phase = (typeof phases)[number]
+
+export interface PluginActivity {
+  readonly plugin: string
+  readonly phase: Phase
+  /** Id of the API; undefined for a phase without one. */
+  readonly api: string | undefined
+  /** Method and path without the query, which can contain secrets. For a certificate, `TLS` and the server name. */
+  readonly request: string | undefined
+  /** False once the plugin has returned. It was then the last one that ran, and can continue asynchronously. */
+  readonly isRunning: boolean
+}
+
+type AllPhases = { readonly [Name in keyof Required<Phases>]: Phases[Name] }
+
+/** What a phase is about. Equal `of` mean the same request. */
+interface Subject {
+  readonly of: object
+  readonly api?: Row | null | undefined
+  readonly method?: string
+  readonly target?: string
+}
+
+/** Indexes of the numbers; those of texts are their lengths. */
+const numbers = { inside: 0, phase: 1, plugin: 2, api: 3, request: 4 } as const
+const textsAt = Object.keys(numbers).length * Int32Array.BYTES_PER_ELEMENT
+/** Longer texts are cut. */
+const textMax = 256
+const texts = { plugin: textsAt, api: textsAt + textMax, request: textsAt + 2 * textMax } as const
+
+export const pluginActivityBytes = textsAt + 3 * textMax
+
+export class PluginActivityTracker {
+  readonly #numbers: Int32Array
+  readonly #bytes: Buffer
+  /** The texts written last, and their subject. */
+  #plugin = ''
+  #api = ''
+  #of: object | undefined
+
+  /**
+   * @param buffer  written by one thread. A reader can see a record that is written at that moment, partly old and
+   * partly new.
+   */
+  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(pluginActivityBytes)) {
+    this.#numbers = new Int32Array(buffer, 0, Object.keys(numbers).length)
+    this.#bytes = Buffer.from(buffer)
+  }
+
+  /** Calls `open` and returns its phases, each recorded while it runs. */
+  track(plugin: string, open: () => Phases): Phases {
+    const given = this.#run(plugin, 'open', { of: open }, open)
+    const { access, headers, log, certificate, stop } = given
+    // All plugins get an object with the same members, which V8 reads faster than several shapes.
+    return {
+      // These run for every request, so they create no objects or closures.
+      access:
+        access &&
+        ((request, config, tools) => {
+          this.#enterRequest(plugin, 'access', request)
+          try {
+            return access.call(given, request, config, tools)
+          } finally {
+            this.#leave()
+          }
+        }),
+      headers:
+        headers &&
+        ((response, config, request) => {
+          this.#enterRequest(plugin, 'headers', request)
+          try {
+            return headers.call(given, response, config, request)
+          } finally {
+            this.#leave()
+          }
+        }),
+      log:
+        log &&
+        ((record, config) => {
+          this.#enter(plugin, 'log', ofRecord(record))
+          try {
+            return log.call(given, record, config)
+          } finally {
+            this.#leave()
+          }
+        }),
+      certificate:
+        certificate &&
+        ((name, config, tools) =>
+          this.#run(plugin, 'certificate', { of: tools, method: 'TLS', target: name }, () =>
+            certificate.call(given, name, config, tools),
+          )),
+      stop: stop && (() => this.#run(plugin, 'stop', { of: stop }, () => stop.call(given))),
+    } satisfies AllPhases as Phases
+  }
+
+  /** Returns undefined if no plugin has run yet. */
+  read(): PluginActivity | undefined {
+    const plugin = this.#read('plugin')
+    if (plugin === undefined) return undefined
+    return {
+      plugin,
+      phase: phases[this.#numbers[numbers.phase] as number] as Phase,
+      api: this.#read('api'),
+      request: this.#read('request'),
+      isRunning: this.#numbers[numbers.inside] === 1,
+    }
+  }
+
+  #run<T>(plugin: string, phase: Phase, subject: Subject, run: () => T): T {
+    this.#enter(plugin, phase, subject)
+    try {
+      return run()
+    } finally {
+      this.#leave()
+    }
+  }
+
+  /** Plugins can have changed the request in any way. */
+  #enterRequest(plugin: string, phase: Phase, request: PluginRequest): void {
+    if (request === this.#of && plugin === this.#plugin) this.#recordPhase(phase)
+    else this.#enter(plugin, phase, ofRequest(request))
+  }
+
+  #leave(): void {
+    this.#numbers[numbers.inside] = 0
+  }
+
+  #enter(plugin: string, phase: Phase, { of, api, method, target }: Subject): void {
+    if (plugin !== this.#plugin) this.#numbers[numbers.plugin] = this.#write(texts.plugin, 0, plugin)
+    if (of !== this.#of) {
+      const id = String(api?.id ?? '')
+      if (id !== this.#api) this.#numbers[numbers.api] = this.#write(texts.api, 0, id)
+      this.#api = id
+      this.#numbers[numbers.request] = method === undefined ? 0 : this.#writeRequest(method, target)
+    }
+    this.#plugin = plugin
+    this.#of = of
+    this.#recordPhase(phase)
+  }
+
+  #recordPhase(phase: Phase): void {
+    this.#numbers[numbers.phase] = phases.indexOf(phase)
+    this.#numbers[numbers.inside] = 1
+  }
+
+  #writeRequest(method: string, target: string | undefined): number {
+    const length = this.#write(texts.request, 0, method)
+    return this.#write(texts.request, this.#write(texts.request, length, ' '), pathOf(target))
+  }
+
+  /** Appends to the text at `at`, and returns its new length. For short values, a loop is quicker than `Buffer.write`. */
+  #write(at: number, length: number, value: string): number {
+    const bytes = this.#bytes
+    const added = Math.min(value.length, textMax - length)
+    for (let i = 0; i < added; i++) bytes[at + length + i] = value.charCodeAt(i)
+    return length + added
+  }
+
+  #read(text: keyof typeof texts): string | undefined {
+    const at = texts[text]
+    const value = this.#bytes.toString('latin1', at, at + (this.#numbers[numbers[text]] as number))
+    return value === '' ? undefined : value
+  }
+}
+
+function ofRequest(request: PluginRequest): Subject {
+  const { api, incoming } = request
+  return { of: request, api, method: incoming?.method, target: incoming?.target }
+}
+
+function ofRecord(record: Parameters<NonNullable<Phases['log']>>[0]): Subject {
+  const { method, uri } = record.request as { method: string; uri: string }
+  return { of: record, api: record.api as Row, method, target: uri }
+}
+
+function pathOf(target = ''): string {
+  const end = target.indexOf('?')
+  return end < 0 ? target : target.slice(0, end)
+}

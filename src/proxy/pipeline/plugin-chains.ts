@@ -1,0 +1,132 @@
+// The open plugins of one worker, and the order in which they run (docs/plugins.md). Each phase gets the `config` of
+// the row that applies: routing/plugin-scopes.ts selects it for a route, kong08/routing/api-plugins.ts for an API.
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { Phases, Plugin, PluginHost, VaultValues } from '../../plugin-api/plugin.ts'
+import { PluginFailed, RowUnusable } from '../http/errors.ts'
+import { PluginActivityTracker } from './plugin-activity-tracker.ts'
+import { completeConfig, fillConfig, findConfigFault, notInstalled } from './stored-config.ts'
+
+/** An open plugin. Plugins with a lower `order` run earlier. */
+interface OpenedPlugin {
+  readonly plugin: Plugin
+  readonly phases: Phases
+  readonly order: number
+  /** Complete configurations, by the stored ones: plugins keep state by them. */
+  readonly configs: WeakMap<JsonObject, JsonObject>
+}
+
+/** A plugin with the configuration that applies to the request. */
+export interface PluginStep extends OpenedPlugin {
+  /** Of the configuration. */
+  readonly row: Row
+  readonly config: JsonObject
+  /** Undefined for APIs. */
+  readonly vaults: VaultValues | undefined
+}
+
+/** The steps of a list of rows, in order. */
+export interface Chain {
+  readonly steps: readonly PluginStep[]
+  /** Refuses the requests: a row applies to them that this node can't run. */
+  readonly unusable: RowUnusable | undefined
+}
+
+export class PluginChains {
+  readonly #installed: ReadonlyMap<string, OpenedPlugin>
+  readonly #shared: PluginChains | undefined
+  readonly #chains = new WeakMap<readonly Row[], Chain>()
+
+  /**
+   * Opens every plugin. Equal priorities keep the order of `plugins`.
+   * @param shared  plugins that these chains have are not opened again, nor closed here
+   * @throws {PluginFailed} if a plugin fails to open; those opened before it are closed
+   */
+  constructor(
+    plugins: readonly Plugin[],
+    host: PluginHost,
+    pluginActivity = new PluginActivityTracker(),
+    shared?: PluginChains,
+  ) {
+    this.#shared = shared
+    const sorted = [...plugins].sort((a, b) => b.priority - a.priority)
+    const installed = new Map<string, OpenedPlugin>()
+    this.#installed = installed
+    for (const [order, plugin] of sorted.entries()) {
+      const logger = host.logger.scope(`plugins/${plugin.name}`)
+      try {
+        const phases =
+          shared?.phasesOf(plugin) ??
+          pluginActivity.track(plugin.name, () => plugin.open({ ...host, logger }))
+        installed.set(plugin.name, { plugin, order, phases, configs: new WeakMap() })
+      } catch (error) {
+        void this.stop().catch(() => undefined)
+        throw new PluginFailed(plugin.name, 'open', error)
+      }
+    }
+  }
+
+  /**
+   * Returns the chain of a list, cached by it.
+   * @param select  returns the rows that apply, one for each plugin. Default: all of them
+   */
+  chainOf(rows: readonly Row[], select?: (rows: readonly Row[]) => Iterable<Row>): Chain {
+    let chain = this.#chains.get(rows)
+    if (!chain) {
+      chain = this.makeChain(select ? select(rows) : rows)
+      this.#chains.set(rows, chain)
+    }
+    return chain
+  }
+
+  /** Closes all plugins, even if one fails to close. */
+  async stop(): Promise<void> {
+    const own = [...this.#installed.values()].filter(({ plugin }) => !this.#shared?.phasesOf(plugin))
+    const stopped = await Promise.allSettled(own.map(async ({ phases }) => phases.stop?.()))
+    const failures = stopped.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
+    if (failures.length > 0) throw new AggregateError(failures, 'plugins failed to stop')
+  }
+
+  phasesOf(plugin: Plugin): Phases | undefined {
+    const installed = this.#installed.get(plugin.name)
+    return installed?.plugin === plugin ? installed.phases : undefined
+  }
+
+  /**
+   * @param rows    one for each plugin
+   * @param vaults  to which their configurations can refer
+   */
+  makeChain(rows: Iterable<Row>, vaults?: VaultValues): Chain {
+    const steps: PluginStep[] = []
+    let unusable: RowUnusable | undefined
+    for (const row of rows) {
+      const step = this.#makeStep(row, vaults)
+      if (step instanceof RowUnusable) unusable ??= step
+      else steps.push(step)
+    }
+    if (steps.length === 0 && unusable === undefined) return emptyChain
+    return { steps: steps.sort((a, b) => a.order - b.order), unusable }
+  }
+
+  #makeStep(row: Row, vaults: VaultValues | undefined): PluginStep | RowUnusable {
+    const installed = this.#installed.get(row.name as string)
+    if (!installed) return new RowUnusable('plugin', row, notInstalled)
+    const { plugin, phases } = installed
+    const complete = cachedConfig(installed, row.config as JsonObject)
+    const config = fillConfig(plugin, complete, row, vaults)
+    const fault = findConfigFault(plugin, complete, config, phases.access !== undefined)
+    return fault?.closes
+      ? new RowUnusable('plugin', row, fault.reason)
+      : { ...installed, row, config, vaults }
+  }
+}
+
+function cachedConfig({ plugin, configs }: OpenedPlugin, stored: JsonObject): JsonObject {
+  let config = configs.get(stored)
+  if (!config) {
+    config = completeConfig(plugin, stored)
+    configs.set(stored, config)
+  }
+  return config
+}
+
+export const emptyChain: Chain = { steps: [], unusable: undefined }

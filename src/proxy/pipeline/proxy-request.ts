@@ -1,0 +1,187 @@
+// The request that plugins see and change before it goes upstream.
+import type { Scheme } from '../../base/forwarded-proto.ts'
+import type { Row } from '../../base/json.ts'
+import type { BodyLimit, BodyPipe, PluginRequest, ResponseObserver } from '../../plugin-api/plugin.ts'
+import { BufferedBody, heldBytesMaxDefault, streamOf } from '../http/buffered-body.ts'
+import { removeContentFields } from '../http/content-fields.ts'
+import { BodyRefused, bodyTooLarge } from '../http/errors.ts'
+import type { Headers } from '../http/headers.ts'
+import type { IncomingRequest, RequestStream } from '../http/request.ts'
+import type { Target } from '../http/url.ts'
+import { concatChunks, pipedRequest, pipeThrough, singleChunk } from './piped-body.ts'
+
+export type ProxyRequestOptions = Pick<
+  ProxyRequest,
+  'incoming' | 'clientAddress' | 'scheme' | 'port' | 'api' | 'headers' | 'host' | 'path' | 'query'
+> &
+  Partial<Pick<ProxyRequest, 'id' | 'route' | 'service' | 'target' | 'prefix' | 'captures'>> & {
+    readonly heldBytesMax?: number | undefined
+  }
+
+const noObservers: readonly ResponseObserver[] = []
+
+/** Each attempt to resolve a request has a new instance, so plugins may change it freely. */
+export class ProxyRequest implements PluginRequest {
+  readonly incoming: IncomingRequest
+  /** Address of the client behind trusted proxies. */
+  readonly clientAddress: string
+  /** Scheme of the client's connection to the gateway, or to the trusted proxy before it. */
+  readonly scheme: Scheme
+  /** Port of the client's URL; undefined if the upstream doesn't get the client's host either. */
+  readonly port: string | undefined
+  readonly api: Row
+  readonly route: Row | null
+  readonly service: Row | null
+  /** Of requests to services: 32 hex digits. */
+  readonly id: string | undefined
+  /** As received. Undefined for a match with an API. */
+  readonly target: Target | undefined
+  /** The beginning of the path that the route has cut off. */
+  readonly prefix: string | undefined
+  /** Groups of the route's regular expression, by number and by name. */
+  readonly captures: Readonly<Record<string, string>> | undefined
+  /** Headers for the upstream. `host` replaces their `Host`. */
+  readonly headers: Headers
+  method: string
+  host: string
+  /** Path for the upstream, without query; starts with `/`. */
+  path: string
+  /** Query for the upstream, without `?`; undefined if there is none. */
+  query: string | undefined
+  /** Undefined: the body may have any length. */
+  bodyLimit: BodyLimit | undefined = undefined
+  /** Set by an authentication plugin. */
+  consumer: Row | null = null
+  credential: Row | null = null
+  callerToken: string | undefined = undefined
+  authenticatedGroups: readonly string[] | null = null
+  responseObservers: readonly ResponseObserver[] = noObservers
+  readonly #heldBytesMax: number
+  /** The body that a plugin has set. */
+  #newBody: Buffer | undefined = undefined
+  /** Changes that plugins make chunk by chunk. */
+  #pipes: BodyPipe[] | undefined = undefined
+  /** Bytes received of a piped body. */
+  #pipedBytes: number | undefined = undefined
+
+  constructor(options: ProxyRequestOptions) {
+    this.incoming = options.incoming
+    this.clientAddress = options.clientAddress
+    this.scheme = options.scheme
+    this.port = options.port
+    this.api = options.api
+    this.route = options.route ?? null
+    this.service = options.service ?? null
+    this.id = options.id
+    this.target = options.target
+    this.prefix = options.prefix
+    this.captures = options.captures
+    this.headers = options.headers
+    this.method = options.incoming.method
+    this.host = options.host
+    this.path = options.path
+    this.query = options.query
+    this.#heldBytesMax = options.heldBytesMax ?? heldBytesMaxDefault
+  }
+
+  async readBody(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
+    const pipes = this.#pipes
+    if (!pipes) return this.#readBody(bytesMax)
+    // Applies the changes of earlier plugins now.
+    const before = await this.#readBody(bytesMax)
+    const changed = before.length > 0 ? await concatChunks(pipeThrough(singleChunk(before), pipes)) : before
+    if (changed.length > Math.min(bytesMax, this.#heldBytesMax)) throw new BodyRefused(bodyTooLarge)
+    this.setBody(changed)
+    return changed
+  }
+
+  #readBody(bytesMax: number): Buffer | Promise<Buffer> {
+    return this.#newBody ?? this.readIncomingBody(bytesMax)
+  }
+
+  async readIncomingBody(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
+    const { body } = this.incoming
+    if (!body) return Buffer.alloc(0)
+    const limit = { bytesMax: Math.min(bytesMax, this.#heldBytesMax), answer: bodyTooLarge }
+    const { bytesMax: limitBytes, answer } =
+      this.bodyLimit && this.bodyLimit.bytesMax <= limit.bytesMax ? this.bodyLimit : limit
+    // A body with a Content-Length over the limit is not read at all.
+    if (Number(this.headers.get('content-length') ?? 0) > limitBytes) throw new BodyRefused(answer)
+    const whole = await BufferedBody.of(body)
+      .read(limitBytes)
+      .catch(() => undefined)
+    if (whole) return whole
+    // If the client has disconnected, the refusal reaches no one.
+    throw new BodyRefused(answer)
+  }
+
+  pipeBody(pipe: BodyPipe): void {
+    this.#pipes ??= []
+    this.#pipes.push(pipe)
+    // The length after the change is unknown.
+    if (this.#newBody ? this.#newBody.length > 0 : this.incoming.body) {
+      removeContentFields(this.headers)
+      this.headers.remove('content-length')
+    }
+  }
+
+  observeResponse(observer: ResponseObserver): void {
+    this.responseObservers = [...this.responseObservers, observer]
+  }
+
+  /** True if plugins change the body chunk by chunk. */
+  get isBodyPiped(): boolean {
+    return this.#pipes !== undefined
+  }
+
+  setBody(body: Uint8Array): void {
+    this.#pipes = undefined
+    this.#newBody = Buffer.from(body)
+    removeContentFields(this.headers)
+    this.headers.set('Content-Length', String(body.length))
+  }
+
+  /** Returns the body for the upstream. Called once. */
+  takeBody(): RequestStream | null {
+    const body = this.#unpipedBody()
+    if (!this.#pipes || !body) return body
+    const limit = this.#newBody ? undefined : this.bodyLimit
+    return pipedRequest(body, this.#pipes, limit, (bytes) => {
+      this.#pipedBytes = (this.#pipedBytes ?? 0) + bytes
+    })
+  }
+
+  /** Returns the body before the changes made chunk by chunk. */
+  #unpipedBody(): RequestStream | null {
+    const own = this.#buffered?.stream() ?? this.incoming.body
+    if (!this.#newBody) return own
+    // The rest of the client's body is read and discarded, or its connection could not be reused.
+    own?.resume()
+    return this.#newBody.length > 0 ? streamOf(this.#newBody) : null
+  }
+
+  trailers(): readonly string[] {
+    return this.#newBody || this.#pipes ? [] : this.incoming.trailers()
+  }
+
+  /** True if the whole body was read and exceeds `bodyLimit`. */
+  get isOverLimit(): boolean {
+    return (
+      this.bodyLimit !== undefined &&
+      this.#buffered?.isWhole === true &&
+      this.#buffered.bytes > this.bodyLimit.bytesMax
+    )
+  }
+
+  /**
+   * Returns the bytes received of the body.
+   * @param sent  bytes sent upstream
+   */
+  bodyBytes(sent: number): number {
+    return this.#buffered?.bytes ?? this.#pipedBytes ?? sent
+  }
+
+  get #buffered(): BufferedBody | undefined {
+    return this.incoming.body ? BufferedBody.find(this.incoming.body) : undefined
+  }
+}

@@ -1,0 +1,103 @@
+// Decides whether this node's state is recent enough for a request. Otherwise the request waits for a moment and is
+// then refused; it never gets an older state.
+import type { Clock } from '../../base/clock.ts'
+import type { Deadline } from '../../base/deadline.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { Catalog, View } from '../../catalog/catalog.ts'
+import { type ClientAddress, trustRule } from '../http/client-address.ts'
+import { minPositionInvalid, NotFresh, PositionNotReached } from '../http/errors.ts'
+import { minPositionHeader } from '../http/field-names.ts'
+import type { Headers } from '../http/headers.ts'
+import type { Client, IncomingRequest } from '../http/request.ts'
+
+/**
+ * Waiting requests of one worker; more are refused at once. Clients can wait for positions that never come, and every
+ * change checks all of them.
+ */
+const waitingMax = 1000
+
+export interface ReadConsistencyDeps {
+  readonly catalog: Catalog
+  readonly clientAddress: ClientAddress
+  /** Clients that may use `X-Troop-Min-Position`; all of them if it is empty. */
+  readonly trustedIps: readonly string[]
+  /** Maximum wait. Longer keeps more requests open while the node is behind. */
+  readonly minPositionWaitMs: number
+  /** Passes when the node could not confirm its state for too long. Undefined: its age has no bound. */
+  readonly freshness: Deadline | undefined
+  readonly clock: Clock
+}
+
+export class ReadConsistency {
+  readonly #deps: ReadConsistencyDeps
+  readonly #isTrusted: (address: string) => boolean
+  #waiting = 0
+
+  /** @throws {TroopError} `trusted-ips` */
+  constructor(deps: ReadConsistencyDeps) {
+    this.#deps = deps
+    this.#isTrusted = deps.trustedIps.length === 0 ? () => true : trustRule(deps.trustedIps)
+  }
+
+  /**
+   * Returns the position that the request requires; 0 for none.
+   * @throws {Refusal} for an invalid value
+   */
+  minPosition(incoming: IncomingRequest, headers: Headers): Position {
+    return headers.has(minPositionHeader) ? this.#positionIn(incoming, headers) : 0
+  }
+
+  #positionIn({ remoteAddress }: IncomingRequest, headers: Headers): Position {
+    const client = this.#deps.clientAddress(remoteAddress, headers)
+    if (!this.#isTrusted(client)) return 0
+    const value = headers.all(minPositionHeader).join(', ')
+    if (!/^\d+$/.test(value)) throw minPositionInvalid(value)
+    return Math.min(Number(value), Number.MAX_SAFE_INTEGER)
+  }
+
+  /**
+   * Waits until the position is applied, the time is up or the client is gone; `check` tells which. Returns undefined
+   * if there is nothing to wait for, or too many requests wait.
+   * @throws {LookupUnavailable} as `Catalog.position`
+   */
+  wait(minPosition: Position, client: Client): Promise<void> | undefined {
+    if (minPosition === 0 || minPosition <= this.#deps.catalog.position()) return undefined
+    return this.#waiting < waitingMax ? this.#wait(minPosition, client.abortSignal) : undefined
+  }
+
+  /**
+   * True if a view opened after this call is recent enough. Ask before opening it: whoever extends the deadline has
+   * applied all earlier changes before.
+   */
+  isFresh(): boolean {
+    return this.#deps.freshness?.hasPassed() !== true
+  }
+
+  /** @throws {NotFresh} */
+  requireFresh(): void {
+    if (!this.isFresh()) throw new NotFresh()
+  }
+
+  /** @throws {PositionNotReached} if the view is older than the request requires */
+  check(minPosition: Position, view: View): void {
+    if (view.position < minPosition) throw new PositionNotReached(minPosition)
+  }
+
+  async #wait(minPosition: Position, abortSignal: AbortSignal): Promise<void> {
+    const { catalog, clock, minPositionWaitMs } = this.#deps
+    // The runtime keeps the signal of AbortSignal.any alive while it has a listener.
+    const ended = new AbortController()
+    const end = () => ended.abort()
+    const timer = clock.after(minPositionWaitMs, end)
+    if (abortSignal.aborted) end()
+    abortSignal.addEventListener('abort', end, { once: true })
+    this.#waiting++
+    try {
+      await catalog.waitForPosition(minPosition, ended.signal)
+    } finally {
+      this.#waiting--
+      timer.cancel()
+      abortSignal.removeEventListener('abort', end)
+    }
+  }
+}

@@ -1,0 +1,211 @@
+// Decides what to do with a request: its match, and what the plugins say, all as of one position of the log. If the
+// configuration changes meanwhile, the request starts over.
+import { codeOf } from '../../base/errors.ts'
+import type { LogThrottle } from '../../base/log-throttle.ts'
+import type { LogFields, Logger } from '../../base/logger.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { Catalog, View } from '../../catalog/catalog.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import type { ClientAddress } from '../http/client-address.ts'
+import {
+  changedTooOften,
+  failureTexts,
+  NotFresh,
+  PathAmbiguous,
+  PositionNotReached,
+  RowUnusable,
+  resolutionFailed,
+} from '../http/errors.ts'
+import type { Headers } from '../http/headers.ts'
+import type { Client, GatewayResponse, IncomingRequest } from '../http/request.ts'
+import { parseTarget, type Target } from '../http/url.ts'
+import { AccessPhase } from './access-phase.ts'
+import type { Match, OpenOptions, RoutedRequest, Routing } from './match.ts'
+import type { PluginStep } from './plugin-chains.ts'
+import type { ProxyRequest } from './proxy-request.ts'
+import type { ReadConsistency } from './read-consistency.ts'
+
+/**
+ * Times that a request is resolved before it gets 503. Each repetition needs a change of what the request looked up. A
+ * last attempt at a pinned position is impossible: the catalog has the newest version of each row only.
+ */
+const attemptsMax = 5
+
+export interface Resolution {
+  /** Null without a match. */
+  readonly match: Match | null
+  /** As plugins have left it. Null without a match. */
+  readonly request: ProxyRequest | null
+  /** The plugins whose later phases run. */
+  readonly steps: readonly PluginStep[]
+  /** Undefined when the request goes upstream. */
+  readonly response: GatewayResponse | undefined
+  /** The plugin that gave the response, or failed. */
+  readonly plugin?: string | undefined
+  /** What was thrown, if the response stands for that. */
+  readonly error?: unknown
+}
+
+export interface RequestResolverDeps extends OpenOptions {
+  readonly catalog: Catalog
+  readonly routing: Routing
+  readonly readConsistency: ReadConsistency
+  readonly clientAddress: ClientAddress
+  readonly logger: Logger
+  readonly logThrottle: LogThrottle
+}
+
+export class RequestResolver {
+  readonly #deps: RequestResolverDeps
+
+  constructor(deps: RequestResolverDeps) {
+    this.#deps = deps
+  }
+
+  /** Never throws nor rejects: an error becomes a response. Synchronous when the catalog has all rows in memory. */
+  resolve(incoming: IncomingRequest, client: Client): Resolution | Promise<Resolution> {
+    const onError = (error: unknown) => ({ ...unrouted(this.#errorResponse(error)), error })
+    try {
+      const resolution = this.#resolve(incoming, client)
+      return resolution instanceof Promise ? resolution.catch(onError) : resolution
+    } catch (error) {
+      return onError(error)
+    }
+  }
+
+  /** @throws {LookupUnavailable} when the catalog can't tell what is configured; or rejects so */
+  #resolve(incoming: IncomingRequest, client: Client): Resolution | Promise<Resolution> {
+    const target = parseTarget(incoming.target)
+    if (!target) return unrouted(this.#deps.routing.wording.targetRefused(incoming))
+    const headers = headersOf(incoming, target)
+    const { readConsistency } = this.#deps
+    const minPosition = readConsistency.minPosition(incoming, headers)
+    const input = { incoming, target, headers, minPosition }
+    const wait = readConsistency.wait(minPosition, client)
+    return wait ? wait.then(() => this.#attempt(input, 1)) : this.#attempt(input, 1)
+  }
+
+  #attempt(input: ResolverInput, attempt: number): Resolution | Promise<Resolution> {
+    const { catalog, routing, readConsistency } = this.#deps
+    readConsistency.requireFresh()
+    // Opening the view brings the routing up to the newest change, so it comes before the match.
+    const view = catalog.view()
+    // A restored datastore can have taken positions back since the last attempt.
+    readConsistency.check(input.minPosition, view)
+    const { revision } = routing
+    const match = routing.match(input)
+    if (!match) return unrouted(routing.wording.notFound(input))
+
+    const check = (resolution: Resolution) => {
+      if (this.#isCurrent(input, match, view, revision)) return resolution
+      // The result can't be used, not even a refusal: its plugin may be gone.
+      if (attempt === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
+      return this.#attempt(input, attempt + 1)
+    }
+    const resolution = this.#runAccessPhase(input, match, view)
+    return resolution instanceof Promise ? resolution.then(check) : check(resolution)
+  }
+
+  /**
+   * True if the configuration that the request was resolved with still applies.
+   * @throws {PathAmbiguous}
+   */
+  #isCurrent(input: ResolverInput, match: Match, view: View, revision: number): boolean {
+    const { routing, readConsistency, catalog } = this.#deps
+    if (!readConsistency.isFresh()) return false
+    // Asking the view brings the routing up to the newest change, so it comes first.
+    if (!view.holds()) return false
+    // A full reload from a restored datastore can have taken positions back.
+    if (input.minPosition > 0 && catalog.position() < input.minPosition) return false
+    return routing.revision === revision || match.isSame(routing.match(input))
+  }
+
+  #runAccessPhase(input: ResolverInput, match: Match, view: View): Resolution | Promise<Resolution> {
+    const client = this.#deps.clientAddress(input.incoming.remoteAddress, input.headers)
+    const request = match.open(input, client, this.#deps)
+    const { answer } = match
+    if (answer)
+      return andThen(match.plugins(view), ({ steps }) => ({ match, request, steps, response: answer }))
+    const phase = new AccessPhase(view, match, request)
+    const resolve = (response: GatewayResponse | undefined, error?: unknown) => ({
+      match,
+      request,
+      steps: phase.steps,
+      response,
+      plugin: response && phase.current,
+      error,
+    })
+    const onError = (error: unknown) =>
+      resolve(this.#errorResponse(error, match, request, phase.current), error)
+    try {
+      const response = phase.start()
+      return response instanceof Promise ? response.then(resolve).catch(onError) : resolve(response)
+    } catch (error) {
+      return onError(error)
+    }
+  }
+
+  #errorResponse(error: unknown, match?: Match, request?: ProxyRequest, plugin?: string): GatewayResponse {
+    const { logger, logThrottle } = this.#deps
+    if (error instanceof Refusal)
+      return match && request ? match.wording.refusal(error, request) : error.answer
+    const { level, sentence, key, ...fields } = logLineFor(error, match, plugin)
+    logThrottle.log(key ?? sentence, (keptBack) => logger[level](sentence, { ...fields, keptBack }))
+    const failed = resolutionFailed(error)
+    if (failed.status !== 500 || !match || !request) return failed
+    return match.wording.refusal(new Refusal(500, failureTexts[500] as string), request)
+  }
+}
+
+interface LogLine extends LogFields {
+  readonly level: 'warn' | 'error'
+  readonly sentence: string
+  /** Lines with equal keys are throttled together. Default: the sentence. */
+  readonly key?: string
+}
+
+function logLineFor(error: unknown, match: Match | undefined, plugin: string | undefined): LogLine {
+  const fields = { error, ...(match && { [match.wording.subject]: match.subject.id }) }
+  if (error instanceof RowUnusable) {
+    const sentence = 'requests answered 503: this node cannot run a row that concerns them'
+    return { level: 'error', sentence, key: `unusable ${error.id}`, ...fields }
+  }
+  if (error instanceof NotFresh)
+    return { level: 'warn', sentence: 'requests answered 503: this node may be missing changes' }
+  if (error instanceof PositionNotReached)
+    return {
+      level: 'warn',
+      sentence: 'requests answered 503: their minimum position is not applied',
+      ...fields,
+    }
+  if (error instanceof PathAmbiguous)
+    return { level: 'warn', sentence: 'requests answered 400: their path is ambiguous', ...fields }
+  if (codeOf(error) === 'unknown')
+    return { level: 'warn', sentence: 'requests answered 503: the datastore is unreachable', ...fields }
+  if (codeOf(error) === 'write-failed') {
+    const sentence = 'requests answered 503: a plugin cannot write to the datastore'
+    return { level: 'warn', sentence, key: `write ${plugin}`, ...fields, plugin }
+  }
+  if (plugin === undefined)
+    return { level: 'error', sentence: 'requests answered 500: they cannot be resolved', ...fields }
+  const sentence = 'requests answered 500: a plugin failed'
+  return { level: 'error', sentence, key: `access ${plugin}`, ...fields, plugin }
+}
+
+/** The same in each attempt. */
+interface ResolverInput extends RoutedRequest {
+  /** The response must not come from an older state of the log. */
+  readonly minPosition: Position
+}
+
+/** The result is read only, so headers that need no other host are not copied. */
+function headersOf(incoming: IncomingRequest, { authority }: Target): Headers {
+  if (authority === undefined) return incoming.headers
+  const headers = incoming.headers.copy()
+  headers.set('Host', authority)
+  return headers
+}
+
+function unrouted(response: GatewayResponse): Resolution {
+  return { match: null, request: null, steps: [], response }
+}

@@ -1,0 +1,51 @@
+// Turns the stored configuration of a plugin into the one that its phases get, and finds out whether they can run it.
+import { isDeepStrictEqual } from 'node:util'
+import type { JsonObject, Row } from '../../base/json.ts'
+import { fillRow } from '../../model/row.ts'
+import { findUnusableSetting } from '../../model/unusable-secrets.ts'
+import type { Plugin, VaultValues } from '../../plugin-api/plugin.ts'
+import { trimTable } from '../../tables/trimming.ts'
+
+export interface ConfigFault {
+  readonly reason: string
+  /** Requests are refused. Loggers, and limits that have `fault_tolerant`, report their failure and let them pass. */
+  readonly closes: boolean
+}
+
+export const notInstalled = 'this node does not have the plugin'
+
+/**
+ * Rows of older versions can lack fields, and have empty list elements, which match nothing, or everything. So can rows that
+ * SQL has written.
+ */
+export function completeConfig(plugin: Plugin, stored: JsonObject): JsonObject {
+  const fields = plugin.schema?.fields.config?.fields
+  const complete = fields ? fillRow(fields, stored, () => null) : trimTable(plugin.config, stored)
+  return isDeepStrictEqual(complete, stored) ? stored : complete
+}
+
+/** @param vaults  undefined for APIs, which have none */
+export function fillConfig(
+  plugin: Plugin,
+  complete: JsonObject,
+  row: Row,
+  vaults: VaultValues | undefined,
+): JsonObject {
+  const fields = plugin.schema?.fields.config?.fields
+  return fields && vaults ? vaults.fill(complete, fields, row) : complete
+}
+
+/** @param canRefuse  whether the plugin has the phase `access` */
+export function findConfigFault(
+  plugin: Plugin,
+  complete: JsonObject,
+  filled: JsonObject,
+  canRefuse: boolean,
+): ConfigFault | undefined {
+  const refusal = plugin.checkStored?.(filled)
+  // A guard without its secret might accept an empty one, or the text of the reference.
+  const secret = findUnusableSetting(plugin.schema?.fields.config?.fields ?? plugin.config, complete, filled)
+  const reason = secret ? `${secret.field} ${secret.reason}` : refusal
+  if (reason === undefined) return undefined
+  return { reason, closes: refusal !== undefined || (canRefuse && filled.fault_tolerant === undefined) }
+}

@@ -1,0 +1,60 @@
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import type { LogFields } from '../../../../src/base/logger.ts'
+import { systemRandom } from '../../../../src/base/random.ts'
+import { makeToken, readControlAccess } from '../../../../src/control/token.ts'
+import { NodeClient } from '../../../../src/node/host/node-client.ts'
+import { NodeFiles } from '../../../../src/node/host/node-files.ts'
+import { type WorkingDir, workingDirAt } from '../../../../src/node/host/working-dir.ts'
+import { collect } from '../../../support/gateway.ts'
+import { until } from '../../../support/log.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
+
+describe('the pid file and the control file', () => {
+  const access = { address: '127.0.0.1:1', token: makeToken(systemRandom) }
+  let dir: WorkingDir
+  let clock: ManualClock
+  let lines: { sentence: string; fields: LogFields }[]
+  let files: NodeFiles
+
+  beforeEach(async () => {
+    dir = workingDirAt(await mkdtemp(join(tmpdir(), 'troop-files-')))
+    clock = new ManualClock()
+    lines = []
+    files = await NodeFiles.acquire(dir, systemRandom)
+    await files.publish(access, { clock, logger: collect(lines) })
+  })
+  afterEach(() => rm(dir.path, { recursive: true }))
+
+  async function checkOnce(): Promise<void> {
+    clock.advance(1000)
+    await until(() => clock.pending > 0)
+  }
+
+  for (const deleted of ['pidFile', 'controlFile', 'path'] as const) {
+    it(`are written again after a deletion, and removed at the end: ${deleted}`, async () => {
+      await rm(dir[deleted], { recursive: true })
+      await checkOnce()
+      expect((await NodeClient.find(dir.path))?.pid).equal(process.pid)
+      expect(await readControlAccess(dir.controlFile)).deep.equal(access)
+      await files.withdraw()
+      await files.release()
+      expect([await readdir(dir.path), clock.pending]).deep.equal([[], 0])
+    })
+  }
+
+  it('are left to another node that has taken the directory', async () => {
+    await rm(dir.pidFile)
+    const other = await NodeFiles.acquire(dir, systemRandom)
+    const otherAccess = { ...access, address: '127.0.0.1:2' }
+    await other.publish(otherAccess, { clock: new ManualClock(), logger: collect([]) })
+    await checkOnce()
+    expect(lines.map(({ sentence }) => sentence)).deep.equal(['commands cannot find this node'])
+    await files.withdraw()
+    await files.release()
+    expect(await readControlAccess(dir.controlFile)).deep.equal(otherAccess)
+    await other.release()
+  })
+})

@@ -1,0 +1,30 @@
+import type { Http2Session, Settings } from 'node:http2'
+import { expect } from 'chai'
+import { FlowWindow, streamWindow } from '../../../../src/proxy/http/flow-window.ts'
+
+const mebibyte = 1024 * 1024
+
+describe('flow window', () => {
+  it('is 2 MiB, or a share of 128 MiB for twice as many streams, and never below the default of HTTP/2', () => {
+    expect([1, 32, 64, 512, 1024, 100_000].map(streamWindow)).deep.equal([
+      ...[2 * mebibyte, 2 * mebibyte, mebibyte, 128 * 1024, 65_536, 65_535],
+    ])
+  })
+
+  it('shrinks before streams buffer more than 128 MiB, and grows when there are far fewer', () => {
+    const told: (number | undefined)[] = []
+    const session = {
+      ...{ pendingSettingsAck: false, destroyed: false },
+      setLocalWindowSize: () => {},
+      settings: ({ initialWindowSize }: Settings) => told.push(initialWindowSize),
+    }
+    const window = new FlowWindow(session as unknown as Http2Session, streamWindow(1))
+    for (const streams of [1, 64, 128, 256, 512, 300]) window.adjust(streams)
+    expect(told).deep.equal([mebibyte / 2, mebibyte / 8])
+    session.pendingSettingsAck = true
+    window.adjust(1)
+    session.pendingSettingsAck = false
+    window.adjust(1)
+    expect(told.slice(2)).deep.equal([2 * mebibyte])
+  })
+})
