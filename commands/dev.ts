@@ -1,8 +1,8 @@
 import { extname } from 'node:path'
 import { Flags } from '@oclif/core'
-import { devScreen } from './dev-screen.ts'
-import { readKeys } from './keyboard.ts'
-import { TroopCommand } from './troop-command.ts'
+import { devScreen } from '../src/cli/dev-screen.ts'
+import { readKeys } from '../src/cli/keyboard.ts'
+import { TroopCommand } from '../src/cli/troop-command.ts'
 
 /** Each node is a process with its own Postgres connections. */
 const nodesMax = 20

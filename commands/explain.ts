@@ -1,4 +1,11 @@
 import { Args, Flags } from '@oclif/core'
+import { postToAdmin } from '../src/cli/admin-client.ts'
+import { explainArguments } from '../src/cli/curl.ts'
+import { QuestionInvalid } from '../src/cli/errors.ts'
+import { explanationLines } from '../src/cli/explain-report.ts'
+import { Printer } from '../src/cli/printer.ts'
+import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
+import { widthOf } from '../src/cli/wrap.ts'
 import { loadConfig } from '../src/config/config.ts'
 import {
   type RequestExplanation,
@@ -6,13 +13,6 @@ import {
   requestExplanation,
   requestQuestion,
 } from '../src/reports/request-explanation.ts'
-import { postToAdmin } from './admin-client.ts'
-import { explainArguments } from './curl.ts'
-import { QuestionInvalid } from './errors.ts'
-import { explanationLines } from './explain-report.ts'
-import { Printer } from './printer.ts'
-import { adminFlag, configFlag, jsonFlag, TroopCommand } from './troop-command.ts'
-import { widthOf } from './wrap.ts'
 
 /** With --exit-code, if no service gets the request. */
 const notServedCode = 2

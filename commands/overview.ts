@@ -1,11 +1,11 @@
 // What `troop` and `troop help` print on a terminal. Without one, they print the usage as Kong 0.8's program does.
 import { Flags } from '@oclif/core'
+import { agreementOf } from '../src/cli/cluster/agreement.ts'
+import { pairLines } from '../src/cli/table.ts'
+import { TroopCommand } from '../src/cli/troop-command.ts'
+import { widthOf, wrapped } from '../src/cli/wrap.ts'
 import { loadConfig } from '../src/config/config.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
-import { agreementOf } from './cluster/agreement.ts'
-import { pairLines } from './table.ts'
-import { TroopCommand } from './troop-command.ts'
-import { widthOf, wrapped } from './wrap.ts'
 
 /** Commands, described by their summaries, and groups of them with a meaning of their own. */
 const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {

@@ -1,6 +1,6 @@
+import { timeoutFlag } from '../src/cli/timeout-flag.ts'
+import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import { quitTimeoutMs } from '../src/node/host/node-client.ts'
-import { timeoutFlag } from './timeout-flag.ts'
-import { configFlag, TroopCommand } from './troop-command.ts'
 
 export class Quit extends TroopCommand {
   static override summary = 'Stop the node once its open requests have finished'

@@ -1,4 +1,4 @@
-import { configFlag, TroopCommand } from './troop-command.ts'
+import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
 
 export class Reload extends TroopCommand {
   static override summary = 'Apply changed settings; no connection is closed'

@@ -1,13 +1,13 @@
 import { resolve } from 'node:path'
 import { Flags } from '@oclif/core'
 import { codeOf, describeError, TroopError } from '../src/base/errors.ts'
+import { timeoutFlag } from '../src/cli/timeout-flag.ts'
+import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { LoadedConfig } from '../src/config/config.ts'
 import { startTimeoutMs, tellLauncher } from '../src/node/host/background-launch.ts'
 import { FilesRefused, PortTaken, type StartFaults } from '../src/node/host/errors.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
 import type { RunningNode as StartedNode } from '../src/node/node.ts'
-import { timeoutFlag } from './timeout-flag.ts'
-import { configFlag, TroopCommand } from './troop-command.ts'
 
 export class Start extends TroopCommand {
   static override summary = 'Start a node, and wait until it serves'

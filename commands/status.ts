@@ -1,11 +1,11 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
+import { statusReport, viewNode } from '../src/cli/node-report.ts'
+import { isTerminal } from '../src/cli/printer.ts'
+import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { NodeStatus } from '../src/control/control.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
 import { workingDirAt } from '../src/node/host/working-dir.ts'
 import { describeProblem } from '../src/reports/row-problem.ts'
-import { statusReport, viewNode } from './node-report.ts'
-import { isTerminal } from './printer.ts'
-import { configFlag, jsonFlag, TroopCommand } from './troop-command.ts'
 
 /** `degraded`: the process runs, but does not respond or does not serve. */
 type State =

@@ -1,4 +1,4 @@
-import { TroopCommand } from './troop-command.ts'
+import { TroopCommand } from '../src/cli/troop-command.ts'
 
 export class Version extends TroopCommand {
   static override summary = 'Print the version'

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
-import { NodeUnknown } from '../errors.ts'
-import { configFlag, TroopCommand } from '../troop-command.ts'
-import { findName } from './agreement.ts'
+import { findName } from '../../src/cli/cluster/agreement.ts'
+import { NodeUnknown } from '../../src/cli/errors.ts'
+import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 export class ClusterForceLeave extends TroopCommand {
   static override summary = 'Remove a node'

@@ -1,5 +1,5 @@
 import { systemRandom } from '../../src/base/random.ts'
-import { TroopCommand } from '../troop-command.ts'
+import { TroopCommand } from '../../src/cli/troop-command.ts'
 
 /** The longer of two sizes that `cluster.encrypt` accepts. */
 const keyBytes = 32

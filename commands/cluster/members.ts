@@ -1,12 +1,12 @@
 import { Flags } from '@oclif/core'
 import { systemClock } from '../../src/base/clock.ts'
+import { MemberDiff, memberLines, memberReport } from '../../src/cli/cluster/member-list.ts'
+import { untilInterrupted } from '../../src/cli/interrupt.ts'
+import { LiveLines } from '../../src/cli/live-lines.ts'
+import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+import { widthOf } from '../../src/cli/wrap.ts'
 import type { ControlClient } from '../../src/control/control.ts'
 import type { MemberPosition } from '../../src/reports/node-reports.ts'
-import { untilInterrupted } from '../interrupt.ts'
-import { LiveLines } from '../live-lines.ts'
-import { configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'
-import { widthOf } from '../wrap.ts'
-import { MemberDiff, memberLines, memberReport } from './member-list.ts'
 
 /** Refresh interval of `--watch`. */
 const watchIntervalMs = 1000

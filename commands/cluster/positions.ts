@@ -1,5 +1,5 @@
-import { configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'
-import { positionLines } from './position-list.ts'
+import { positionLines } from '../../src/cli/cluster/position-list.ts'
+import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 export class ClusterPositions extends TroopCommand {
   static override summary = 'Show how fast changes reach each node'

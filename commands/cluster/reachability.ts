@@ -1,5 +1,5 @@
-import { configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'
-import { brokenLinks, reachLines } from './reach-matrix.ts'
+import { brokenLinks, reachLines } from '../../src/cli/cluster/reach-matrix.ts'
+import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 export class ClusterReachability extends TroopCommand {
   static override summary = 'Test the connections between all nodes'

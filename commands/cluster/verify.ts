@@ -1,6 +1,6 @@
-import { timeoutFlag } from '../timeout-flag.ts'
-import { configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'
-import { describeVerifyReport, isConsistent } from './verify-report.ts'
+import { describeVerifyReport, isConsistent } from '../../src/cli/cluster/verify-report.ts'
+import { timeoutFlag } from '../../src/cli/timeout-flag.ts'
+import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 /** A full cache takes seconds, since it is compared in small steps beside traffic. */
 const verifyTimeoutMs = 60_000

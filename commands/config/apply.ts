@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core'
 import { splitList } from '../../src/base/list.ts'
+import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-command.ts'
+import { filesArgument } from '../../src/cli/config/input-files.ts'
 import { contentsOf, nameAll, readFiles } from '../../src/declarative/input-files.ts'
 import type { ConfigurationRequest } from '../../src/reports/configuration-change.ts'
-import { ApplyingCommand, applyFlags } from './applying-command.ts'
-import { filesArgument } from './input-files.ts'
 
 export class ConfigApply extends ApplyingCommand {
   static override summary = 'Make the gateway what a file says, on all nodes at once'

@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core'
-import { askAdmin } from '../admin-client.ts'
-import { Printer } from '../printer.ts'
-import { adminFlag, configFlag, TroopCommand } from '../troop-command.ts'
-import { hasEntities, outputFlag, writeConfig } from './output-file.ts'
+import { askAdmin } from '../../src/cli/admin-client.ts'
+import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
+import { Printer } from '../../src/cli/printer.ts'
+import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 export class ConfigExport extends TroopCommand {
   static override summary = 'Write the configuration as a file'

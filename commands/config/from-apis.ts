@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core'
+import { askAdmin } from '../../src/cli/admin-client.ts'
+import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-command.ts'
+import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
 import type { ReportedError } from '../../src/reports/configuration-change.ts'
-import { askAdmin } from '../admin-client.ts'
-import { ApplyingCommand, applyFlags } from './applying-command.ts'
-import { hasEntities, outputFlag, writeConfig } from './output-file.ts'
 
 export class ConfigFromApis extends ApplyingCommand {
   static override summary = 'Convert the APIs of Kong 0.8 to services and routes'

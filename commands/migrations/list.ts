@@ -1,4 +1,4 @@
-import { configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'
+import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 export class MigrationsList extends TroopCommand {
   static override summary = 'List the migrations that have run, and those that are to run'
@@ -8,7 +8,7 @@ export class MigrationsList extends TroopCommand {
     const { flags } = await this.parse(MigrationsList)
     if (flags.json) this.printToStderr()
     const loaded = await this.loadConfiguration(flags.config)
-    const { withSchema } = await import('./schema.ts')
+    const { withSchema } = await import('../../src/cli/schema.ts')
     const { modules, where } = await withSchema(loaded, async (schema) => ({
       modules: await schema.list(),
       where: schema.description,

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline/promises'
 import { Flags } from '@oclif/core'
-import { NoAnswer } from '../errors.ts'
-import { configFlag, TroopCommand } from '../troop-command.ts'
+import { NoAnswer } from '../../src/cli/errors.ts'
+import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 const question = 'Are you sure? You will lose all of your data, this operation is irreversible. [Y/n] '
 
@@ -15,7 +15,7 @@ export class MigrationsReset extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(MigrationsReset)
     const loaded = await this.loadConfiguration(flags.config)
-    const { withSchema } = await import('./schema.ts')
+    const { withSchema } = await import('../../src/cli/schema.ts')
     await withSchema(loaded, async (schema) => {
       this.printer.line('info', `Resetting schema for ${schema.description}`)
       if (!flags.yes && !(await isSure())) return

@@ -1,0 +1,70 @@
+// Asks an Admin API: the one that `--admin` names, or that of this machine's node.
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import { codeOf, describeError } from '../base/errors.ts'
+import type { Config } from '../config/config.ts'
+import type { NodeClient } from '../node/host/node-client.ts'
+import { AdminFailed } from './errors.ts'
+
+export interface AdminAccess {
+  readonly url: string
+  readonly token: string | undefined
+}
+
+interface Reply {
+  readonly status: number
+  readonly body: unknown
+}
+
+/** With the token of TROOP_ADMIN_TOKEN. That of a node's own settings never leaves its machine. */
+export function namedAdmin(given: string): AdminAccess {
+  const url = /^https?:/i.test(given) ? given : `http://${given}`
+  return { url: url.replace(/\/$/, ''), token: process.env.TROOP_ADMIN_TOKEN }
+}
+
+/** @throws {AdminFailed} if the node has no such listener */
+export async function adminOf(node: NodeClient, config: Config): Promise<AdminAccess> {
+  const { admin_listen: address } = (await node.ask((client) => client.status())).listeners
+  if (!address) throw new AdminFailed('admin_listen', 'this node has not opened it')
+  const [given] = [config.admin_api_token ?? [], config.admin_api_tokens].flat()
+  // A node that listens everywhere is reached on this machine as well.
+  const url = `http://${address.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:')}`
+  return { url, token: given?.replace(/^[\w.-]+:(?=.)/, '') }
+}
+
+/**
+ * Posts `body`, or gets without one.
+ * @param accepts  statuses besides 2xx whose body the caller reads
+ * @throws {AdminFailed}
+ */
+export async function askAdmin(
+  { url, token }: AdminAccess,
+  path: string,
+  { body, accepts = [] }: { readonly body?: object; readonly accepts?: readonly number[] } = {},
+): Promise<Reply> {
+  const headers = { 'Content-Type': 'application/json', ...(token && { Authorization: `Bearer ${token}` }) }
+  const posted = body && { method: 'POST', body: JSON.stringify(body) }
+  // As other programs do. Node trusts its own list alone.
+  if (/^https:/i.test(url))
+    setDefaultCACertificates([...getCACertificates('default'), ...getCACertificates('system')])
+  let response: Response
+  let text: string
+  try {
+    response = await fetch(`${url}${path}`, { ...posted, headers, redirect: 'error' })
+    text = await response.text()
+  } catch (error) {
+    throw new AdminFailed(url, describeError(error), codeOf((error as Error).cause))
+  }
+  const { status } = response
+  if (!response.ok && !accepts.includes(status))
+    throw new AdminFailed(url, `${status} ${text.trim()}`, status)
+  try {
+    return { status, body: JSON.parse(text) }
+  } catch {
+    throw new AdminFailed(url, 'its answer is not JSON', 404)
+  }
+}
+
+/** @throws {AdminFailed} */
+export async function postToAdmin(admin: string, path: string, body: object): Promise<unknown> {
+  return (await askAdmin(namedAdmin(admin), path, { body })).body
+}

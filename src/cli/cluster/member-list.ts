@@ -1,0 +1,89 @@
+// Formats the member list, and finds changes in it.
+
+import { parseAddress } from '../../base/address.ts'
+import type { MemberPosition } from '../../reports/node-reports.ts'
+import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
+import type { Paint } from '../printer.ts'
+import { type Column, fittingLines, tableLines, unknownCell } from '../table.ts'
+import { wrapped } from '../wrap.ts'
+import { agreementOf, shortNames } from './agreement.ts'
+
+const columns: readonly Column<MemberPosition>[] = [
+  { title: 'name', cell: ({ name }) => name },
+  { title: 'address', cell: ({ address }) => address },
+  { title: 'status', cell: ({ status }) => status },
+  { title: 'applied', cell: ({ applied }) => countCell(applied), align: 'right' },
+  { title: 'lag', cell: ({ lag }) => countCell(lag), align: 'right' },
+  { title: 'last seen', cell: ({ silentMs }) => agoCell(silentMs), importance: 4 },
+]
+
+const furtherColumns: readonly Column<MemberPosition>[] = [
+  { title: 'version', cell: ({ version }) => version ?? unknownCell, importance: 2 },
+  { title: 'up', cell: ({ uptimeMs }) => spanCell(uptimeMs), importance: 3 },
+  // From the commit of the newest change until the node had it.
+  { title: 'delay', cell: ({ propagationMs }) => tookCell(delayOf(propagationMs)), importance: 1 },
+]
+
+/** Scripts for Kong 0.8 read the first three columns. */
+export function memberLines(members: readonly MemberPosition[]): string[] {
+  return tableLines(members, columns, { heading: false })
+}
+
+/** For a terminal: the table, the answer, and what to do about nodes that have failed. */
+export function memberReport(
+  members: readonly MemberPosition[],
+  { paint, width }: { readonly paint: Paint; readonly width: number },
+): string[] {
+  const names = shortNames(members)
+  const { sentence, others } = agreementOf(members)
+  const shown = members.map((member) => ({ ...member, name: names.get(member.name) ?? member.name }))
+  const [heading = '', ...lines] = fittingLines(shown, [...columns, ...furtherColumns], width - 2)
+  const failed = others.filter(({ status }) => status === 'failed')
+  const mark = failed.length > 0 ? paint('red', '×') : others.length > 0 ? paint('yellow', '!') : ''
+  return [
+    `  ${heading}`,
+    ...lines.map((line, i) => {
+      const { status = '' } = members[i] ?? {}
+      if (status === 'left') return `  ${paint('dim', line)}`
+      return `${status === 'failed' ? paint('red', '×') : ' '} ${line}`
+    }),
+    '',
+    ...wrapped(sentence, width, mark && `${mark} `),
+    ...failed.flatMap((member) => adviceFor(member, names.get(member.name) ?? member.name, width)),
+  ]
+}
+
+function adviceFor({ address, applied }: MemberPosition, name: string, width: number): string[] {
+  const state = applied === null ? 'an old configuration' : `the configuration of position ${applied}`
+  return [
+    ...wrapped(`Clients that still reach ${name} get ${state}.`, width, '  '),
+    '',
+    `  start it again  ssh ${parseAddress(address)?.host ?? address} troop start`,
+    `  or remove it    troop cluster force-leave ${name}`,
+  ]
+}
+
+function delayOf(propagationMs: MemberPosition['propagationMs']): number | null {
+  const delays = Object.values(propagationMs)
+  return delays.length > 0 ? Math.min(...delays) : null
+}
+
+/** Finds members that changed since the last call. At first, all are new. */
+export class MemberDiff {
+  #previous: ReadonlyMap<string, MemberPosition> = new Map()
+
+  /**
+   * @param wanted  reports only members that enter or leave this state; undefined for all
+   * @returns       changed members; `gone` is the status of one that is no longer listed
+   */
+  of(members: readonly MemberPosition[], wanted: string | undefined): MemberPosition[] {
+    const before = this.#previous
+    this.#previous = new Map(members.map((member) => [member.name, member]))
+    const gone = [...before.values()].filter(({ name }) => !this.#previous.has(name))
+    return [...members, ...gone.map((member) => ({ ...member, status: 'gone' }))].filter((member) => {
+      const previous = before.get(member.name)
+      const isNews = previous?.status !== member.status || previous.address !== member.address
+      return isNews && (wanted === undefined || [previous?.status, member.status].includes(wanted))
+    })
+  }
+}

@@ -1,0 +1,66 @@
+// Tells what a plan changes, a complete line for each field, and what came of it.
+
+import type { Json } from '../../base/json.ts'
+import type { ConfigurationReport, ReportedChange } from '../../reports/configuration-change.ts'
+import type { Paint } from '../printer.ts'
+import { pairLines } from '../table.ts'
+
+const textMax = 60
+
+/** Deletes apart, after the others. */
+export function planLines({ changes }: ConfigurationReport, paint: Paint): string[] {
+  const deleted = changes.filter(({ action }) => action === 'delete')
+  const others = changes.filter(({ action }) => action !== 'delete')
+  const pairs = others.flatMap((change) =>
+    change.action === 'create' ? [createdPair(change)] : updatedPairs(change),
+  )
+  const deletions = deleted.map(({ label }) => paint('red', `- ${label}`))
+  return [...pairLines(pairs), ...(pairs.length > 0 && deletions.length > 0 ? [''] : []), ...deletions]
+}
+
+/** `2 to create, 3 to update, 2 to delete, 412 unchanged.` */
+export function sumLine(report: ConfigurationReport): string {
+  const parts = (['create', 'update', 'delete'] as const)
+    .filter((action) => report[action] > 0)
+    .map((action) => `${report[action]} to ${action}`)
+  if (report.keep > 0) parts.push(`${report.keep} unchanged`)
+  return `${parts.join(', ')}.`
+}
+
+function createdPair({ label, entity, fields }: ReportedChange): [string, string] {
+  const value = (name: string) => fields[name]?.new ?? ''
+  const list = (name: string) => (value(name) || []) as readonly string[]
+  const port = value('port') && `:${value('port')}`
+  const target = value('service') && `, to ${value('service')}`
+  const texts: Readonly<Record<string, string>> = {
+    services: `${value('protocol') || 'http'}://${value('host')}${port}${value('path')}`,
+    routes: `${list('methods').join('|')} ${list('hosts')[0] ?? ''}${list('paths')[0] ?? ''}${target}`.trim(),
+  }
+  return [`+ ${label}`, texts[entity] ?? '']
+}
+
+function updatedPairs({ label, fields }: ReportedChange): [string, string][] {
+  return Object.entries(fields).map(([name, { old, new: next }]) => [
+    `~ ${label}`,
+    `${name} ${difference(old, next)}`,
+  ])
+}
+
+function difference(old: Json, next: Json): string {
+  if (old === next) return 'changes'
+  const [before, after] = [old ?? [], next ?? []]
+  if (!isTexts(before) || !isTexts(after)) return `${show(old)} -> ${show(next)}`
+  const added = after.filter((value) => !before.includes(value)).map((value) => `+ ${value}`)
+  const removed = before.filter((value) => !after.includes(value)).map((value) => `- ${value}`)
+  return [...added, ...removed].join(' ') || 'in another order'
+}
+
+function isTexts(value: Json): value is readonly string[] {
+  return Array.isArray(value) && value.every((element) => typeof element === 'string')
+}
+
+function show(value: Json): string {
+  if (value === null) return 'none'
+  const text = typeof value === 'string' && /^[^\s]+$/.test(value) ? value : JSON.stringify(value)
+  return text.length > textMax ? `${text.slice(0, textMax)}…` : text
+}

@@ -1,0 +1,26 @@
+import { systemClock } from '../../base/clock.ts'
+import { systemRandom } from '../../base/random.ts'
+import type { LoadedConfig } from '../../config/config.ts'
+import type { GatewayFiles } from '../../declarative/declarative.ts'
+import type { NamedFile } from '../../declarative/input-files.ts'
+
+/**
+ * Reads files without a node. Imports the model and the plugins, which takes most of the time.
+ * @param fillsAll  see `ReadOptions`
+ */
+export async function readGateway(
+  files: readonly NamedFile[],
+  { config, path }: LoadedConfig,
+  fillsAll: boolean,
+): Promise<GatewayFiles> {
+  const [file, { GatewayModel }, { loadPlugins, pluginTypes }] = await Promise.all([
+    import('../../declarative/declarative.ts'),
+    import('../../model/model.ts'),
+    import('../../node/host/plugins.ts'),
+  ])
+  const types = pluginTypes(await loadPlugins(config.custom_plugins, path))
+  // The files that plugins read are on the machines of the nodes.
+  const plugins = types.map(({ checkFiles: _, ...type }) => type)
+  const model = new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
+  return file.readGateway(files, { model, environment: process.env, fillsAll })
+}

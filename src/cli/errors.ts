@@ -1,0 +1,84 @@
+// Errors of commands.
+import { describeError, TroopError } from '../base/errors.ts'
+
+export class NotRunning extends TroopError {
+  /** @param flags  that name another node */
+  constructor(workingDir: string, flags: string) {
+    super('not-running', 'Troop is not running', {
+      hint: `there is no node in ${workingDir}: run "troop start", or name another one with ${flags}`,
+    })
+  }
+}
+
+export class AdminFailed extends TroopError {
+  /** @param cause  status of the response, or code of the error */
+  constructor(admin: string, why: string, cause?: number | string) {
+    super('admin-failed', `the Admin API at ${admin} does not answer the question: ${why}`, {
+      hint: remedyFor(cause),
+    })
+  }
+}
+
+function remedyFor(cause: number | string | undefined): string | undefined {
+  if (cause === 401) return 'put its token into TROOP_ADMIN_TOKEN'
+  if (cause === 404) return 'name the address in admin_listen, whose default port is 8002'
+  return /CERT|VERIFY/.test(String(cause))
+    ? 'NODE_EXTRA_CA_CERTS=<file> adds a certificate to those that this machine trusts'
+    : undefined
+}
+
+export class QuestionInvalid extends TroopError {
+  constructor(why: string) {
+    super('question-invalid', `no request can be like this: ${why}`, {
+      hint: 'troop explain https://host/path',
+    })
+  }
+}
+
+/** Standard input ended before the answer. */
+export class NoAnswer extends TroopError {
+  constructor() {
+    super('no-answer', 'nobody answered', { hint: 'use --yes where nobody can' })
+  }
+}
+
+export class NodeUnknown extends TroopError {
+  constructor(name: string) {
+    super('node-unknown', `there is no node ${name} in this cluster`, { hint: 'troop cluster members' })
+  }
+}
+
+export class NameRefused extends TroopError {
+  constructor(name: string, fault: string) {
+    const slug = name
+      .toLowerCase()
+      .replace(/[^a-z0-9]+/g, '-')
+      .replace(/^-+|-+$/g, '')
+    const isOther = slug !== '' && slug !== name
+    super('name-refused', `${JSON.stringify(name)} cannot be the name of a plugin: ${fault}`, {
+      hint: isOther ? `${slug} can` : 'choose another one, office-hours for instance',
+    })
+  }
+}
+
+export class WouldOverwrite extends TroopError {
+  constructor(path: string) {
+    super('would-overwrite', `${path} is there already, and is left as it is`, {
+      hint: 'choose another name, or another --directory',
+    })
+  }
+}
+
+export class NothingToTest extends TroopError {
+  constructor(path: string) {
+    super('nothing-to-test', `there is no ${path}`, {
+      hint: 'name the folder of a plugin, or one file with tests; "troop plugin create" makes both',
+    })
+  }
+}
+
+export class FileNotWritten extends TroopError {
+  constructor(path: string, cause: unknown) {
+    super('file-not-written', `cannot write ${path}: ${describeError(cause).split(',')[0]}`)
+  }
+}

@@ -1,0 +1,115 @@
+// Tells what would happen to a request: the answer, how it comes about, and which routes came close.
+
+import { shellWord } from '../dev/shell.ts'
+import type { ExplainedPlugin, Reference, RequestExplanation } from '../reports/request-explanation.ts'
+import type { Paint } from './printer.ts'
+import { pairLines } from './table.ts'
+import { wrapped } from './wrap.ts'
+
+/** The JSON has more. */
+const closeMax = 5
+
+interface Step {
+  readonly name: string
+  readonly text: string
+  readonly mark?: '×'
+  readonly isReached?: boolean
+}
+
+interface ReportOptions {
+  readonly paint: Paint
+  readonly width: number
+  /** URL of the Admin API, for commands to copy. */
+  readonly admin: string | undefined
+}
+
+export function explanationLines(told: RequestExplanation, { paint, width, admin }: ReportOptions): string[] {
+  const isRefused = told.outcome === 'refused' || told.outcome === 'unmatched'
+  const refusal = told.plugins.find(({ outcome }) => outcome === 'refuses')
+  const lines = wrapped(answerOf(told), width, isRefused ? '× ' : '')
+  const close = told.close.slice(0, closeMax)
+  return [
+    ...lines.map((line) => paint('bold', line).replace('×', paint('red', '×'))),
+    ...(refusal?.reason ? wrapped(sentence(refusal.reason), width, '  ') : []),
+    ...(told.route || told.api ? ['', ...stepLines(stepsOf(told), paint)] : []),
+    ...(admin === undefined ? [] : remedyLines(told, admin)),
+    ...(close.length > 0 ? ['', 'Came close', ...closeLines(close)] : []),
+  ]
+}
+
+function answerOf({ outcome, status, message, url, route, api, plugins }: RequestExplanation): string {
+  if (outcome === 'unmatched') return `No route takes it: ${status} "${message}"`
+  if (outcome !== 'served') {
+    const by = plugins.find(({ outcome }) => outcome === 'refuses' || outcome === 'answers')?.name
+    return `${by ?? 'The gateway'} ${outcome === 'refused' ? 'refuses' : 'answers'} it: ${status} "${message}"`
+  }
+  const isSure = plugins.every(({ outcome }) => outcome !== 'unknown')
+  const taker = route ? nameOf(route) : `${isSure ? 'The' : 'the'} API ${nameOf(api)}`
+  return `${isSure ? '' : 'Probably '}${taker} takes it, sent to ${url}`
+}
+
+function stepsOf(told: RequestExplanation): Step[] {
+  const { outcome, reason, route, api, service, target, targets, plugins } = told
+  const isServed = outcome === 'served'
+  const unhealthy = targets.filter(({ isHealthy }) => !isHealthy).map(({ address }) => address)
+  const among = targets.length > 1 ? `, one of ${targets.length}` : ''
+  const without = unhealthy.length > 0 ? `; unhealthy: ${unhealthy.join(', ')}` : ''
+  const reached = service ? `${nameOf(service)}, target ${target}${among}${without}` : String(target)
+  return [
+    { name: route ? 'route' : 'API', text: `${nameOf(route ?? api)}: ${reason || 'takes all requests'}` },
+    ...plugins.map((plugin) => stepOf(plugin, told)),
+    {
+      name: service ? 'service' : 'upstream',
+      text: isServed ? reached : `not reached${without}`,
+      isReached: isServed,
+    },
+  ]
+}
+
+function stepOf({ name, outcome, reason, on }: ExplainedPlugin, told: RequestExplanation): Step {
+  switch (outcome) {
+    case 'passes':
+      return { name, text: `passes${reason ? `${reason.startsWith('as ') ? '' : ','} ${reason}` : ''}` }
+    case 'unknown':
+      return { name, text: 'runs, its answer is not known beforehand' }
+    case 'skipped':
+      return { name, text: 'not reached', isReached: false }
+    default: {
+      const scope = on === 'all' ? 'all requests' : `${on} ${nameOf(told[on as 'route'])}`
+      const text = `${told.status}, set ${['all', 'consumer'].includes(on) ? 'for' : 'on'} ${scope}`
+      return { name, text, ...(outcome === 'refuses' && { mark: '×' }) }
+    }
+  }
+}
+
+function stepLines(steps: readonly Step[], paint: Paint): string[] {
+  return pairLines(steps.map(({ name, text }) => [name, text])).map((line, i) => {
+    const { mark, isReached = true } = steps[i] as Step
+    return `${mark ? paint('red', mark) : ' '} ${isReached ? line : paint('dim', line)}`
+  })
+}
+
+function closeLines(close: RequestExplanation['close']): string[] {
+  const pairs = close.map(
+    ({ route, api, reason }) => [route ? nameOf(route) : `API ${nameOf(api)}`, reason] as const,
+  )
+  return pairLines(pairs).map((line) => `  ${line}`)
+}
+
+/** Names the last group, as lists often begin with the most powerful one. */
+function remedyLines({ plugins, route, consumer }: RequestExplanation, admin: string): string[] {
+  const acl = plugins.find(({ name, outcome }) => name === 'acl' && outcome === 'refuses')
+  const allowed = acl?.config.allow
+  const group = Array.isArray(allowed) ? allowed.at(-1) : undefined
+  if (!route || !consumer || group === undefined) return []
+  const url = `${admin}/consumers/${encodeURIComponent(nameOf(consumer))}/acls`
+  return ['', `  add it to ${group}`, `    curl -d group=${shellWord(String(group))} ${url}`]
+}
+
+function nameOf(row: Reference | null): string {
+  return row?.name ?? row?.id ?? '-'
+}
+
+function sentence(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
+}

@@ -1,0 +1,85 @@
+// Describes the node of this machine on a terminal.
+import { formatAddress, parseAddress } from '../base/address.ts'
+import type { NodeStatus } from '../control/control.ts'
+import type { NodeClient } from '../node/host/node-client.ts'
+import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
+import { spanCell } from './cells.ts'
+import { agreementOf, shortNames } from './cluster/agreement.ts'
+import { pairLines } from './table.ts'
+
+export async function viewNode(node: NodeClient): Promise<NodeView> {
+  return node.ask(async (client) => ({ status: await client.status(), cluster: await client.positions() }))
+}
+
+/** @param path  of the configuration file */
+export function startedLines(view: NodeView, path: string | undefined): string[] {
+  const settings = ['settings', path ?? 'built-in defaults'] as const
+  const { sentence } = agreementOf(view.cluster.members)
+  return [`${nodeName(view)} serves. ${sentence}`, '', ...detailLines([...listenerDetails(view), settings])]
+}
+
+/** @param path  of the configuration file */
+export function statusReport(view: NodeView, path: string | undefined, logFile: string): string[] {
+  const { version, pid, uptimeMs, workers, datastore, datastoreAnswers, position } = view.status
+  const { lag = null } = ownPosition(view) ?? {}
+  const missing = lag === null ? 'whether it has every change is not known' : `it lacks ${lag} changes`
+  return [
+    `${nodeName(view)} serves${lag === 0 ? ' and has every change' : `; ${missing}`}.`,
+    '',
+    ...detailLines([
+      [
+        'up',
+        `${spanCell(uptimeMs)}, version ${version}, process ${pid}, ${workers.running} of ${workers.wanted} workers`,
+      ],
+      ['datastore', `${datastore}${datastoreAnswers ? '' : ', does not answer'}`],
+      ['position', String(position ?? 'not loaded')],
+      ...listenerDetails(view),
+      ['files', [path, logFile].filter((file) => file !== undefined).join('  ')],
+    ]),
+  ]
+}
+
+/** Name and value. */
+type Detail = readonly [name: string, value: string | undefined]
+
+export interface NodeView {
+  readonly status: NodeStatus
+  readonly cluster: ClusterPositions
+}
+
+function nodeName({ status: { name }, cluster: { members } }: NodeView): string {
+  return shortNames(members).get(name) ?? name
+}
+
+function ownPosition({ status: { name }, cluster: { members } }: NodeView): MemberPosition | undefined {
+  return members.find((member) => member.name === name)
+}
+
+/** The URLs of its listeners, as other machines reach them. */
+function listenerDetails(view: NodeView): Detail[] {
+  const { listeners } = view.status
+  const own = parseAddress(ownPosition(view)?.address ?? '')?.host
+  const urls = (...settings: readonly (readonly [scheme: string, setting: string])[]) =>
+    settings
+      .flatMap(([scheme, setting]) => {
+        const address = parseAddress(listeners[setting] ?? '')
+        if (!address) return []
+        const isAny = ['0.0.0.0', '::'].includes(address.host)
+        return `${scheme}://${formatAddress(isAny && own ? { ...address, host: own } : address)}`
+      })
+      .join('  ')
+  return [
+    ['proxy', urls(['http', 'proxy_listen'], ['https', 'proxy_listen_ssl'])],
+    [
+      'admin',
+      urls(['http', 'admin_listen'], ['https', 'admin_ssl_listen']) ||
+        urls(['http', 'admin_api_listen'], ['https', 'admin_api_ssl_listen']),
+    ],
+  ]
+}
+
+/** Without those that have no value. */
+function detailLines(details: readonly Detail[]): string[] {
+  const set = details.flatMap(([name, value]) => (value ? [[name, value] as const] : []))
+  return pairLines(set).map((line) => `  ${line}`)
+}

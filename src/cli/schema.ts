@@ -1,0 +1,56 @@
+// Access to the datastore's schema for commands.
+
+import { CleanupStack } from '../base/cleanup-stack.ts'
+import { systemClock } from '../base/clock.ts'
+import { silentLogger } from '../base/logger.ts'
+import { systemRandom } from '../base/random.ts'
+import type { LoadedConfig } from '../config/config.ts'
+import { Database } from '../database/database.ts'
+import {
+  listMigrations,
+  type ModuleMigrations,
+  requirePostgres15,
+  resetDatabase,
+} from '../database/migrate.ts'
+import { migrateDatastore, migrationModules, openDatastore } from '../node/host/datastore.ts'
+import { loadPlugins } from '../node/host/plugins.ts'
+
+/** Dropping tables waits for locks of running nodes. */
+const statementLimitMs = 60_000
+
+export interface Schema {
+  /** Description of the datastore. */
+  readonly description: string
+  list(): Promise<ModuleMigrations[]>
+  /** @param report  called with a line for each step */
+  migrate(report: (line: string) => void): Promise<void>
+  /** @param report  called with a line for each blocking session */
+  reset(report: (line: string) => void): Promise<void>
+}
+
+/** Connects to the datastore, or starts the embedded one, while `use` runs. */
+export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) => Promise<T>): Promise<T> {
+  const { config, path } = loaded
+  // Errors are thrown and printed by the command.
+  const logger = silentLogger
+  const services = { clock: systemClock, random: systemRandom, logger }
+  const resources = new CleanupStack()
+  try {
+    const plugins = await loadPlugins(config.custom_plugins, path)
+    const datastore = await openDatastore(config, services, resources)
+    const options = { ...datastore.options, poolSize: 2, queryTimeoutMs: statementLimitMs }
+    const database = resources.use('database', new Database(options, { logger }))
+    await requirePostgres15(database.primary)
+    return await use({
+      description: datastore.description,
+      list: () => listMigrations(database.primary, migrationModules(plugins)),
+      migrate: (report) => migrateDatastore(datastore, plugins, services, report),
+      reset: (report) =>
+        resetDatabase(database.primary, systemClock, {
+          blocked: (session) => report(`Waiting for session ${session}, which holds tables to drop`),
+        }),
+    })
+  } finally {
+    await resources.release()
+  }
+}

@@ -1,0 +1,167 @@
+// Base class of all commands: configuration, output and errors.
+import { extname } from 'node:path'
+import { Command, Errors, Flags } from '@oclif/core'
+import { codeOf, describeError, TroopError } from '../base/errors.ts'
+import { configurationPath, type LoadedConfig, loadConfig } from '../config/config.ts'
+import { ConfigurationInvalid, describeFaults } from '../config/errors.ts'
+import { shellWord } from '../dev/shell.ts'
+import { launch } from '../node/host/background-launch.ts'
+import { CouldNotStart, FilesRefused } from '../node/host/errors.ts'
+import { NodeClient } from '../node/host/node-client.ts'
+import { type AdminAccess, adminOf, namedAdmin } from './admin-client.ts'
+import { printErrors, withRemedy } from './config/error-list.ts'
+import { NotRunning } from './errors.ts'
+import { startedLines, viewNode } from './node-report.ts'
+import { takenPortLines } from './port-report.ts'
+import { isTerminal, Printer } from './printer.ts'
+import { Progress } from './progress.ts'
+
+export const configFlag = Flags.string({
+  char: 'c',
+  helpValue: '<path>',
+  description: 'configuration file; default /etc/troop/troop.yml, or built-in defaults if there is none',
+})
+
+export const jsonFlag = Flags.boolean({ description: 'print JSON, and nothing else, on standard output' })
+
+export const adminFlag = Flags.string({
+  helpValue: '<url>',
+  description: "ask this Admin API, with the token in TROOP_ADMIN_TOKEN, not this machine's node",
+})
+
+const isCheckout = extname(import.meta.filename) === '.ts'
+
+export abstract class TroopCommand extends Command {
+  /** Results, on standard output. */
+  protected readonly output = new Printer(process.stdout)
+  /** Whether standard output has one JSON value even if the command fails. */
+  protected printsJsonErrors = false
+  /** Messages; on standard error if standard output is for programs. */
+  protected printer = this.output
+
+  /** The user's directory. npm runs commands of a checkout in its root. */
+  protected get callerDir(): string {
+    return (isCheckout && process.env.INIT_CWD) || process.cwd()
+  }
+
+  /** How to call this program from the user's directory. */
+  protected get programName(): string {
+    if (!isCheckout) return 'troop'
+    const { root } = this.config
+    return `npm ${this.callerDir === root ? '' : `--prefix ${shellWord(root)} `}run -s troop --`
+  }
+
+  /** Keeps messages out of JSON and log output. */
+  protected printToStderr(): void {
+    this.printer = new Printer(process.stderr)
+  }
+
+  protected printLines(lines: readonly string[]): void {
+    for (const line of lines) this.output.plain(line)
+  }
+
+  protected printJson(value: unknown): void {
+    process.stdout.write(`${JSON.stringify(value, null, 2)}\n`)
+  }
+
+  protected async loadConfiguration(path: string | undefined): Promise<LoadedConfig> {
+    const found = await configurationPath({ path })
+    this.printer.step(`Using configuration: ${found ?? 'built-in defaults'}`)
+    return loadConfig({ path: found })
+  }
+
+  /** The node that runs with this configuration. @throws {NotRunning} */
+  protected async findNode({ config }: LoadedConfig): Promise<NodeClient> {
+    const node = await NodeClient.find(config.working_dir)
+    if (node) return node
+    const flags = 'admin' in this.ctor.flags ? '--config or --admin' : '--config'
+    throw new NotRunning(config.working_dir, flags)
+  }
+
+  /** The Admin API that `--admin` names, else that of this machine's node. */
+  protected async findAdmin(flags: {
+    readonly admin: string | undefined
+    readonly config: string | undefined
+  }): Promise<AdminAccess> {
+    if (flags.admin) return namedAdmin(flags.admin)
+    const loaded = await loadConfig({ path: flags.config })
+    return adminOf(await this.findNode(loaded), loaded.config)
+  }
+
+  /** Starts a node in the background, and prints each step. */
+  protected async launchNode(loaded: LoadedConfig, timeoutMs: number): Promise<void> {
+    const { config, path } = loaded
+    const interrupt = new AbortController()
+    for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => interrupt.abort())
+    const progress = isTerminal(process.stdout) ? new Progress(process.stdout, 'Starting') : undefined
+    try {
+      await launch({
+        ...{ configPath: path, workingDir: config.working_dir, timeoutMs, signal: interrupt.signal },
+        report: (line) => {
+          progress?.step(line)
+          this.printer.step(line)
+        },
+      })
+    } finally {
+      progress?.stop()
+    }
+    if (progress) this.printLines(startedLines(await viewNode(await this.findNode(loaded)), path))
+    else this.printer.line('ok', 'Started')
+  }
+
+  protected async refuseStart(error: unknown, { config, path }: LoadedConfig): Promise<void> {
+    process.exitCode = 1
+    const errors = error instanceof FilesRefused || error instanceof CouldNotStart ? error.errors : []
+    const start = isTerminal(process.stdout) ? 'Not started: ' : ''
+    if (errors.length > 0)
+      printErrors(this.printer, errors.map(withRemedy), config.apply.join(' and '), start)
+    else if (!isTerminal(process.stdout)) {
+      this.printError(error)
+      this.printer.line('error', 'Could not start Troop')
+    } else if (error instanceof CouldNotStart && error.ports.some(({ code }) => code === 'EADDRINUSE')) {
+      const [reason = '', ...lines] = await takenPortLines(error.ports, path)
+      this.printer.line('error', `Not started: ${reason}`)
+      this.printLines(lines)
+    } else this.printError(error, 'Not started: ')
+  }
+
+  /** Stops a node, and prints each step. */
+  protected async endNode(node: NodeClient, how: 'quit' | 'stop', timeoutMs: number): Promise<void> {
+    await node.end(how, timeoutMs, (line) => this.printer.line('warn', line))
+    this.printer.line('ok', 'Stopped')
+  }
+
+  /** Prints settings without effect and probable mistakes. */
+  protected printNotices({ notices, warnings }: LoadedConfig): void {
+    for (const { cause, remedies } of describeFaults(warnings)) this.printer.line('warn', cause, remedies)
+    for (const { property, place, reason } of notices) {
+      this.printer.line('warn', `${property}: has no effect: ${reason} (${place})`)
+    }
+  }
+
+  /** Prints an error and its remedy, and sets exit code 1. */
+  protected override async catch(error: Error): Promise<void> {
+    process.exitCode = 1
+    if (this.printsJsonErrors) {
+      const hint = (error instanceof TroopError && error.hint) || null
+      this.printJson({ errors: [{ code: codeOf(error) ?? null, message: describeError(error), hint }] })
+      return
+    }
+    if (error instanceof Errors.CLIError) {
+      // Usage errors of oclif.
+      const [cause] = error.message.split('\nSee more help with --help')
+      process.stderr.write(`${cause}\nSee "${this.config.bin} ${this.id?.replaceAll(':', ' ')} --help".\n`)
+      return
+    }
+    if (error instanceof ConfigurationInvalid) {
+      for (const { cause, remedies } of describeFaults(error.faults))
+        this.printer.line('warn', cause, remedies)
+    }
+    this.printError(error)
+  }
+
+  protected printError(error: unknown, start = ''): void {
+    const hint = error instanceof TroopError ? error.hint : undefined
+    this.printer.line('error', start + describeError(error), hint === undefined ? [] : [hint])
+  }
+}

@@ -1,0 +1,40 @@
+import { expect } from 'chai'
+import { describeVerifyReport, isConsistent } from '../../../../src/cli/cluster/verify-report.ts'
+import type { ConsistencyReport } from '../../../../src/reports/node-reports.ts'
+
+const audit: ConsistencyReport = {
+  position: 4711,
+  digest: 'ab',
+  checked: { entries: 12, workerEntries: 1, rows: 400 },
+  wrong: [],
+  repaired: 0,
+  digests: {},
+}
+
+describe('a described verify report', () => {
+  it('is consistent without mismatches', () => {
+    expect(isConsistent({ value: audit })).to.equal(true)
+    expect(describeVerifyReport({ value: audit })).to.deep.equal({
+      text: 'checked 12 entries of the node, 1 entry of its workers, 400 rows at position 4711: all right',
+      details: [],
+    })
+  })
+
+  it('is inconsistent after a mismatch, repaired or not', () => {
+    const wrong = [
+      { where: 'node', family: 'consumers', count: 1 },
+      { where: 'worker 2', family: 'apis', count: 2 },
+    ]
+    const answer = { value: { ...audit, wrong, repaired: 3, unsettled: 5 } }
+    expect(isConsistent(answer)).to.equal(false)
+    const { text, details } = describeVerifyReport(answer)
+    expect(text).to.match(/: 3 wrong, 3 of them repaired; 5 changed too often to be compared$/)
+    expect(details).to.deep.equal(['node: 1 of consumers', 'worker 2: 2 of apis'])
+  })
+
+  it('is inconsistent if it is missing', () => {
+    const answer = { error: 'not connected' }
+    expect(isConsistent(answer)).to.equal(false)
+    expect(describeVerifyReport(answer).text).to.equal('no report: not connected')
+  })
+})

@@ -1,0 +1,46 @@
+import { expect } from 'chai'
+import { startedLines, statusReport } from '../../../src/cli/node-report.ts'
+
+const name = 'gw-ams-1_192.0.2.11:7946_0a1b'
+const member = {
+  ...{ name, address: '192.0.2.11:7946', status: 'alive', applied: 10431, lag: 0 },
+  ...{ freshnessMs: 3, silentMs: 20, propagationMs: {} },
+}
+const view = {
+  cluster: { head: 10431, digest: 'ab', members: [member] },
+  status: {
+    ...{ name, pid: 15057, version: '0.1.0', uptimeMs: 12 * 86_400_000, ready: true, position: 10431 },
+    ...{ workers: { running: 2, wanted: 2 }, datastore: 'db.internal:5432', datastoreAnswers: true },
+    listeners: {
+      ...{ proxy_listen: '0.0.0.0:8000', proxy_listen_ssl: '0.0.0.0:8443' },
+      ...{ admin_listen: '127.0.0.1:8002', admin_api_listen: '127.0.0.1:8001' },
+    },
+  },
+}
+
+describe('the node on a terminal', () => {
+  it('is described after its start by its name and addresses', () => {
+    expect(startedLines(view, '/etc/troop/troop.yml')).to.deep.equal([
+      'gw-ams-1 serves. 1 of 1 nodes agree.',
+      '',
+      '  proxy     http://192.0.2.11:8000  https://192.0.2.11:8443',
+      '  admin     http://127.0.0.1:8002',
+      '  settings  /etc/troop/troop.yml',
+    ])
+  })
+
+  it('says whether it has every change', () => {
+    expect(statusReport(view, '/etc/troop/troop.yml', '/var/lib/troop/logs/troop.log')).to.deep.equal([
+      'gw-ams-1 serves and has every change.',
+      '',
+      '  up         12 days, version 0.1.0, process 15057, 2 of 2 workers',
+      '  datastore  db.internal:5432',
+      '  position   10431',
+      '  proxy      http://192.0.2.11:8000  https://192.0.2.11:8443',
+      '  admin      http://127.0.0.1:8002',
+      '  files      /etc/troop/troop.yml  /var/lib/troop/logs/troop.log',
+    ])
+    const late = { ...view, cluster: { ...view.cluster, members: [{ ...member, lag: 4 }] } }
+    expect(statusReport(late, undefined, 'x')[0]).to.equal('gw-ams-1 serves; it lacks 4 changes.')
+  })
+})
