@@ -5,121 +5,15 @@ import { expect } from 'chai'
 import { settingsList } from '../src/config/settings.ts'
 import { gatewayPlugins } from '../src/plugins/plugins.ts'
 import { generatedPages } from './support/docs.ts'
+import {
+  faultOfDoor,
+  faultOfLayers,
+  faultOfPlugins,
+  faultOfSubfolders,
+  folderOf,
+  type ImportRule,
+} from './support/layers.ts'
 import { readSources, root, type Source, withoutComments } from './support/sources.ts'
-
-/**
- * Who may import whom: the table of the layers. `x (types)` allows `import type` only; `folder/file` allows that
- * file only. docs/internals/architecture.md describes the folders.
- */
-const mayImport: Readonly<Record<string, readonly string[]>> = {
-  base: [],
-  config: ['base'],
-  entities: ['base'],
-  gateway: ['base', 'entities'],
-  balancing: ['base'],
-  'gateway-file': ['base', 'gateway'],
-  database: ['base', 'migrations'],
-  'event-log': ['base', 'database'],
-  rpc: ['base'],
-  store: ['base', 'entities', 'database', 'event-log (types)'],
-  cache: ['base'],
-  catalog: ['base', 'entities', 'store', 'cache', 'event-log (types)'],
-  cluster: ['base', 'database', 'event-log', 'rpc'],
-  plugins: ['base', 'entities', 'gateway', 'catalog (types)'],
-  proxy: ['base', 'entities', 'catalog', 'gateway', 'balancing', 'plugin-api/plugin.ts'],
-  'admin-server': ['base', 'entities', 'store', 'event-log (types)'],
-  admin: ['base', 'entities', 'store', 'gateway', 'gateway-file', 'admin-server'],
-  kong08: ['base', 'entities', 'store', 'catalog', 'plugins', 'proxy', 'gateway', 'admin-server'],
-  // Runs in the browser, so it takes only files without imports of Node.
-  page: ['base (types)', 'reports/cluster-activity.ts', 'base/json.ts', 'base/text.ts'],
-  control: ['base', 'rpc'],
-  dev: ['base', 'config', 'control', 'node'],
-  node: [
-    'base',
-    'config',
-    'entities',
-    'gateway',
-    'gateway-file',
-    'database',
-    'event-log',
-    'rpc',
-    'store',
-    'cache',
-    'catalog',
-    'cluster',
-    'plugins',
-    'proxy',
-    'balancing',
-    'admin-server',
-    'admin',
-    'kong08',
-    'control',
-  ],
-  testing: [
-    'base',
-    'entities',
-    'store',
-    'catalog',
-    'gateway',
-    'plugins',
-    'proxy',
-    'admin-server',
-    'admin',
-    'kong08',
-    'node',
-  ],
-  commands: [
-    'base',
-    'config',
-    'gateway',
-    'gateway-file',
-    'control',
-    'database',
-    'plugin-api/module-hooks.ts',
-    'node',
-    'dev',
-  ],
-  migrations: [],
-  'bin.ts': ['base'],
-  'index.ts': ['base', 'entities', 'plugins', 'proxy', 'catalog', 'config', 'node'],
-}
-
-/**
- * Files besides a folder's door (the file with its name) and its errors that others may enter by: the data that
- * a folder speaks in, where the door would pull its machinery along.
- */
-const sideDoors: readonly string[] = [
-  'migrations/migrations.ts',
-  'src/balancing/balancer.ts',
-  'src/balancing/hash-value.ts',
-  'src/balancing/health.ts',
-  'src/balancing/srv-hosts.ts',
-  'src/balancing/target-address.ts',
-  'src/balancing/upstream-state.ts',
-  'src/catalog/keys.ts',
-  'src/database/migrate.ts',
-  'src/database/tables.ts',
-  'src/dev/shell.ts',
-  'src/event-log/digest.ts',
-  'src/event-log/event.ts',
-  'src/event-log/history.ts',
-  'src/event-log/transactions.ts',
-  'src/node/host/certificates.ts',
-  'src/node/host/datastore.ts',
-  'src/node/host/background-launch.ts',
-  'src/node/host/node-client.ts',
-  'src/node/host/plugins.ts',
-  'src/node/host/working-dir.ts',
-  'src/plugin-api/config-type.ts',
-  'src/plugin-kit/limits/counter-table.ts',
-  'src/plugin-kit/auth/identity.ts',
-  'src/plugin-api/module-hooks.ts',
-  'src/plugin-api/plugin.ts',
-  'src/plugin-kit/query.ts',
-]
-const allDoor = ['base', 'entities', 'gateway', 'gateway-file', 'admin-server']
-/** `kong08` has a form of its own of parts of each folder. */
-const mayUseAnyFile = ['node', 'testing', 'kong08']
 
 const sources = readSources('src', 'commands', 'migrations')
 
@@ -127,17 +21,26 @@ describe('the repository', () => {
   after(() => console.log(`\n  ${linesByFolder(sources)}`))
 
   it('imports across folders only along the arrows of the layering table', () => {
-    expect(crossings(sources).filter(({ wrong }) => wrong !== undefined)).to.deep.equal([])
+    expect(wrongImports(faultOfLayers)).to.deep.equal([])
+  })
+
+  it('imports within a folder only from earlier subfolders', () => {
+    expect(wrongImports(faultOfSubfolders)).to.deep.equal([])
+  })
+
+  it('lets no plugin import another', () => {
+    expect(wrongImports(faultOfPlugins)).to.deep.equal([])
   })
 
   it('enters each folder by its door', () => {
-    const entries = sources.flatMap((source) =>
-      source.imports
-        .filter(({ path }) => folderOf(path) !== folderOf(source.path))
-        .filter(({ path }) => !mayUseAnyFile.includes(folderOf(source.path)) && !isDoor(path))
-        .map(({ path }) => `${source.path} → ${path}`),
-    )
-    expect(entries).to.deep.equal([])
+    expect(wrongImports(faultOfDoor)).to.deep.equal([])
+  })
+
+  it('has only plugins in src/plugins, and only commands in commands', () => {
+    const isStray = ({ path, text }: Source) =>
+      /^src\/plugins\/(?!plugins\.ts$)[^/]+$/.test(path) ||
+      (/^commands\/(?!index\.ts$)/.test(path) && !/^export class \w+ extends \w+Command /m.test(text))
+    expect(sources.filter(isStray).map(({ path }) => path)).to.deep.equal([])
   })
 
   it('has no import cycle, type imports included', () => {
@@ -283,32 +186,14 @@ describe('the repository', () => {
   }
 })
 
-/** Imports that leave their folder, with what is wrong about each. */
-function crossings(all: readonly Source[]): { from: string; to: string; wrong: string | undefined }[] {
-  return all.flatMap((source) =>
-    source.imports
-      .filter(({ path }) => folderOf(path) !== folderOf(source.path))
-      .map(({ path, typeOnly }) => ({
-        from: source.path,
-        to: path,
-        wrong: whatIsWrong(folderOf(source.path), path, typeOnly),
-      })),
+/** `from → to: fault` of every import that breaks a rule. */
+function wrongImports(faultOf: ImportRule): string[] {
+  return sources.flatMap(({ path, imports }) =>
+    imports.flatMap((imported) => {
+      const fault = faultOf(path, imported)
+      return fault === undefined ? [] : `${path} → ${imported.path}: ${fault}`
+    }),
   )
-}
-
-function whatIsWrong(from: string, path: string, typeOnly: boolean): string | undefined {
-  const allowed = mayImport[from]
-  if (!allowed) return `the table has no row for ${from}`
-  const to = folderOf(path)
-  if (allowed.includes(to) || allowed.includes(path.replace(/^src\//, ''))) return undefined
-  if (allowed.includes(`${to} (types)`)) return typeOnly ? undefined : 'must be import type'
-  return `${from} may not import ${to}`
-}
-
-/** `src/cache/floor.ts` is in cache, `commands/start.ts` in commands, `src/bin.ts` is by itself. */
-function folderOf(path: string): string {
-  const [top, next] = path.split('/') as [string, string]
-  return top === 'src' ? next : top
 }
 
 /** E.g. `3 lines: a 2, b 1`, the largest first. */
@@ -319,17 +204,6 @@ function linesByFolder(all: readonly Source[]): string {
   const total = [...sums.values()].reduce((sum, lines) => sum + lines, 0)
   const sorted = [...sums].sort(([, a], [, b]) => b - a)
   return `${total} lines: ${sorted.map(([folder, lines]) => `${folder} ${lines}`).join(', ')}`
-}
-
-function isDoor(path: string): boolean {
-  const folder = folderOf(path)
-  const name = path.replace(/^src\//, '')
-  return (
-    allDoor.includes(folder) ||
-    name === `${folder}/${folder}.ts` ||
-    name === `${folder}/errors.ts` ||
-    sideDoors.includes(path)
-  )
 }
 
 /** Each cycle once, as the files on it; found depth first. */

@@ -1,4 +1,4 @@
-// Brings entries into the form of rows: present names, defaults, types, references. The rules are those of src/gateway.
+// Brings entries into the form of rows: present names, defaults, types, references. The rules are those of src/model.
 import { isObject, type Json, type JsonObject, mapObject } from '../base/json.ts'
 import { nearest } from '../base/text.ts'
 import { checkRecord } from '../model/check.ts'

@@ -1,0 +1,195 @@
+// Who may import whom. docs/internals/architecture.md describes the folders, and tidy.test.ts holds the source to these rules.
+import type { Import } from './sources.ts'
+
+/** Says what is wrong with an import. @param from  the importing file, from the root */
+export type ImportRule = (from: string, imported: Import) => string | undefined
+
+/** Each folder imports only folders above it. `x (types)` allows `import type` only; `folder/file` allows that file only. */
+const mayImport: Readonly<Record<string, readonly string[]>> = {
+  migrations: [],
+  base: [],
+  reports: ['base'],
+  config: ['base'],
+  rpc: ['base'],
+  control: ['base', 'reports', 'rpc'],
+  tables: ['base'],
+  database: ['base', 'migrations'],
+  'event-log': ['base', 'database'],
+  store: ['base', 'tables', 'database', 'event-log (types)'],
+  cache: ['base'],
+  catalog: ['base', 'reports', 'tables', 'store', 'cache', 'event-log (types)'],
+  cluster: ['base', 'reports', 'database', 'event-log', 'rpc'],
+  balancing: ['base', 'reports'],
+  model: ['base', 'tables'],
+  declarative: ['base', 'reports', 'tables', 'store', 'model'],
+  'plugin-api': ['base', 'tables', 'catalog (types)', 'model'],
+  'plugin-kit': ['base', 'tables', 'catalog (types)', 'model', 'plugin-api'],
+  plugins: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
+  proxy: ['base', 'reports', 'tables', 'catalog', 'balancing', 'model', 'plugin-api/plugin.ts'],
+  admin: ['base', 'reports', 'tables', 'event-log (types)', 'store', 'model', 'declarative'],
+  kong08: [
+    'base',
+    'reports',
+    'tables',
+    'store',
+    'catalog',
+    'model',
+    'plugin-api',
+    'plugin-kit',
+    'plugins',
+    'proxy',
+    'admin',
+  ],
+  node: [
+    'base',
+    'reports',
+    'config',
+    'rpc',
+    'control',
+    'tables',
+    'database',
+    'event-log',
+    'store',
+    'cache',
+    'catalog',
+    'cluster',
+    'balancing',
+    'model',
+    'declarative',
+    'plugin-api',
+    'plugin-kit',
+    'plugins',
+    'proxy',
+    'admin',
+    'kong08',
+  ],
+  // Runs in the browser, so it takes only files without imports of Node.
+  page: ['base (types)', 'reports (types)', 'reports/cluster-activity.ts', 'base/json.ts', 'base/text.ts'],
+  dev: ['base', 'reports', 'config', 'control', 'node'],
+  testing: [
+    'base',
+    'tables',
+    'store',
+    'catalog',
+    'model',
+    'plugin-api',
+    'plugins',
+    'proxy',
+    'admin',
+    'kong08',
+    'node',
+  ],
+  cli: ['base', 'reports', 'config', 'control', 'database', 'model', 'declarative', 'node', 'dev'],
+  commands: [
+    'base',
+    'reports',
+    'config',
+    'control',
+    'declarative',
+    'plugin-api/module-hooks.ts',
+    'node',
+    'dev',
+    'cli',
+  ],
+  'bin.ts': ['base'],
+  'index.ts': ['base', 'tables', 'catalog', 'plugin-api', 'plugin-kit'],
+}
+
+/** The files that lie directly in a folder. */
+const loose = '.'
+
+/** Each subfolder imports only those before it. The subfolders of other folders are parts of one whole. */
+const subfolders: Readonly<Record<string, readonly string[]>> = {
+  base: [loose, 'os'],
+  database: [loose, 'embedded'],
+  'plugin-kit': [loose, 'auth', 'editing', 'limits', 'logging'],
+  proxy: ['http', 'stats', 'inbound', 'outbound', 'pipeline', 'routing', loose],
+  admin: ['server', 'kong3'],
+  node: ['host', 'counters', 'agent', 'workers', 'problems', 'metrics', 'admin', 'declarative', loose],
+}
+
+/** Collections of independent files, each of which others may import. */
+const withoutDoor = [
+  'base/',
+  'reports/',
+  'tables/',
+  'model/',
+  'declarative/',
+  'plugin-api/',
+  'plugin-kit/',
+  'admin/server/',
+  'node/host/',
+  'cli/',
+]
+
+/**
+ * Files besides a folder's door (the file with its name) and its errors that others may enter by: the data that
+ * a folder speaks in, where the door would pull its machinery along.
+ */
+const sideDoors: readonly string[] = [
+  'migrations/migrations.ts',
+  'src/balancing/balancer.ts',
+  'src/balancing/hash-value.ts',
+  'src/balancing/health.ts',
+  'src/balancing/srv-hosts.ts',
+  'src/balancing/target-address.ts',
+  'src/balancing/upstream-state.ts',
+  'src/catalog/keys.ts',
+  'src/database/embedded/embedded.ts',
+  'src/database/migrate.ts',
+  'src/database/tables.ts',
+  'src/dev/shell.ts',
+  'src/event-log/digest.ts',
+  'src/event-log/event.ts',
+  'src/event-log/history.ts',
+  'src/event-log/transactions.ts',
+]
+
+/** They put the parts of other folders together; `kong08` has a form of its own of parts of each folder. */
+const mayUseAnyFile = ['node', 'testing', 'kong08']
+
+export const faultOfLayers: ImportRule = (importer, { path, typeOnly }) => {
+  const [from, to] = [folderOf(importer), folderOf(path)]
+  const allowed = mayImport[from]
+  if (!allowed) return `the table has no row for ${from}`
+  if (from === to || allowed.includes(to) || allowed.includes(path.replace(/^src\//, ''))) return undefined
+  if (allowed.includes(`${to} (types)`)) return typeOnly ? undefined : 'must be import type'
+  return `${from} may not import ${to}`
+}
+
+export const faultOfSubfolders: ImportRule = (importer, { path }) => {
+  const order = subfolders[folderOf(importer)]
+  if (!order || folderOf(path) !== folderOf(importer)) return undefined
+  const [from, to] = [subfolderOf(importer), subfolderOf(path)]
+  const unknown = [from, to].find((name) => !order.includes(name))
+  if (unknown !== undefined) return `the table lacks the subfolder ${unknown}`
+  return order.indexOf(to) <= order.indexOf(from) ? undefined : `${from} comes before ${to}`
+}
+
+export const faultOfPlugins: ImportRule = (importer, { path }) => {
+  if (folderOf(importer) !== 'plugins' || folderOf(path) !== 'plugins' || subfolderOf(importer) === loose)
+    return undefined
+  return subfolderOf(importer) === subfolderOf(path) ? undefined : 'shared code belongs in plugin-kit'
+}
+
+export const faultOfDoor: ImportRule = (importer, { path }) => {
+  const [from, to] = [folderOf(importer), folderOf(path)]
+  if (from === to || mayUseAnyFile.includes(from) || sideDoors.includes(path)) return undefined
+  const name = path.replace(/^src\//, '')
+  const isDoor =
+    [`${to}/${to}.ts`, `${to}/errors.ts`].includes(name) ||
+    withoutDoor.some((start) => name.startsWith(start))
+  return isDoor ? undefined : `${to} is entered by ${to}.ts`
+}
+
+/** `src/cache/floor.ts` is in cache, `commands/start.ts` in commands, `src/bin.ts` is by itself. */
+export function folderOf(path: string): string {
+  const [top, next] = path.split('/') as [string, string]
+  return top === 'src' ? next : top
+}
+
+/** @param path  below `src` */
+function subfolderOf(path: string): string {
+  const [, , subfolder, below] = path.split('/')
+  return below === undefined ? loose : (subfolder as string)
+}
