@@ -39,8 +39,8 @@ export {
   commonFields,
   consumerField,
   defineEntity,
-  type Entity,
-  type Field,
-  type Fields,
   type Lookup,
+  type Table as Entity,
+  type TableField as Field,
+  type TableFields as Fields,
 } from './tables/define.ts'

@@ -18,7 +18,7 @@ import type { LogEvent, RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
 import type { ConsistencyReport } from '../reports/node-reports.ts'
 import type { StampedReader } from '../store/store.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 import {
   applyOperation,
   type CachedValue,
@@ -59,9 +59,9 @@ export interface LogFollower {
 
 export interface AgentCatalogOptions {
   /** Includes the entities of plugins. */
-  readonly entities: readonly Entity[]
-  /** Every thread has the whole tables of these entities, or what `Entity.whole` says. */
-  readonly projected: readonly Entity[]
+  readonly entities: readonly Table[]
+  /** Every thread has the whole tables of these entities, or what `Table.whole` says. */
+  readonly projected: readonly Table[]
   readonly store: StampedReader
   readonly follower: LogFollower
   /**
@@ -109,13 +109,13 @@ const purgeGapMs = 1000
 
 export class AgentCatalog implements Subscriber {
   readonly #options: AgentCatalogOptions
-  #entities: ReadonlyMap<string, Entity>
+  #entities: ReadonlyMap<string, Table>
   #emptyLists: EmptyLists
   readonly #cache: Cache<CachedValue>
   readonly #flights: SingleFlight<CachedValue, Query>
   readonly #logger: Logger
   readonly #lookupMs: number
-  readonly #projected: ReadonlyMap<string, Entity>
+  readonly #projected: ReadonlyMap<string, Table>
   #tables = new ProjectedTables()
   /** A transaction whose rows the workers have already. */
   #prepared: Prepared | undefined
@@ -187,13 +187,13 @@ export class AgentCatalog implements Subscriber {
   }
 
   /** Returns all rows of a projected entity. A row is the same object until it changes. */
-  rows({ name }: Entity): readonly Row[] {
+  rows({ name }: Table): readonly Row[] {
     if (!this.#projected.has(name)) throw new TypeError(`${name} has no projection`)
     return [...this.#tables.rows(name).values()]
   }
 
   /** Adds or replaces entities. The others stay, since workers may still look up their rows. */
-  addEntities(entities: readonly Entity[]): void {
+  addEntities(entities: readonly Table[]): void {
     const others = [...this.#entities.values()].filter(({ name }) => !entities.some((e) => e.name === name))
     this.#entities = byName([...others, ...entities])
     this.#emptyLists = new EmptyLists(this.#entities.values())
@@ -201,7 +201,7 @@ export class AgentCatalog implements Subscriber {
   }
 
   /** Returns the name of the first entity whose lookups differ from the current ones: events would miss its old entries. */
-  findChangedLookups(entities: readonly Entity[]): string | undefined {
+  findChangedLookups(entities: readonly Table[]): string | undefined {
     return entities.find(({ name, lookups }) => {
       const current = this.#entities.get(name)
       return current && !isDeepStrictEqual(current.lookups, lookups)
@@ -213,7 +213,7 @@ export class AgentCatalog implements Subscriber {
     return this.#broadcaster.add(listener)
   }
 
-  findLookup(prefix: string): { entity: Entity; lookup: Lookup } | undefined {
+  findLookup(prefix: string): { entity: Table; lookup: Lookup } | undefined {
     for (const entity of this.#entities.values()) {
       const lookup = entity.lookups.find((one) => one.prefix === prefix)
       if (lookup) return { entity, lookup }
@@ -227,7 +227,7 @@ export class AgentCatalog implements Subscriber {
    * @throws {LookupUnavailable} if the datastore can't be asked and no entry may be served; the cause says why
    */
   async find(
-    entity: Entity,
+    entity: Table,
     lookup: Lookup,
     values: KeyValues,
     isWaiting: () => boolean = () => true,
@@ -635,7 +635,7 @@ function toApplied({ position, body }: LogEvent): AppliedChange {
 }
 
 /** @throws {TypeError} if two lookups have the same prefix, and so would share entries */
-function byName(entities: readonly Entity[]): ReadonlyMap<string, Entity> {
+function byName(entities: readonly Table[]): ReadonlyMap<string, Table> {
   const owners = new Map<string, string>()
   for (const entity of entities) {
     for (const { prefix } of entity.lookups) {

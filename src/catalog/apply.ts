@@ -4,7 +4,7 @@ import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Cache } from '../cache/cache.ts'
 import type { RowChange } from '../event-log/event.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 import { isInAllLists, keyOfRow } from './keys.ts'
 
 /** A row, or the list of rows of a `many` lookup. */
@@ -25,7 +25,7 @@ type ValueChange =
 export function cacheOperations(
   change: RowChange,
   position: Position,
-  entity: Entity,
+  entity: Table,
 ): readonly CacheOperation[] {
   if (change.schema > (entity.version ?? 1)) {
     return entity.lookups.flatMap((lookup) => dropUnreadable(change, position, lookup))

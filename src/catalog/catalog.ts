@@ -1,7 +1,7 @@
 // What the data plane may ask of the catalog.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 
 /**
  * The catalog as one request sees it. A request whose view no longer holds is resolved again from the start, so that it
@@ -9,9 +9,9 @@ import type { Entity, Lookup } from '../tables/define.ts'
  */
 export interface View {
   /** Returns the row under the key, or null if there is none. Synchronous when it is in memory. */
-  one(entity: Entity, lookup: Lookup, ...values: (string | null)[]): Row | null | Promise<Row | null>
+  one(entity: Table, lookup: Lookup, ...values: (string | null)[]): Row | null | Promise<Row | null>
   /** Returns the rows under the key, for lookups with `many`: the same list object as long as it is unchanged. */
-  many(entity: Entity, lookup: Lookup, ...values: (string | null)[]): readonly Row[] | Promise<readonly Row[]>
+  many(entity: Table, lookup: Lookup, ...values: (string | null)[]): readonly Row[] | Promise<readonly Row[]>
   /**
    * False once anything that this view returned has changed. Costs nothing if nothing changed since the view was opened.
    * Projections are not covered: a row that was found by one must be matched again. Never throws.
@@ -50,4 +50,4 @@ export interface ProjectionBuilder {
   commit(): void
 }
 
-export type { Entity, Lookup }
+export type { Lookup, Table }

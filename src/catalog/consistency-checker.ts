@@ -6,7 +6,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Stamp } from '../base/stamp.ts'
 import type { ConsistencyReport, Mismatch } from '../reports/node-reports.ts'
 import type { TakeRows } from '../store/store.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 import { byCreation, type CachedValue, idOf } from './apply.ts'
 import { type InspectedThread, type TableName, valueHash } from './cache-inspector.ts'
 import type { ChangeMessage } from './change-broadcaster.ts'
@@ -20,7 +20,7 @@ export interface CheckedCatalog {
   readonly clock: Clock
   readonly logger: Logger
   /** The entities whose whole tables every thread has, by name. */
-  readonly projected: ReadonlyMap<string, Entity>
+  readonly projected: ReadonlyMap<string, Table>
   /** Rejects if the load fails. */
   whenLoaded(): Promise<void>
   /** Returns a new number after each load, and undefined during one. */
@@ -34,7 +34,7 @@ export interface CheckedCatalog {
   /** Reads all projected rows from the primary. Resolves once the position of the read is applied. */
   scan(take: TakeRows): Promise<void>
   /** Reads the rows under several keys, likewise. */
-  find(entity: Entity, lookup: Lookup, keys: readonly KeyValues[]): Promise<readonly Row[]>
+  find(entity: Table, lookup: Lookup, keys: readonly KeyValues[]): Promise<readonly Row[]>
   /** Calls `receive` in the tick of each change. Returns a function that ends this. */
   watch(receive: (message: ChangeMessage) => void): () => void
   /** Deletes an entry in all threads. */
@@ -47,7 +47,7 @@ interface Batch {
   readonly table: TableName
   readonly tracker: ComparisonTracker
   readonly family: string
-  readonly entity: Entity
+  readonly entity: Table
   readonly lookup: Lookup
   readonly queries: ReadonlyMap<string, KeyValues>
 }

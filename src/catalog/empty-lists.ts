@@ -2,7 +2,7 @@
 // says what the lists of rows that refer to it hold: only the rows that are in every such list.
 
 import type { RowChange } from '../event-log/event.ts'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 import { idOf } from './apply.ts'
 import type { Query } from './keys.ts'
 
@@ -15,7 +15,7 @@ export class EmptyLists {
   /** Lookups of lists, by the entity that their first column refers to. */
   readonly #lookups = new Map<string, ListLookup[]>()
 
-  constructor(entities: Iterable<Entity>) {
+  constructor(entities: Iterable<Table>) {
     for (const entity of entities) {
       for (const lookup of entity.lookups) {
         const target = entity.fields[lookup.by[0] ?? '']?.references

@@ -8,7 +8,7 @@ import type { Random } from '../base/random.ts'
 import type { Position, Stamped } from '../base/stamp.ts'
 import type { RowChange } from '../event-log/event.ts'
 import type { KeyPage } from '../store/store.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 import { idOf } from './apply.ts'
 import { filteredLookups, KeyFilter, type SharedFilter } from './key-filter.ts'
 import { KeySet } from './key-set.ts'
@@ -22,7 +22,7 @@ export interface AppliedChange {
 
 export interface FilterOptions {
   /** Reads a page from the primary and resolves once its stamp is applied here. */
-  readonly read: (entity: Entity, page: KeyPage) => Promise<Stamped<readonly Row[]>>
+  readonly read: (entity: Table, page: KeyPage) => Promise<Stamped<readonly Row[]>>
   /** Called when `shared` has changed, before any later change is sent to workers. */
   readonly onChange: () => void
   /** With more keys than this, at 9 to 15 bytes each, the filter is off. 0 turns it off for good. */
@@ -49,7 +49,7 @@ interface Content {
 
 /** How much of an entity's table is loaded. */
 interface Coverage {
-  readonly entity: Entity
+  readonly entity: Table
   readonly lookups: readonly Lookup[]
   /** Rows up to this id are loaded, and events apply to them. Null before the first page. */
   upTo: string | null
@@ -102,7 +102,7 @@ export class FilterProjection {
   }
 
   /** Turns the filter off, since a purge may be there to repair it, and loads it again in the background. */
-  rebuild(entities: Iterable<Entity>): void {
+  rebuild(entities: Iterable<Table>): void {
     this.disable()
     if (this.#options.keysMax > 0 && !this.#stopped) void this.#load(this.#loads, [...entities], 0)
   }
@@ -137,7 +137,7 @@ export class FilterProjection {
     this.#retry?.cancel()
   }
 
-  async #load(load: number, entities: readonly Entity[], attempt: number): Promise<void> {
+  async #load(load: number, entities: readonly Table[], attempt: number): Promise<void> {
     const { clock, logger } = this.#options
     const content = this.#emptyContent(entities)
     this.#content = content
@@ -223,7 +223,7 @@ export class FilterProjection {
     this.#options.onChange()
   }
 
-  #emptyContent(entities: readonly Entity[]): Content {
+  #emptyContent(entities: readonly Table[]): Content {
     const coverages = entities
       .map((entity) => ({ entity, lookups: filteredLookups(entity), upTo: null }))
       .filter(({ lookups }) => lookups.length > 0)
@@ -234,7 +234,7 @@ export class FilterProjection {
     }
   }
 
-  #loadLater(entities: readonly Entity[], attempt: number): void {
+  #loadLater(entities: readonly Table[], attempt: number): void {
     const { clock, random } = this.#options
     this.disable()
     if (this.#stopped) return

@@ -2,7 +2,7 @@
 //
 // A thread that has applied position p reports a key as absent only if no row had it at p. A key that the filter contains
 // may have no row; it is looked up as usual.
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 import { KeySet } from './key-set.ts'
 import { cacheKey, type KeyValues } from './keys.ts'
 
@@ -32,7 +32,7 @@ export class KeyFilter {
  * Returns the lookups by values that clients send. Ids come from other rows and lists belong to rows that were found, so
  * made-up keys don't reach either.
  */
-export function filteredLookups(entity: Entity): readonly Lookup[] {
+export function filteredLookups(entity: Table): readonly Lookup[] {
   if (entity.logged === false) return []
   return entity.lookups.filter(({ by, many }) => !many && !by.includes('id'))
 }

@@ -2,13 +2,13 @@
 
 import { detachText } from '../base/detach-text.ts'
 import type { Row } from '../base/json.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 
 /** The values of the columns `lookup.by`, in that order. */
 export type KeyValues = readonly (string | null)[]
 
 export interface Query {
-  readonly entity: Entity
+  readonly entity: Table
   readonly lookup: Lookup
   readonly values: KeyValues
 }

@@ -1,6 +1,6 @@
 // The tables that a thread has whole. Projections such as the router follow them.
 import type { Json, Row } from '../base/json.ts'
-import { type Entity, wholeFilter } from '../tables/define.ts'
+import { type Table, wholeFilter } from '../tables/define.ts'
 import { idOf } from './apply.ts'
 import { mapRow, type PackedRows, unpackRows } from './packed-rows.ts'
 import { SharedValues } from './shared-values.ts'
@@ -14,7 +14,7 @@ export interface Patch {
 }
 
 /** Whether the threads have this row of a projected table. */
-export function isProjected(entity: Entity, row: Row): boolean {
+export function isProjected(entity: Table, row: Row): boolean {
   return Object.keys(wholeFilter(entity)).every((column) => row[column] == null)
 }
 

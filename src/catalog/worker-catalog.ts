@@ -12,7 +12,7 @@ import {
   type FlightResult,
   type SingleFlight,
 } from '../cache/cache.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 import { applyOperation, type CachedValue } from './apply.ts'
 import { CacheInspector } from './cache-inspector.ts'
 import type { Catalog, Projection, View } from './catalog.ts'
@@ -299,12 +299,12 @@ class WorkerView implements View {
     return this.#opened.position
   }
 
-  one(entity: Entity, lookup: Lookup, ...values: (string | null)[]): Row | null | Promise<Row | null> {
+  one(entity: Table, lookup: Lookup, ...values: (string | null)[]): Row | null | Promise<Row | null> {
     return this.#find({ entity, lookup, values }) as Row | null | Promise<Row | null>
   }
 
   many(
-    entity: Entity,
+    entity: Table,
     lookup: Lookup,
     ...values: (string | null)[]
   ): readonly Row[] | Promise<readonly Row[]> {

@@ -3,7 +3,7 @@
 import type { Row } from '../base/json.ts'
 import { RowsChanged } from '../store/errors.ts'
 import type { RowReader, StoreTransaction } from '../store/store.ts'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 
 export interface AppliedFile {
   readonly id: string
@@ -16,7 +16,7 @@ export interface AppliedFile {
   readonly created: readonly string[]
 }
 
-const table: Entity = {
+const table: Table = {
   name: 'applied_file',
   logged: false,
   fields: {

@@ -14,7 +14,7 @@ import type {
 } from '../reports/configuration-change.ts'
 import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../store/errors.ts'
 import type { RowChange, Store, StoreTransaction, WriteResult } from '../store/store.ts'
-import type { Entity as StoredEntity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
 import { reportChange } from './change-report.ts'
 import { readGateway } from './declarative.ts'
@@ -197,7 +197,7 @@ export class GatewayConfiguration {
     const lists = new Map(
       Object.entries(configuredTables).map(([kind, { name }]) => [name, stored.get(kind)]),
     )
-    const tables = Object.values(configuredTables).map((table): StoredEntity => ({ ...table, whole: true }))
+    const tables = Object.values(configuredTables).map((table): Table => ({ ...table, whole: true }))
     const { stamp } = await this.#options.store.scan(tables, ({ name }, rows) => {
       lists.get(name)?.push(...rows)
     })

@@ -30,7 +30,7 @@ export interface RowChange {
   readonly actor: string | null
   /** Database time in ms since 1970. */
   readonly at: number
-  /** Version of the row images; see `Entity.version`. */
+  /** Version of the row images; see `Table.version`. */
   readonly schema: number
 }
 

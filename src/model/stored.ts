@@ -1,11 +1,11 @@
 // The rows of Kong 3's entities as Postgres, caches and events have them: flat, a column for each field. A reference is
 // the id of the other row, and a credential that expires has the time when it does.
 import type { Json, Row } from '../base/json.ts'
-import type { Field as Column, Entity as StoredEntity } from '../tables/define.ts'
+import type { Table, TableField } from '../tables/define.ts'
 import { entitiesWith } from './entities/entities.ts'
 import type { Entity, Field, FieldType } from './schema.ts'
 
-const columnTypes: Readonly<Record<FieldType, Column['type']>> = {
+const columnTypes: Readonly<Record<FieldType, TableField['type']>> = {
   string: 'string',
   integer: 'number',
   number: 'number',
@@ -22,18 +22,18 @@ const entities = entitiesWith([])
 /** By the names of the entities, in the order that references need. */
 export const gatewayTables = Object.fromEntries(
   Object.entries(entities).map(([name, entity]) => [name, storedEntity(entity)]),
-) as Readonly<Record<keyof typeof entities, StoredEntity>>
+) as Readonly<Record<keyof typeof entities, Table>>
 
 /** Tables of entities that are configuration, and so can stand in files. */
-export const configuredTables: Readonly<Record<string, StoredEntity>> = Object.fromEntries(
+export const configuredTables: Readonly<Record<string, Table>> = Object.fromEntries(
   Object.entries(gatewayTables).filter(
     ([name]) => !(entities[name as keyof typeof entities] as Entity).isIssued,
   ),
 )
 
-export const storedEntities: readonly StoredEntity[] = Object.values(gatewayTables)
+export const storedEntities: readonly Table[] = Object.values(gatewayTables)
 
-export function storedEntity(entity: Entity): StoredEntity {
+export function storedEntity(entity: Entity): Table {
   const { key, lookups = [], whole, uniqueTogether, expires, isLogged } = entity
   const name = tableNameOf(entity.name)
   const columns = columnsOf(entity).map(
@@ -83,7 +83,7 @@ function columnsOf({ fields }: Entity): readonly (readonly [name: string, field:
   return Object.entries(fields).filter(([, { transient }]) => !transient)
 }
 
-function columnOf({ secrets }: Entity, name: string, field: Field): Column {
+function columnOf({ secrets }: Entity, name: string, field: Field): TableField {
   const { type, uuid, unique, reference, required, on_delete, encrypted, abstract } = field
   return {
     type: uuid ? 'id' : columnTypes[type],
@@ -100,6 +100,6 @@ function columnOf({ secrets }: Entity, name: string, field: Field): Column {
 }
 
 /** @param entity  its name in the model */
-export function tableOf(entity: string): StoredEntity {
+export function tableOf(entity: string): Table {
   return gatewayTables[entity as keyof typeof gatewayTables]
 }

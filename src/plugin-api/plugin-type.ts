@@ -6,7 +6,7 @@ import type { PluginType } from '../model/entities/plugins.ts'
 import { Fault, RecordFaults } from '../model/fault.ts'
 import { list, notForConsumers, record, required, text } from '../model/fields.ts'
 import type { Field as SchemaField, Fields as SchemaFields } from '../model/schema.ts'
-import type { Field, Fields } from '../tables/define.ts'
+import type { TableField, TableFields } from '../tables/define.ts'
 import { ValidationError } from '../tables/errors.ts'
 import { validate } from '../tables/validate.ts'
 import type { Plugin } from './plugin.ts'
@@ -69,11 +69,11 @@ function faultsOf({ errors }: ValidationError): RecordFaults {
   return faults
 }
 
-function fieldsOf(fields: Fields): SchemaFields {
+function fieldsOf(fields: TableFields): SchemaFields {
   return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, fieldOf(field)]))
 }
 
-function fieldOf(field: Field): SchemaField {
+function fieldOf(field: TableField): SchemaField {
   const { default: usual, required, help } = field
   const isComputed = typeof usual === 'function'
   return {
@@ -88,7 +88,7 @@ function fieldOf(field: Field): SchemaField {
 /** Blank text counts as missing in field tables. */
 const word = { len_min: 0 }
 
-function typeOf({ type, enum: one_of, whole, fields, each }: Field): SchemaField {
+function typeOf({ type, enum: one_of, whole, fields, each }: TableField): SchemaField {
   const words = { ...word, ...(one_of && { one_of }) }
   switch (type) {
     case 'number':

@@ -11,7 +11,7 @@ import type { View } from '../catalog/catalog.ts'
 import type { RecordFaults } from '../model/fault.ts'
 import type { Shape, Fields as ShapeFields } from '../model/schema.ts'
 import type { ValuesOf } from '../model/values.ts'
-import type { Entity, Fields } from '../tables/define.ts'
+import type { Table, TableFields } from '../tables/define.ts'
 import type { ConfigOf } from './config-type.ts'
 
 export interface Plugin {
@@ -21,7 +21,7 @@ export interface Plugin {
   readonly priority: number
   /** Allows configurations for single consumers; false for plugins that run before the consumer is known. */
   readonly perConsumer: boolean
-  readonly config: Fields
+  readonly config: TableFields
   /** The credential by which `access` finds the consumer, e.g. `key`. `troop explain --consumer` then stands in for it. */
   readonly authenticates?: string
   /** True if `access`, called with `tools.explain`, changes nothing but the request. `troop explain` then calls it. */
@@ -46,7 +46,7 @@ export interface Plugin {
   readonly schema?: Shape
   /** Checks the files that a valid configuration for routes and services names, on the node that takes the write. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
-  readonly entities: readonly Entity[]
+  readonly entities: readonly Table[]
   /** Run after the core's migrations, under the plugin's name. Each entity's table gets the trigger `log_changes`. */
   readonly migrations: Readonly<Record<string, Migration>>
   /** Called once per worker thread; `stop` releases the resources that it opens. */
@@ -97,30 +97,30 @@ export interface SeriesMetric {
  */
 export interface Writer {
   /** Reads the row that matches `where` from Postgres, past the caches. */
-  read(entity: Entity, where: Where): Promise<Row | null>
+  read(entity: Table, where: Where): Promise<Row | null>
   /**
    * Updates the row that matches `where`, without waiting for other nodes.
    *
    * @returns  false if no row matches
    */
-  update(entity: Entity, where: Where, values: Row): Promise<boolean>
+  update(entity: Table, where: Where, values: Row): Promise<boolean>
   /**
    * Inserts a row. For a logged entity it resolves once all nodes have the row, as Admin API writes do; nodes that are
    * unreachable within `cluster.ack_timeout` get it later.
    *
    * @returns  the row with the defaults of its table
    */
-  insert(entity: Entity, values: Row): Promise<Row>
+  insert(entity: Table, values: Row): Promise<Row>
   /**
    * Replaces the row of `from` that matches `where` by one of `to`, atomically: one caller in the cluster wins. Expired
-   * rows (`Entity.expires`) don't match. The new row takes `values`, and shared columns of the old one except `id` and
+   * rows (`Table.expires`) don't match. The new row takes `values`, and shared columns of the old one except `id` and
    * `created_at`. It waits for other nodes like `insert`.
    *
    * @returns  the new row, or null if no row matches
    */
-  exchange(from: Entity, where: Where, to: Entity, values: Row): Promise<Row | null>
+  exchange(from: Table, where: Where, to: Table, values: Row): Promise<Row | null>
   /** Deletes the row that matches `where`, and waits for other nodes like `insert`. Returns false if no row matches. */
-  remove(entity: Entity, where: Where): Promise<boolean>
+  remove(entity: Table, where: Where): Promise<boolean>
 }
 
 /** Column values that identify at most one row; null matches an unset column. */
@@ -402,7 +402,7 @@ type ConfigFields<Schema> = Schema extends {
 export function definePlugin<const Schema extends Shape>(
   definition: Definition<ValuesOf<ConfigFields<Schema>>> & { readonly schema: Schema },
 ): Plugin
-export function definePlugin<const C extends Fields>(
+export function definePlugin<const C extends TableFields>(
   definition: Definition<ConfigOf<C>> & { readonly config?: C },
 ): Plugin
 export function definePlugin(definition: Definition<never>): Plugin {

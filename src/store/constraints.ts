@@ -2,7 +2,7 @@
 // <table>_<column>_key (unique), <table>_once (several columns) and <table>_<column>_fkey (foreign key). Entities define
 // messages for others.
 import type { Json, Row } from '../base/json.ts'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 import { ValidationError } from '../tables/errors.ts'
 import { AlreadyExists, DoesNotExist, NodesTooOld, StillReferenced } from './errors.ts'
 
@@ -26,7 +26,7 @@ interface Refusal {
  * Returns the error of a violated constraint, or `error` itself if it has another cause.
  * @param rows  what the statement wrote, one of which violates the constraint
  */
-export function toViolation(error: unknown, entity: Entity, rows: readonly Row[]): unknown {
+export function toViolation(error: unknown, entity: Table, rows: readonly Row[]): unknown {
   const { sqlState, cause = {} } = (error ?? {}) as { sqlState?: unknown; cause?: Refusal }
   const { constraint = '', table = entity.name, detail = '' } = cause
   const message = entity.constraints?.[constraint]
@@ -58,7 +58,7 @@ function alreadyExists(constraint: string, values: Row, cause: unknown): Already
   return new AlreadyExists(message, values, cause)
 }
 
-function uniqueColumns(constraint: string, entity: Entity): readonly string[] {
+function uniqueColumns(constraint: string, entity: Table): readonly string[] {
   if (constraint === `${entity.name}_pkey`) return ['id']
   if (constraint === `${entity.name}_once`) return entity.once ?? []
   const column = columnOf(constraint, entity, 'key')
@@ -73,7 +73,7 @@ function valuesOf(columns: readonly string[], rows: readonly Row[], detail: stri
   return Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
 }
 
-function columnOf(constraint: string, entity: Entity, kind: 'key' | 'fkey'): string | undefined {
+function columnOf(constraint: string, entity: Table, kind: 'key' | 'fkey'): string | undefined {
   return Object.keys(entity.fields).find((column) => constraint === `${entity.name}_${column}_${kind}`)
 }
 

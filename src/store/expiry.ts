@@ -1,5 +1,5 @@
 import { type RawBuilder, sql } from 'kysely'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 
 /**
  * Returns a condition for expired rows, by the server's clock; null if the entity does not expire. Logged entities
@@ -7,7 +7,7 @@ import type { Entity } from '../tables/define.ts'
  *
  * @param table  alias, if the query has several tables
  */
-export function isExpired({ expires, logged }: Entity, table?: string): RawBuilder<boolean | null> {
+export function isExpired({ expires, logged }: Table, table?: string): RawBuilder<boolean | null> {
   if (expires === undefined) return sql<null>`null::boolean`
   const now =
     logged === false

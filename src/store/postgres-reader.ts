@@ -2,7 +2,7 @@
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Tables } from '../database/tables.ts'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 import type { Filter, IdPage, Listing, PageRequest, RowReader } from './store.ts'
 
 export interface Image {
@@ -16,12 +16,12 @@ export class PostgresReader implements RowReader {
     this.db = db
   }
 
-  async read(entity: Entity, where: Filter): Promise<Row | null> {
+  async read(entity: Table, where: Filter): Promise<Row | null> {
     const { rows } = await selectOne(entity, where).execute(this.db)
     return rows[0]?.image ?? null
   }
 
-  async list(entity: Entity, where: Filter, { size, page }: PageRequest): Promise<Listing> {
+  async list(entity: Table, where: Filter, { size, page }: PageRequest): Promise<Listing> {
     const table = sql.table(entity.name)
     // Larger offsets overflow an integer, and no table has as many rows.
     const offset = Math.min((page - 1) * size, Number.MAX_SAFE_INTEGER)
@@ -41,7 +41,7 @@ export class PostgresReader implements RowReader {
     }
   }
 
-  async listById(entity: Entity, { where = {}, tags, after, size }: IdPage): Promise<readonly Row[]> {
+  async listById(entity: Table, { where = {}, tags, after, size }: IdPage): Promise<readonly Row[]> {
     const isNext = after === null ? sql`true` : sql`entity.id > ${after}`
     const query = sql<Image>`
       select to_jsonb(entity) as image from ${sql.table(entity.name)} entity
@@ -49,12 +49,12 @@ export class PostgresReader implements RowReader {
     return (await query.execute(this.db)).rows.map(({ image }) => image)
   }
 
-  async count(entity: Entity): Promise<number> {
+  async count(entity: Table): Promise<number> {
     const query = sql<{ total: number }>`select count(*) as total from ${sql.table(entity.name)}`
     return (await query.execute(this.db)).rows[0]?.total ?? 0
   }
 
-  async distinct(entity: Entity, column: string): Promise<readonly string[]> {
+  async distinct(entity: Table, column: string): Promise<readonly string[]> {
     const query = sql<{ value: string }>`
       select distinct ${sql.ref(column)}::text collate "C" as value from ${sql.table(entity.name)}
       where ${sql.ref(column)} is not null order by value`
@@ -62,7 +62,7 @@ export class PostgresReader implements RowReader {
   }
 }
 
-export function selectOne(entity: Entity, where: Filter): RawBuilder<Image> {
+export function selectOne(entity: Table, where: Filter): RawBuilder<Image> {
   return sql<Image>`
     select to_jsonb(entity) as image from ${sql.table(entity.name)} entity where ${hasValues(where)}
     order by entity.created_at, entity.id limit 1`

@@ -8,7 +8,7 @@ import type { Stamped } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
 import { isUntranslatable } from '../database/errors.ts'
 import type { Tables } from '../database/tables.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 import { toRefusal } from './constraints.ts'
 import { hasValues, PostgresReader } from './postgres-reader.ts'
 import { PostgresTransaction } from './postgres-transaction.ts'
@@ -41,7 +41,7 @@ export class PostgresStore extends PostgresReader implements Store {
   }
 
   async find(
-    entity: Entity,
+    entity: Table,
     lookup: Lookup,
     keys: readonly Key[],
     source: 'primary' | 'replica',
@@ -50,11 +50,11 @@ export class PostgresStore extends PostgresReader implements Store {
     return source === 'primary' ? read(this.#database.primary) : this.#replica.read(read)
   }
 
-  scan(entities: readonly Entity[], take: TakeRows): Promise<Stamped<number>> {
+  scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
     return this.#database.readTransaction((trx) => scanStamped(trx, entities, take))
   }
 
-  page(entity: Entity, page: KeyPage): Promise<Stamped<readonly Row[]>> {
+  page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>> {
     return readPageStamped(this.#database.primary, entity.name, page)
   }
 
@@ -80,7 +80,7 @@ export class PostgresStore extends PostgresReader implements Store {
 /** Clients choose the keys. No row has one with a character that the encoding of the database lacks. */
 async function readUnderKeys(
   db: Kysely<Tables>,
-  { name }: Entity,
+  { name }: Table,
   lookup: Lookup,
   keys: readonly Key[],
 ): Promise<Stamped<readonly Row[]>> {

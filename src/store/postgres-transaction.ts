@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 import { toViolation } from './constraints.ts'
 import { isExpired } from './expiry.ts'
 import { hasValues, type Image, PostgresReader, selectOne } from './postgres-reader.ts'
@@ -15,11 +15,11 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   /** After it, Postgres rejects all statements without naming the reason. */
   #failure: unknown
 
-  async insert(entity: Entity, row: Row): Promise<Row> {
+  async insert(entity: Table, row: Row): Promise<Row> {
     return (await this.insertMany(entity, [row]))[0] as Row
   }
 
-  async insertMany(entity: Entity, rows: readonly Row[]): Promise<readonly Row[]> {
+  async insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]> {
     if (rows.length === 0) return []
     const columns = columnsOf(entity).filter((column) => rows.some((row) => row[column] !== undefined))
     const names = sql.join(columns.map((column) => sql.ref(column)))
@@ -32,7 +32,7 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   }
 
   async update(
-    entity: Entity,
+    entity: Table,
     where: Filter,
     revise: (current: Row) => Row | Promise<Row>,
   ): Promise<Row | null> {
@@ -46,7 +46,7 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   }
 
   async remove(
-    entity: Entity,
+    entity: Table,
     where: Filter,
     agree?: (current: Row) => void | Promise<void>,
   ): Promise<Row | null> {
@@ -56,7 +56,7 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
     return this.#delete(entity, sql`entity.id = ${current.id}`)
   }
 
-  take(entity: Entity, where: Filter): Promise<Row | null> {
+  take(entity: Table, where: Filter): Promise<Row | null> {
     return this.#delete(entity, sql`${hasValues(where)} and (${isExpired(entity, 'entity')}) is not true`)
   }
 
@@ -75,12 +75,12 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
     return this.#written
   }
 
-  async #lock(entity: Entity, where: Filter): Promise<Row | undefined> {
+  async #lock(entity: Table, where: Filter): Promise<Row | undefined> {
     const { rows } = await sql<Image>`${selectOne(entity, where)} for update`.execute(this.db)
     return rows[0]?.image
   }
 
-  async #delete(entity: Entity, where: RawBuilder<unknown>): Promise<Row | null> {
+  async #delete(entity: Table, where: RawBuilder<unknown>): Promise<Row | null> {
     const query = sql<Image>`
       delete from ${sql.table(entity.name)} entity where ${where} returning to_jsonb(entity) as image`
     return (await this.#write('delete', entity, query, []))[0] ?? null
@@ -89,7 +89,7 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   /** @param given  the rows of the caller, for the error of a violated constraint */
   async #write(
     operation: WrittenRow['operation'],
-    entity: Entity,
+    entity: Table,
     query: RawBuilder<Image>,
     given: readonly Row[],
   ): Promise<readonly Row[]> {
@@ -105,22 +105,22 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   }
 }
 
-function isMutable({ fields }: Entity, column: string): boolean {
+function isMutable({ fields }: Table, column: string): boolean {
   return column !== 'id' && !(column === 'created_at' && fields[column]?.readOnly)
 }
 
-function columnsOf(entity: Entity): string[] {
+function columnsOf(entity: Table): string[] {
   return Object.keys(entity.fields)
 }
 
 /** Converts `rows` to the table's row type, with Postgres' own conversions from JSON. */
-function toTableRows(entity: Entity, rows: readonly Row[]): RawBuilder<unknown> {
+function toTableRows(entity: Table, rows: readonly Row[]): RawBuilder<unknown> {
   for (const column of rows.flatMap((row) => Object.keys(row)))
     assert(column in entity.fields, `${entity.name} has no ${column}`)
   return sql`jsonb_populate_recordset(null::${sql.table(entity.name)}, ${JSON.stringify(rows)}::jsonb)`
 }
 
-function assignments(entity: Entity, row: Row): RawBuilder<unknown> {
+function assignments(entity: Table, row: Row): RawBuilder<unknown> {
   const columns = columnsOf(entity).filter((column) => isMutable(entity, column))
   const given = columns.filter((column) => row[column] !== undefined).map((column) => sql.ref(column))
   const left = columns.filter((column) => row[column] === undefined)

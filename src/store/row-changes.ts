@@ -4,7 +4,7 @@ import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Tables } from '../database/tables.ts'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 import { toViolation } from './constraints.ts'
 import { RowsChanged } from './errors.ts'
 import type { RowChange, StoreTransaction } from './store.ts'
@@ -123,7 +123,7 @@ async function checkUnchanged(
   if (rows[0]) throw new RowsChanged(rows[0].event)
 }
 
-async function insertRows(db: Kysely<Tables>, entity: Entity, changes: readonly RowChange[]): Promise<void> {
+async function insertRows(db: Kysely<Tables>, entity: Table, changes: readonly RowChange[]): Promise<void> {
   const names = sql.join(Object.keys(entity.fields).map((column) => sql.ref(column)))
   await sql`
     insert into ${sql.table(entity.name)} (${names}) select ${names} from ${recordsOf(entity, changes)} given`.execute(
@@ -131,7 +131,7 @@ async function insertRows(db: Kysely<Tables>, entity: Entity, changes: readonly 
   )
 }
 
-async function updateRows(db: Kysely<Tables>, entity: Entity, changes: readonly RowChange[]): Promise<void> {
+async function updateRows(db: Kysely<Tables>, entity: Table, changes: readonly RowChange[]): Promise<void> {
   const columns = Object.keys(entity.fields).filter((column) => column !== 'id')
   const assignments = columns.map((column) => sql`${sql.ref(column)} = ${sql.ref(`given.${column}`)}`)
   await sql`
@@ -139,19 +139,19 @@ async function updateRows(db: Kysely<Tables>, entity: Entity, changes: readonly 
     from ${recordsOf(entity, changes)} given where entity.id = given.id`.execute(db)
 }
 
-function recordsOf({ name }: Entity, changes: readonly RowChange[]): RawBuilder<unknown> {
+function recordsOf({ name }: Table, changes: readonly RowChange[]): RawBuilder<unknown> {
   const rows = JSON.stringify(changes.map(({ after }) => after))
   return sql`jsonb_populate_recordset(null::${sql.table(name)}, ${rows}::jsonb)`
 }
 
 /** In the order of the changes. */
-function* batches(changes: readonly RowChange[]): Iterable<readonly [Entity, readonly RowChange[]]> {
+function* batches(changes: readonly RowChange[]): Iterable<readonly [Table, readonly RowChange[]]> {
   for (const [entity, all] of Map.groupBy(changes, ({ entity }) => entity))
     for (let from = 0; from < all.length; from += rowsAtOnce)
       yield [entity, all.slice(from, from + rowsAtOnce)]
 }
 
-function uniqueConstraints({ name, fields, once }: Entity): string[] {
+function uniqueConstraints({ name, fields, once }: Table): string[] {
   const unique = Object.keys(fields).filter((column) => column !== 'id' && fields[column]?.unique)
   return [...unique.map((column) => `${name}_${column}_key`), ...(once ? [`${name}_once`] : [])]
 }

@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Database } from '../database/database.ts'
-import type { Entity } from '../tables/define.ts'
+import type { Table } from '../tables/define.ts'
 import { hasTags, hasValues } from './postgres-reader.ts'
 import type { Listing, RowSearch, SearchRequest, TagCounts } from './store.ts'
 
@@ -13,7 +13,7 @@ export class PostgresRowSearch implements RowSearch {
     this.#database = database
   }
 
-  async search({ name }: Entity, request: SearchRequest): Promise<Listing> {
+  async search({ name }: Table, request: SearchRequest): Promise<Listing> {
     const { ranked = [], sort, skipped, size } = request
     const order = sql`rank nulls last, sorted ${sql.raw(sort.isDescending ? 'desc' : 'asc')} nulls last, id`
     const query = sql<{ total: number; image: Row | null }>`
@@ -30,7 +30,7 @@ export class PostgresRowSearch implements RowSearch {
     return { rows: rows.flatMap(({ image }) => (image ? [image] : [])), total: rows[0]?.total ?? 0 }
   }
 
-  async countTags({ name }: Entity, size: number): Promise<TagCounts> {
+  async countTags({ name }: Table, size: number): Promise<TagCounts> {
     const query = sql<{ tag: string; rows: number }>`
       select tag, count(*) as rows from ${sql.table(name)} entity, jsonb_array_elements_text(entity.tags) tag
       where jsonb_typeof(entity.tags) = 'array' group by tag order by rows desc, tag limit ${size}`

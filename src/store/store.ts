@@ -2,7 +2,7 @@
 import type { Row } from '../base/json.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import type { RegistrationRef } from '../database/database.ts'
-import type { Entity, Lookup } from '../tables/define.ts'
+import type { Lookup, Table } from '../tables/define.ts'
 
 /** Equality on columns; null matches unset ones. Callers must validate ids. */
 export type Filter = { readonly [column: string]: string | number | boolean | null }
@@ -50,7 +50,7 @@ export interface SearchRequest extends Pick<IdPage, 'tags' | 'size'> {
   /** Rows of other entities whose column `other` equals the column `own`. */
   readonly related: readonly {
     readonly own: string
-    readonly entity: Entity
+    readonly entity: Table
     readonly other: string
     readonly column: string
   }[]
@@ -65,8 +65,8 @@ export type TagCounts = readonly { readonly tag: string; readonly rows: number }
 
 /** All methods throw {DatastoreAway} or {DatastoreError}. */
 export interface RowSearch {
-  search(entity: Entity, request: SearchRequest): Promise<Listing>
-  countTags(entity: Entity, size: number): Promise<TagCounts>
+  search(entity: Table, request: SearchRequest): Promise<Listing>
+  countTags(entity: Table, size: number): Promise<TagCounts>
 }
 
 /** `row` is the image after the write, or before a removal. */
@@ -78,7 +78,7 @@ export interface WrittenRow {
 
 /** A row to create (no `before`), to delete (no `after`), to update, or to replace by one with another id. */
 export interface RowChange {
-  readonly entity: Entity
+  readonly entity: Table
   readonly before?: Row | undefined
   /** With all columns. */
   readonly after?: Row | undefined
@@ -99,7 +99,7 @@ export interface WriteResult {
 }
 
 /** Takes some rows of one entity. */
-export type TakeRows = (entity: Entity, rows: readonly Row[]) => void
+export type TakeRows = (entity: Table, rows: readonly Row[]) => void
 
 /** Reads for caches: rows with the head of the log, from one snapshot. */
 export interface StampedReader {
@@ -110,33 +110,33 @@ export interface StampedReader {
    * @throws {DatastoreAway} {DatastoreError}
    */
   find(
-    entity: Entity,
+    entity: Table,
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
     source: 'primary' | 'replica',
   ): Promise<Stamped<readonly Row[]>>
   /**
    * Reads all rows of some entities from one snapshot of the primary, one entity after the other, or those that
-   * `Entity.whole` describes. Rows come in no order and in small batches, so that no thread is blocked for long. If it
+   * `Table.whole` describes. Rows come in no order and in small batches, so that no thread is blocked for long. If it
    * fails, the batches are useless.
    * @param take  called with each batch
    * @returns the number of rows
    */
-  scan(entities: readonly Entity[], take: TakeRows): Promise<Stamped<number>>
+  scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>>
   /** Returns some columns of a page of rows, by id, from the primary. Each page has its own snapshot. */
-  page(entity: Entity, page: KeyPage): Promise<Stamped<readonly Row[]>>
+  page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>>
 }
 
 /** Reads for the Admin API. Each has its own snapshot, and no stamp, so caches must not store the rows. */
 export interface RowReader {
-  read(entity: Entity, where: Filter): Promise<Row | null>
+  read(entity: Table, where: Filter): Promise<Row | null>
   /** Ordered by creation time and id, so that pages neither repeat nor skip rows. */
-  list(entity: Entity, where: Filter, page: PageRequest): Promise<Listing>
+  list(entity: Table, where: Filter, page: PageRequest): Promise<Listing>
   /** Other rows may come and go between pages: no row that stays is repeated or skipped. */
-  listById(entity: Entity, page: IdPage): Promise<readonly Row[]>
-  count(entity: Entity): Promise<number>
+  listById(entity: Table, page: IdPage): Promise<readonly Row[]>
+  count(entity: Table): Promise<number>
   /** Returns the sorted distinct values of a column. */
-  distinct(entity: Entity, column: string): Promise<readonly string[]>
+  distinct(entity: Table, column: string): Promise<readonly string[]>
 }
 
 /**
@@ -145,21 +145,21 @@ export interface RowReader {
  */
 export interface StoreTransaction extends RowReader {
   /** Missing columns get the table's defaults. */
-  insert(entity: Entity, row: Row): Promise<Row>
+  insert(entity: Table, row: Row): Promise<Row>
   /** Inserts rows by one statement. Columns that no row has get the table's defaults. */
-  insertMany(entity: Entity, rows: readonly Row[]): Promise<readonly Row[]>
+  insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]>
   /**
    * Locks the matching row and replaces all columns by the result of `revise`, except `id` and a `created_at` that is
    * `readOnly`. `revise` may use this transaction. Returns null if no row matches.
    */
-  update(entity: Entity, where: Filter, revise: (current: Row) => Row | Promise<Row>): Promise<Row | null>
+  update(entity: Table, where: Filter, revise: (current: Row) => Row | Promise<Row>): Promise<Row | null>
   /** Locks the matching row and deletes it, unless `agree` throws. Returns null if no row matches. */
-  remove(entity: Entity, where: Filter, agree?: (current: Row) => void | Promise<void>): Promise<Row | null>
+  remove(entity: Table, where: Filter, agree?: (current: Row) => void | Promise<void>): Promise<Row | null>
   /**
    * Deletes the matching, unexpired row without reading it first. Of several concurrent callers, only one gets the row.
    * The others get null.
    */
-  take(entity: Entity, where: Filter): Promise<Row | null>
+  take(entity: Table, where: Filter): Promise<Row | null>
   /**
    * Writes thousands of rows, which may exchange unique values. `WriteResult.rows` does not have them.
    * @param changes  rows that others refer to come first

@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Database } from '../database/database.ts'
-import { type Entity, wholeFilter } from '../tables/define.ts'
+import { type Table, wholeFilter } from '../tables/define.ts'
 import { hasValues } from './postgres-reader.ts'
 
 /** A row is suspect if it meets one of the conditions. */
@@ -15,7 +15,7 @@ export interface Suspects {
 }
 
 export interface SuspectTable {
-  readonly table: Entity
+  readonly table: Table
   readonly suspects: Suspects
 }
 

@@ -4,7 +4,7 @@ import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Json } from '../base/json.ts'
 import type { Stamped } from '../base/stamp.ts'
 import type { Tables } from '../database/tables.ts'
-import { type Entity, wholeFilter } from '../tables/define.ts'
+import { type Table, wholeFilter } from '../tables/define.ts'
 import { hasValues } from './postgres-reader.ts'
 import { readHead } from './stamped.ts'
 import type { TakeRows } from './store.ts'
@@ -22,7 +22,7 @@ const scanRows = 200
  */
 export async function scanStamped(
   trx: Kysely<Tables>,
-  entities: readonly Entity[],
+  entities: readonly Table[],
   take: TakeRows,
 ): Promise<Stamped<number>> {
   const stamp = await readHead(trx)
@@ -55,7 +55,7 @@ interface Column {
 const valueTypes: ReadonlySet<string> = new Set(['uuid', 'boolean', 'integer', 'bigint'])
 
 /** Returns the columns as `to_jsonb` orders them, since images are compared as text. */
-async function columnsOf(trx: Kysely<Tables>, { name }: Entity): Promise<readonly Column[]> {
+async function columnsOf(trx: Kysely<Tables>, { name }: Table): Promise<readonly Column[]> {
   const query = sql<Column>`
     select attname::text as name, format_type(atttypid, null) as type from pg_attribute
     where attrelid = to_regclass(${`"${name}"`}) and attnum > 0 and not attisdropped

@@ -12,7 +12,7 @@ export interface DefaultContext {
   readonly random: Random
 }
 
-export interface Field {
+export interface TableField {
   readonly type: FieldType
   /** Printed in docs and OpenAPI. */
   readonly help?: string
@@ -52,9 +52,9 @@ export interface Field {
   /** The row that the ID refers to can't be deleted. By default, this row is deleted with it. */
   readonly restricts?: boolean
   /** Attributes of a `table` with fixed keys. PATCH merges it key by key. */
-  readonly fields?: Fields
+  readonly fields?: TableFields
   /** Attributes of each value of a `table` with free keys. PATCH replaces the table. */
-  readonly each?: Fields
+  readonly each?: TableFields
   /**
    * Runs after all other checks, and can also replace the value.
    * @param row  the row or table that contains the attribute
@@ -71,7 +71,7 @@ export interface Field {
 /** Undefined accepts the value; `value: null` unsets it. */
 export type FieldVerdict = undefined | { readonly error: string } | { readonly value: Json }
 
-export type Fields = { readonly [attribute: string]: Field }
+export type TableFields = { readonly [attribute: string]: TableField }
 
 /**
  * A query of the data plane, and so a family of cache keys. Events name the keys of their old and new row, so entities
@@ -110,11 +110,11 @@ export interface OwnCollection {
   readonly wrongId?: 'id' | 'message'
 }
 
-export interface Entity {
+export interface Table {
   /** Name of the table, and of the collection in events and `/status`, e.g. `apis`. */
   readonly name: string
   /** Attributes in response order; each name is a column. */
-  readonly fields: Fields
+  readonly fields: TableFields
   readonly lookups: readonly Lookup[]
   /**
    * Every worker has all rows, or those without a value in the column `unset`. Other rows are looked up. A plugin's
@@ -153,12 +153,12 @@ export interface Entity {
 }
 
 /** The values of the rows that every worker has, for an entity with `whole`. */
-export function wholeFilter({ whole = true }: Entity): { readonly [column: string]: null } {
+export function wholeFilter({ whole = true }: Table): { readonly [column: string]: null } {
   return whole === true ? {} : { [whole.unset]: null }
 }
 
 /** Checks what the types can't, when the module is loaded. */
-export function defineEntity<const E extends Entity>(entity: E): E {
+export function defineEntity<const E extends Table>(entity: E): E {
   const problem = (text: string) => new TypeError(`entity ${entity.name}: ${text}`)
   if (!/^[a-z][a-z0-9_]*$/.test(entity.name))
     throw problem('a name has lower-case letters, digits and _ only')
@@ -174,12 +174,16 @@ export function defineEntity<const E extends Entity>(entity: E): E {
 export const commonFields = {
   id: { type: 'id', readOnly: true, help: 'UUID, generated' },
   created_at: { type: 'timestamp', readOnly: true, help: 'milliseconds since 1970, whole seconds' },
-} as const satisfies Fields
+} as const satisfies TableFields
 
 /** For core entities: PUT must contain `created_at`, as in Kong 0.8. */
 export const coreFields = {
   ...commonFields,
   created_at: { ...commonFields.created_at, required: true },
-} as const satisfies Fields
+} as const satisfies TableFields
 
-export const consumerField = { type: 'id', required: true, references: 'consumers' } as const satisfies Field
+export const consumerField = {
+  type: 'id',
+  required: true,
+  references: 'consumers',
+} as const satisfies TableField

@@ -1,6 +1,6 @@
 // Masks the secret parts of values for events and explanations.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
-import type { Field, Fields } from './define.ts'
+import type { TableField, TableFields } from './define.ts'
 
 /** Independent of the length of the secret. */
 export const mask = '******'
@@ -25,16 +25,16 @@ export function maskValues(list: Json): Json {
 }
 
 /** Lists set attributes in the order of `fields`, then unknown ones, masked. */
-export function maskTable(fields: Fields, row: JsonObject): JsonObject {
+export function maskTable(fields: TableFields, row: JsonObject): JsonObject {
   const known = Object.keys(fields).filter((name) => row[name] != null)
   const unknown = Object.keys(row).filter((name) => !Object.hasOwn(fields, name))
   return Object.fromEntries([
-    ...known.map((name) => [name, maskValue(fields[name] as Field, row[name] as Json)] as const),
+    ...known.map((name) => [name, maskValue(fields[name] as TableField, row[name] as Json)] as const),
     ...unknown.map((name) => [name, mask] as const),
   ])
 }
 
-function maskValue({ secret, redact, fields, each }: Field, value: Json): Json {
+function maskValue({ secret, redact, fields, each }: TableField, value: Json): Json {
   if (secret) return mask
   if (redact) return redact(value)
   if (!fields && !each) return value
@@ -43,6 +43,6 @@ function maskValue({ secret, redact, fields, each }: Field, value: Json): Json {
   if (fields) return maskTable(fields, value)
   const entries = Object.entries(value)
   return Object.fromEntries(
-    entries.map(([key, inner]) => [key, isObject(inner) ? maskTable(each as Fields, inner) : mask]),
+    entries.map(([key, inner]) => [key, isObject(inner) ? maskTable(each as TableFields, inner) : mask]),
   )
 }

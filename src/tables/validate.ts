@@ -7,13 +7,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import { coerce, toTable } from './coerce.ts'
-import type { Entity, Field, Fields } from './define.ts'
+import type { Table, TableField, TableFields } from './define.ts'
 import { ValidationError, type ValidationIssues } from './errors.ts'
 import { isMeantAsReference, takesNoReference } from './reference-text.ts'
 import { trimList, trimTexts } from './trimming.ts'
 import { notUuid } from './uuid.ts'
 
-export type Shape = Pick<Entity, 'fields' | 'check' | 'atLeastOneOf'>
+export type Shape = Pick<Table, 'fields' | 'check' | 'atLeastOneOf'>
 
 /**
  * create   a new row; missing attributes get their defaults
@@ -72,7 +72,7 @@ interface Scope {
   readonly faults: Map<string, string[]>
 }
 
-function checkField(name: string, field: Field, needed: boolean, scope: Scope): Json | undefined {
+function checkField(name: string, field: TableField, needed: boolean, scope: Scope): Json | undefined {
   const { values, random } = scope
   let value: Json | undefined = given(field, own(values, name))
   value ??= typeof field.default === 'function' ? field.default({ values, random }) : field.default
@@ -97,7 +97,7 @@ function checkField(name: string, field: Field, needed: boolean, scope: Scope): 
  * Accepts a stored value that fails the checks, as earlier versions checked less: it must not block changes of other
  * attributes.
  */
-function isKept(name: string, field: Field, value: Json, { stored, ...scope }: Scope): boolean {
+function isKept(name: string, field: TableField, value: Json, { stored, ...scope }: Scope): boolean {
   if (!stored || field.fields || field.each || !isDeepStrictEqual(value, own(stored, name))) return false
   const faults: Scope['faults'] = new Map()
   checkField(name, field, false, { ...scope, values: stored, stored: undefined, faults })
@@ -105,17 +105,17 @@ function isKept(name: string, field: Field, value: Json, { stored, ...scope }: S
 }
 
 /** Forms send blank text for missing values. */
-function given(field: Field, value: Json | undefined): Json | undefined {
+function given(field: TableField, value: Json | undefined): Json | undefined {
   const text = field.type === 'string' || field.type === 'url' || field.type === 'id'
   return value === null || (text && value === '') ? undefined : value
 }
 
 /** A missing table is validated if its attributes have defaults or are required. */
-function hasInnerDefaults({ fields }: Field): boolean {
+function hasInnerDefaults({ fields }: TableField): boolean {
   return Object.values(fields ?? {}).some((inner) => inner.default !== undefined || inner.required === true)
 }
 
-function reportNotAllowed(name: string, field: Field, value: Json, scope: Scope): void {
+function reportNotAllowed(name: string, field: TableField, value: Json, scope: Scope): void {
   for (const text of field.enum ? [value].flat() : []) {
     if (field.enum?.includes(text as string)) continue
     const allowed = field.enum?.map((word) => `"${word}"`).join(', ')
@@ -129,7 +129,7 @@ function reportNotAllowed(name: string, field: Field, value: Json, scope: Scope)
   }
 }
 
-function checkNested(name: string, field: Field, value: Json, scope: Scope): Json {
+function checkNested(name: string, field: TableField, value: Json, scope: Scope): Json {
   if (!isObject(value)) return value
   const inner = within(scope, name)
   if (field.fields) return checkTable(field.fields, value, inner)
@@ -147,7 +147,7 @@ function within(scope: Scope, name: string): Scope {
   return { ...scope, path: `${scope.path}${name}.`, stored: toTable(own(scope.stored, name)) }
 }
 
-function checkTable(fields: Fields, input: JsonObject, outer: Scope): JsonObject {
+function checkTable(fields: TableFields, input: JsonObject, outer: Scope): JsonObject {
   const scope = { ...outer, values: trimTexts(fields, input) }
   const entries: [string, Json][] = []
   for (const [name, field] of Object.entries(fields)) {
@@ -158,7 +158,7 @@ function checkTable(fields: Fields, input: JsonObject, outer: Scope): JsonObject
   return Object.fromEntries(entries)
 }
 
-function checkOwn(name: string, field: Field, value: Json, scope: Scope): Json | undefined {
+function checkOwn(name: string, field: TableField, value: Json, scope: Scope): Json | undefined {
   const verdict = field.check?.(value, scope.values)
   if (verdict === undefined) return value
   if ('value' in verdict) return verdict.value
@@ -166,7 +166,7 @@ function checkOwn(name: string, field: Field, value: Json, scope: Scope): Json |
   return undefined
 }
 
-function reportUnknown(fields: Fields, input: JsonObject, scope: Scope): void {
+function reportUnknown(fields: TableFields, input: JsonObject, scope: Scope): void {
   for (const name of Object.keys(input)) {
     if (!Object.hasOwn(fields, name)) report(scope, name, `${name} is an unknown field`)
   }
@@ -204,7 +204,7 @@ function asFaults(faults: ReadonlyMap<string, string[]>): ValidationIssues {
 }
 
 /** Merges tables with fixed keys recursively. */
-function merged(fields: Fields, current: Row, given: JsonObject): JsonObject {
+function merged(fields: TableFields, current: Row, given: JsonObject): JsonObject {
   const kept = Object.keys(fields)
     .filter((name) => !Object.hasOwn(given, name) && Object.hasOwn(current, name))
     .map((name): [string, Json] => [name, current[name] as Json])

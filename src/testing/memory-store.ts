@@ -19,13 +19,13 @@ import type {
   WriteResult,
   WrittenRow,
 } from '../store/store.ts'
-import { type Entity, type Lookup, wholeFilter } from '../tables/define.ts'
+import { type Lookup, type Table, wholeFilter } from '../tables/define.ts'
 
 export interface MemoryStoreOptions {
   /** All entities, for cascading deletes. Default: none. */
-  readonly entities?: readonly Entity[]
+  readonly entities?: readonly Table[]
   /** Called for each changed row, in order; null stands for a missing row. */
-  readonly onChange?: (entity: Entity, old: Row | null, next: Row | null) => void
+  readonly onChange?: (entity: Table, old: Row | null, next: Row | null) => void
   readonly clock?: Clock
   readonly random?: Random
 }
@@ -42,16 +42,16 @@ class MemoryReader implements RowReader {
     return this.tables.get(name) ?? []
   }
 
-  async read(entity: Entity, where: Filter): Promise<Row | null> {
+  async read(entity: Table, where: Filter): Promise<Row | null> {
     return this.matching(entity, where)[0] ?? null
   }
 
-  async list(entity: Entity, where: Filter, { size, page }: PageRequest): Promise<Listing> {
+  async list(entity: Table, where: Filter, { size, page }: PageRequest): Promise<Listing> {
     const rows = this.matching(entity, where)
     return { rows: rows.slice((page - 1) * size, page * size), total: rows.length }
   }
 
-  async listById(entity: Entity, { where = {}, tags, after, size }: IdPage): Promise<readonly Row[]> {
+  async listById(entity: Table, { where = {}, tags, after, size }: IdPage): Promise<readonly Row[]> {
     const isTagged = (row: Row) => {
       const has = (tag: string) => ((row.tags ?? []) as readonly string[]).includes(tag)
       return !tags || ('some' in tags ? tags.some.some(has) : tags.every.every(has))
@@ -60,15 +60,15 @@ class MemoryReader implements RowReader {
     return rows.sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1)).slice(0, size)
   }
 
-  async count(entity: Entity): Promise<number> {
+  async count(entity: Table): Promise<number> {
     return this.matching(entity, {}).length
   }
 
-  async distinct(entity: Entity, column: string): Promise<string[]> {
+  async distinct(entity: Table, column: string): Promise<string[]> {
     return [...new Set(this.matching(entity, {}).map((row) => String(row[column])))].sort()
   }
 
-  protected matching(entity: Entity, where: Filter): Row[] {
+  protected matching(entity: Table, where: Filter): Row[] {
     if (this.failure) throw this.failure
     const wanted = Object.entries(where)
     return this.rows(entity.name).filter((row) =>
@@ -95,7 +95,7 @@ export class MemoryStore extends MemoryReader implements Store {
   }
 
   async find(
-    entity: Entity,
+    entity: Table,
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
   ): Promise<Stamped<Row[]>> {
@@ -106,7 +106,7 @@ export class MemoryStore extends MemoryReader implements Store {
     return { value: [...new Set(found)], stamp: this.#stamp() }
   }
 
-  async scan(entities: readonly Entity[], take: TakeRows): Promise<Stamped<number>> {
+  async scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
     const counts = entities.map((entity) => {
       const rows = this.matching(entity, wholeFilter(entity))
       take(entity, rows)
@@ -115,7 +115,7 @@ export class MemoryStore extends MemoryReader implements Store {
     return { value: counts.reduce((sum, count) => sum + count, 0), stamp: this.#stamp() }
   }
 
-  async page(entity: Entity, { after, size }: KeyPage): Promise<Stamped<readonly Row[]>> {
+  async page(entity: Table, { after, size }: KeyPage): Promise<Stamped<readonly Row[]>> {
     return { value: await this.listById(entity, { after, size }), stamp: this.#stamp() }
   }
 
@@ -161,18 +161,18 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
     this.#options = options
   }
 
-  async insert(entity: Entity, row: Row): Promise<Row> {
+  async insert(entity: Table, row: Row): Promise<Row> {
     const { clock, random } = this.#options
     const created_at = Math.floor(clock.now() / 1000) * 1000
     return this.#put(entity, null, { created_at, id: random.uuid(), ...row })
   }
 
-  insertMany(entity: Entity, rows: readonly Row[]): Promise<readonly Row[]> {
+  insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]> {
     return Promise.all(rows.map((row) => this.insert(entity, row)))
   }
 
   async update(
-    entity: Entity,
+    entity: Table,
     where: Filter,
     revise: (current: Row) => Row | Promise<Row>,
   ): Promise<Row | null> {
@@ -184,7 +184,7 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
   }
 
   async remove(
-    entity: Entity,
+    entity: Table,
     where: Filter,
     agree?: (current: Row) => void | Promise<void>,
   ): Promise<Row | null> {
@@ -194,7 +194,7 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
     return this.#delete(entity, current)
   }
 
-  async take(entity: Entity, where: Filter): Promise<Row | null> {
+  async take(entity: Table, where: Filter): Promise<Row | null> {
     const taken = this.matching(entity, where).find((row) => !this.#isExpired(entity, row))
     return taken ? this.#delete(entity, taken) : null
   }
@@ -208,7 +208,7 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
     return { tables: this.tables, changes: this.#changes, written: this.#written }
   }
 
-  #put(entity: Entity, old: Row | null, given: Row): Row {
+  #put(entity: Table, old: Row | null, given: Row): Row {
     const others = this.matching(entity, {}).filter((row) => row !== old)
     const unset = Object.fromEntries(Object.keys(entity.fields).map((column) => [column, null]))
     const row: Row = { ...unset, ...given }
@@ -221,14 +221,14 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
     return row
   }
 
-  #delete(entity: Entity, row: Row): Row {
+  #delete(entity: Table, row: Row): Row {
     this.#drop(entity, row)
     this.#written.push({ entity: entity.name, operation: 'delete', row })
     return row
   }
 
   /** Cascades like the foreign keys of the migrations. */
-  #drop(entity: Entity, row: Row): void {
+  #drop(entity: Table, row: Row): void {
     const rest = this.rows(entity.name).filter((one) => one !== row)
     this.tables = new Map(this.tables).set(entity.name, rest)
     for (const other of this.#options.entities) {
@@ -243,12 +243,12 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
   }
 
   /** The expiry time is in milliseconds, or text as Postgres returns it. */
-  #isExpired({ expires }: Entity, row: Row): boolean {
+  #isExpired({ expires }: Table, row: Row): boolean {
     const end = expires === undefined ? null : (row[expires] ?? null)
     return end !== null && new Date(end as number | string).getTime() <= this.#options.clock.now()
   }
 
-  #checkConstraints(entity: Entity, row: Row, others: readonly Row[]): void {
+  #checkConstraints(entity: Table, row: Row, others: readonly Row[]): void {
     for (const [constraint, columns] of Object.entries(uniqueRules(entity))) {
       // Nulls are distinct in single-column constraints only.
       if (columns.length === 1 && (row[columns[0] as string] ?? null) === null) continue
@@ -265,7 +265,7 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
   }
 
   /** @param owner  the table with the constraint */
-  #refuse(sqlState: string, owner: Entity, constraint: string, entity: Entity, row: Row): never {
+  #refuse(sqlState: string, owner: Table, constraint: string, entity: Table, row: Row): never {
     const cause = { table: owner.name, constraint: `${owner.name}_${constraint}` }
     const refusal = Object.assign(new Error(`violates ${cause.constraint}`), { sqlState, cause })
     this.failure = toViolation(refusal, entity, [row]) as Error
@@ -274,7 +274,7 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
 }
 
 /** Returns the columns of unique constraints by the end of their names. Lookups of one row need unique columns, too. */
-function uniqueRules({ fields, lookups, once }: Entity): Readonly<Record<string, readonly string[]>> {
+function uniqueRules({ fields, lookups, once }: Table): Readonly<Record<string, readonly string[]>> {
   const unique = Object.keys(fields).filter((column) => fields[column]?.unique)
   const columns = [
     ...unique.map((column) => [column]),

@@ -3,7 +3,7 @@
 // one, it returns the same objects while they are unchanged, and its views notice changes.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../base/json.ts'
-import type { Catalog, Entity, Lookup, Projection, View } from '../catalog/catalog.ts'
+import type { Catalog, Lookup, Projection, Table, View } from '../catalog/catalog.ts'
 import { LookupUnavailable } from '../catalog/errors.ts'
 import { cacheKey } from '../catalog/keys.ts'
 import { isProjected } from '../catalog/projected-tables.ts'
@@ -126,7 +126,7 @@ export class ScriptedCatalog implements Catalog {
 }
 
 interface Query {
-  readonly entity: Entity
+  readonly entity: Table
   readonly lookup: Lookup
   readonly values: readonly (string | null)[]
 }

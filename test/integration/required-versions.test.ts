@@ -7,11 +7,11 @@ import { listMigrations, migrateUp, ownModules, resetDatabase } from '../../src/
 import { storedEntities } from '../../src/model/stored.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import type { RowChange } from '../../src/store/store.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 import { openDatabase } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
-const consumers = storedEntities.find(({ name }) => name === 'gateway_consumers') as Entity
+const consumers = storedEntities.find(({ name }) => name === 'gateway_consumers') as Table
 
 describe('nodes that are too old for some rows', () => {
   let owned: TestDatabase
@@ -131,7 +131,7 @@ describe('nodes that are too old for some rows', () => {
     })
 
     it('prevent such a row in a bulk write, which also releases them', async () => {
-      const entity = storedEntities.find(({ name }) => name === 'gateway_hmacauth_credentials') as Entity
+      const entity = storedEntities.find(({ name }) => name === 'gateway_hmacauth_credentials') as Table
       const [{ id: consumer } = {}] = await owned.query('select id from gateway_consumers')
       const plain = {
         id: systemRandom.uuid(),

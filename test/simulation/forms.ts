@@ -23,7 +23,7 @@ import type {
   WriteResult,
   WrittenRow,
 } from '../../src/store/store.ts'
-import { type Entity, type Lookup, wholeFilter } from '../../src/tables/define.ts'
+import { type Lookup, type Table, wholeFilter } from '../../src/tables/define.ts'
 import type { Committed, Datastore, NodeRow } from './datastore.ts'
 import type { Session, Statement } from './session.ts'
 import { Changes, rowsOf, type Tables } from './tables.ts'
@@ -59,11 +59,11 @@ function stampOf({ position, digest }: Stamp): Stamp {
 abstract class SimulatedReader implements RowReader {
   protected abstract look<T>(look: (tables: Tables) => T): Promise<T>
 
-  read(entity: Entity, where: Filter): Promise<Row | null> {
+  read(entity: Table, where: Filter): Promise<Row | null> {
     return this.look((tables) => rowsOf(tables, entity.name, where)[0] ?? null)
   }
 
-  async list(entity: Entity, where: Filter): Promise<{ rows: Row[]; total: number }> {
+  async list(entity: Table, where: Filter): Promise<{ rows: Row[]; total: number }> {
     const rows = await this.look((tables) => rowsOf(tables, entity.name, where))
     return { rows, total: rows.length }
   }
@@ -72,11 +72,11 @@ abstract class SimulatedReader implements RowReader {
     return Promise.reject(new Error('nobody lists by id in a simulation'))
   }
 
-  async count(entity: Entity): Promise<number> {
+  async count(entity: Table): Promise<number> {
     return (await this.list(entity, {})).total
   }
 
-  async distinct(entity: Entity, column: string): Promise<string[]> {
+  async distinct(entity: Table, column: string): Promise<string[]> {
     const { rows } = await this.list(entity, {})
     return [...new Set(rows.map((row) => String(row[column])))].sort()
   }
@@ -91,7 +91,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
   }
 
   find(
-    entity: Entity,
+    entity: Table,
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
     source: 'primary' | 'replica',
@@ -104,7 +104,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
   }
 
   /** Of one snapshot, in two steps: things happen in between. */
-  async scan(entities: readonly Entity[], take: TakeRows): Promise<Stamped<number>> {
+  async scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
     const state = await this.#session.ask(({ head }) => {
       for (const { name } of entities) this.#session.watcher.read(name, head)
       return head
@@ -120,7 +120,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
     return { value: count, stamp: stampOf(state) }
   }
 
-  page(entity: Entity, { after, size }: KeyPage): Promise<Stamped<Row[]>> {
+  page(entity: Table, { after, size }: KeyPage): Promise<Stamped<Row[]>> {
     return this.#session.ask(({ head }) => {
       this.#session.watcher.read(keysOf(entity.name), head)
       const rows = rowsOf(head.tables, entity.name).filter(({ id }) => after === null || String(id) > after)
@@ -165,7 +165,7 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
     this.#execute = execute
   }
 
-  async insert(entity: Entity, given: Row): Promise<Row> {
+  async insert(entity: Table, given: Row): Promise<Row> {
     await this.#execute(null, () => undefined)
     const made = {
       id: this.#datastore.uuid(),
@@ -174,13 +174,13 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
     return this.#write(entity, 'create', (changes) => changes.insert(entity, given, made)) as Row
   }
 
-  async insertMany(entity: Entity, rows: readonly Row[]): Promise<readonly Row[]> {
+  async insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]> {
     const inserted: Row[] = []
     for (const row of rows) inserted.push(await this.insert(entity, row))
     return inserted
   }
 
-  async update(entity: Entity, where: Filter, revise: (current: Row) => Row): Promise<Row | null> {
+  async update(entity: Table, where: Filter, revise: (current: Row) => Row): Promise<Row | null> {
     const current = await this.#lock(entity, where)
     if (!current) return null
     const next = revise(current)
@@ -190,7 +190,7 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
     })
   }
 
-  async remove(entity: Entity, where: Filter, agree?: (current: Row) => void): Promise<Row | null> {
+  async remove(entity: Table, where: Filter, agree?: (current: Row) => void): Promise<Row | null> {
     const current = await this.#lock(entity, where)
     if (!current) return null
     agree?.(current)
@@ -201,7 +201,7 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
     })
   }
 
-  take(entity: Entity, where: Filter): Promise<Row | null> {
+  take(entity: Table, where: Filter): Promise<Row | null> {
     return this.remove(entity, where)
   }
 
@@ -225,12 +225,12 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
   }
 
   /** Locks the whole table. */
-  #lock(entity: Entity, where: Filter): Promise<Row | undefined> {
+  #lock(entity: Table, where: Filter): Promise<Row | undefined> {
     return this.#execute(`rows ${entity.name}`, () => this.#repeat().changes.rows(entity.name, where)[0])
   }
 
   #write(
-    entity: Entity,
+    entity: Table,
     operation: WrittenRow['operation'],
     change: (changes: Changes) => Row | null,
   ): Row | null {
@@ -254,7 +254,7 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
   }
 }
 
-function findLocked(changes: Changes, entity: Entity, locked: Row): Row | null {
+function findLocked(changes: Changes, entity: Table, locked: Row): Row | null {
   const [row] = changes.rows(entity.name, { id: locked.id as string })
   return row && isDeepStrictEqual(row, locked) ? row : null
 }
@@ -262,7 +262,7 @@ function findLocked(changes: Changes, entity: Entity, locked: Row): Row | null {
 /** The rows under any of these keys, those among them that are in every list of the lookup. */
 function rowsUnder(
   tables: Tables,
-  entity: Entity,
+  entity: Table,
   lookup: Lookup,
   keys: readonly (readonly (string | null)[])[],
 ): Row[] {

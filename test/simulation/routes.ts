@@ -2,7 +2,7 @@
 import type { Json, Row } from '../../src/base/json.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
 import type { StoreTransaction } from '../../src/store/store.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 import type { Question } from './request.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
 
@@ -59,10 +59,10 @@ export function routeWriteOf(
   { one, other, key, revision }: RouteDraws,
 ): ((transaction: StoreTransaction) => Promise<unknown>) | undefined {
   const pick = <T>(list: readonly T[], draw = one): T | undefined => list[Math.floor(draw * list.length)]
-  const any = ({ name }: Entity, draw = one) => pick(rowsOf(tables, name), draw)
-  const insert = (entity: Entity, row: Row) => (transaction: StoreTransaction) =>
+  const any = ({ name }: Table, draw = one) => pick(rowsOf(tables, name), draw)
+  const insert = (entity: Table, row: Row) => (transaction: StoreTransaction) =>
     transaction.insert(entity, row)
-  const revise = (entity: Entity, change: (row: Row) => Row) => {
+  const revise = (entity: Table, change: (row: Row) => Row) => {
     const row = any(entity)
     const revised = (current: Row) => ({ ...current, ...change(current) })
     return (
@@ -70,7 +70,7 @@ export function routeWriteOf(
       ((transaction: StoreTransaction) => transaction.update(entity, { id: row.id as string }, revised))
     )
   }
-  const remove = (entity: Entity) => {
+  const remove = (entity: Table) => {
     const row = any(entity)
     return row && ((transaction: StoreTransaction) => transaction.remove(entity, { id: row.id as string }))
   }
@@ -190,7 +190,7 @@ const stop = {
   },
 }
 
-function scopeOf(entity: Entity | undefined, any: (entity: Entity) => Row | undefined): Row {
+function scopeOf(entity: Table | undefined, any: (entity: Table) => Row | undefined): Row {
   const scope: Record<string, Json> = { route: null, service: null, consumer: null }
   if (entity) scope[entity.name.replace(/^gateway_|s$/g, '')] = (any(entity)?.id as string) ?? null
   return scope

@@ -4,7 +4,7 @@ import type { Json, Row } from '../../src/base/json.ts'
 import { byCreation, idOf } from '../../src/catalog/apply.ts'
 import { AlreadyExists, DoesNotExist } from '../../src/store/errors.ts'
 import type { Filter } from '../../src/store/store.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 
 /** All rows by table and id. */
 export type Tables = ReadonlyMap<string, ReadonlyMap<string, Row>>
@@ -81,14 +81,14 @@ export class Changes {
   }
 
   /** `given` with what its table says of columns that are left out. @throws {AlreadyExists} {DoesNotExist} */
-  insert(entity: Entity, given: Row, made: { id: string; created_at: number }): Row {
+  insert(entity: Table, given: Row, made: { id: string; created_at: number }): Row {
     const row = completed(entity, { ...made, ...given })
     this.#check(entity, row, null)
     this.#put(entity.name, null, row)
     return row
   }
 
-  update(entity: Entity, old: Row, given: Row): Row {
+  update(entity: Table, old: Row, given: Row): Row {
     const { id, created_at } = old
     const row = completed(entity, { ...given, id, created_at } as Row)
     this.#check(entity, row, old)
@@ -111,7 +111,7 @@ export class Changes {
     this.list.push({ entity, old, new: next })
   }
 
-  #check(entity: Entity, row: Row, old: Row | null): void {
+  #check(entity: Table, row: Row, old: Row | null): void {
     const others = this.rows(entity.name).filter(({ id }) => id !== old?.id)
     for (const columns of uniqueRules[entity.name] ?? [['id']]) {
       const taken = others.some((other) => columns.every((column) => other[column] === row[column]))
@@ -127,7 +127,7 @@ export class Changes {
   }
 }
 
-function completed(entity: Entity, row: Row): Row {
+function completed(entity: Table, row: Row): Row {
   const columns = Object.entries(entity.fields).map(([column, { default: given }]) => {
     const absent: Json = typeof given === 'function' || given === undefined ? null : given
     return [column, row[column] ?? absent]

@@ -7,7 +7,7 @@ import { plugin } from '../../src/kong08/entities/plugin.ts'
 import { keyauthCredential as credential } from '../../src/kong08/plugins/key-auth-credential.ts'
 import type { Store, WriteResult } from '../../src/store/store.ts'
 import { consumer } from '../../src/tables/consumer.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Operation } from './plan.ts'
 import { clientAddress, type Question, questionOf } from './request.ts'
@@ -218,19 +218,19 @@ export class Workload {
     tables: Tables,
     [, one, other]: Operation['draws'],
   ): (() => Promise<WriteResult>) | undefined {
-    const any = (entity: Entity): Row | undefined => {
+    const any = (entity: Table): Row | undefined => {
       const rows = rowsOf(tables, entity.name)
       return rows[Math.floor(one * rows.length)]
     }
-    const revise = (row: Row | undefined, entity: Entity, change: Row) =>
+    const revise = (row: Row | undefined, entity: Table, change: Row) =>
       row &&
       (() =>
         store.write(actor, (rows) =>
           rows.update(entity, { id: row.id as string }, (current) => ({ ...current, ...change })),
         ))
-    const remove = (row: Row | undefined, entity: Entity) =>
+    const remove = (row: Row | undefined, entity: Table) =>
       row && (() => store.write(actor, (rows) => rows.remove(entity, { id: row.id as string })))
-    const insert = (entity: Entity, row: Row) => () => store.write(actor, (rows) => rows.insert(entity, row))
+    const insert = (entity: Table, row: Row) => () => store.write(actor, (rows) => rows.insert(entity, row))
     const path = paths[Math.floor(other * paths.length)] as string
     const key = keys[Math.floor(other * keys.length)] as string
     if (Object.hasOwn(routeWeights, kind)) {

@@ -1,10 +1,10 @@
 import type { Row } from '../../src/base/json.ts'
 import type { Stamped } from '../../src/base/stamp.ts'
 import type { StampedReader } from '../../src/store/store.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 
 /** Returns all rows that `scan` reads. */
-export async function readAll(store: StampedReader, entity: Entity): Promise<Stamped<readonly Row[]>> {
+export async function readAll(store: StampedReader, entity: Table): Promise<Stamped<readonly Row[]>> {
   const all: Row[] = []
   const { stamp } = await store.scan([entity], (_, rows) => all.push(...rows))
   return { value: all, stamp }

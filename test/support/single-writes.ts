@@ -1,13 +1,13 @@
 // Transactions that write a single row.
 import type { Row } from '../../src/base/json.ts'
 import type { Filter, Store, StoreTransaction, WriteResult, WrittenRow } from '../../src/store/store.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 
 export type SingleWrite = WrittenRow & Pick<WriteResult, 'stamp' | 'nodes'>
 
 export async function insertRow(
   store: Store,
-  entity: Entity,
+  entity: Table,
   row: Row,
   actor: string | null = null,
 ): Promise<SingleWrite> {
@@ -16,7 +16,7 @@ export async function insertRow(
 
 export function updateRow(
   store: Store,
-  entity: Entity,
+  entity: Table,
   where: Filter,
   revise: (current: Row) => Row,
 ): Promise<SingleWrite | null> {
@@ -25,7 +25,7 @@ export function updateRow(
 
 export function removeRow(
   store: Store,
-  entity: Entity,
+  entity: Table,
   where: Filter,
   actor: string | null = null,
 ): Promise<SingleWrite | null> {
@@ -35,9 +35,9 @@ export function removeRow(
 /** Inserts the result of `make` in place of a row. Returns null if no row matches. */
 export function exchangeRow(
   store: Store,
-  from: Entity,
+  from: Table,
   where: Filter,
-  to: Entity,
+  to: Table,
   make: (taken: Row) => Row,
   actor: string | null = null,
 ): Promise<SingleWrite | null> {

@@ -6,7 +6,7 @@ import { keyauthCredential as credential } from '../../src/kong08/plugins/key-au
 import { storedEntities } from '../../src/model/stored.ts'
 import type { IdPage, RowChange, Store, StoreTransaction } from '../../src/store/store.ts'
 import { consumer } from '../../src/tables/consumer.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 
 export interface OpenStore {
   readonly store: Store
@@ -176,10 +176,10 @@ export function storeSuite(form: string, open: () => Promise<OpenStore>): void {
 export function gatewayStoreSuite(form: string, open: () => Promise<OpenStore>): void {
   describe(`rows of the gateway model in the ${form} store`, () => {
     const table = (name: string) =>
-      storedEntities.find((entity) => entity.name === `gateway_${name}`) as Entity
+      storedEntities.find((entity) => entity.name === `gateway_${name}`) as Table
     const [services, routes, plugins, consumers] = ['services', 'routes', 'plugins', 'consumers'].map(
       table,
-    ) as [Entity, Entity, Entity, Entity]
+    ) as [Table, Table, Table, Table]
     const id = (n: number) => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`
     const service = { id: id(1), name: 'a', protocol: 'http', host: 'a.test', port: 80 }
     const route = { id: id(2), name: 'r', protocols: ['http'], service: id(1) }

@@ -2,7 +2,7 @@
 import type { Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Where, Writer } from '../../src/plugin-api/plugin.ts'
-import type { Entity } from '../../src/tables/define.ts'
+import type { Table } from '../../src/tables/define.ts'
 import type { ScriptedCatalog } from '../../src/testing/scripted-catalog.ts'
 
 /** Keeps rows in memory, and puts them into `catalog`, too. */
@@ -12,22 +12,22 @@ export class CatalogWriter implements Writer {
   onWrite: () => void | Promise<void> = () => {}
   readonly #rows = new Map<string, Row[]>()
 
-  rows({ name }: Entity): readonly Row[] {
+  rows({ name }: Table): readonly Row[] {
     return this.#rows.get(name) ?? []
   }
 
-  async read(entity: Entity, where: Where): Promise<Row | null> {
+  async read(entity: Table, where: Where): Promise<Row | null> {
     return this.#find(entity, where) ?? null
   }
 
-  async update(entity: Entity, where: Where, values: Row): Promise<boolean> {
+  async update(entity: Table, where: Where, values: Row): Promise<boolean> {
     await this.onWrite()
     const row = this.#take(entity, where)
     if (row) this.#put(entity, { ...row, ...values })
     return row !== undefined
   }
 
-  async insert(entity: Entity, values: Row): Promise<Row> {
+  async insert(entity: Table, values: Row): Promise<Row> {
     await this.onWrite()
     const unset = Object.fromEntries(Object.keys(entity.fields).map((column) => [column, null]))
     const seconds = Math.floor(Date.now() / 1000)
@@ -36,12 +36,12 @@ export class CatalogWriter implements Writer {
     return this.#put(entity, row)
   }
 
-  async remove(entity: Entity, where: Where): Promise<boolean> {
+  async remove(entity: Table, where: Where): Promise<boolean> {
     await this.onWrite()
     return this.#take(entity, where) !== undefined
   }
 
-  async exchange(from: Entity, where: Where, to: Entity, values: Row): Promise<Row | null> {
+  async exchange(from: Table, where: Where, to: Table, values: Row): Promise<Row | null> {
     await this.onWrite()
     const taken = this.#take(from, where)
     if (!taken) return null
@@ -49,19 +49,19 @@ export class CatalogWriter implements Writer {
     return this.insert(to, { ...Object.fromEntries(kept), ...values })
   }
 
-  #put({ name }: Entity, row: Row): Row {
+  #put({ name }: Table, row: Row): Row {
     this.#rows.set(name, [...(this.#rows.get(name) ?? []), row])
     this.catalog?.put(name, row)
     return row
   }
 
-  #find(entity: Entity, where: Where): Row | undefined {
+  #find(entity: Table, where: Where): Row | undefined {
     return this.rows(entity).find((row) =>
       Object.entries(where).every(([column, value]) => (row[column] ?? null) === value),
     )
   }
 
-  #take(entity: Entity, where: Where): Row | undefined {
+  #take(entity: Table, where: Where): Row | undefined {
     const taken = this.#find(entity, where)
     if (!taken) return undefined
     this.#rows.set(

@@ -6,7 +6,7 @@ import type { References } from '../../model/references.ts'
 import type { Entity, Field } from '../../model/schema.ts'
 import { fromStored, gatewayTables, tableOf } from '../../model/stored.ts'
 import type { Filter, RowReader } from '../../store/store.ts'
-import type { Entity as StoredEntity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { refuse } from './refusal.ts'
 
@@ -108,7 +108,7 @@ export class EntityReader implements References {
     return { ...scopeOf(place), [field]: stored as string }
   }
 
-  protected table({ name }: Entity): StoredEntity {
+  protected table({ name }: Entity): Table {
     return tableOf(name)
   }
 

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/history.ts'
-import { commonFields, type Entity, type Fields } from '../../tables/define.ts'
+import { commonFields, type Table, type TableFields } from '../../tables/define.ts'
 import { maskTable } from '../../tables/masks.ts'
 import { isUuid } from '../../tables/uuid.ts'
 
@@ -11,12 +11,12 @@ import { isUuid } from '../../tables/uuid.ts'
 export interface ConfigurationFields {
   /** The name of their table. */
   readonly table: string
-  fieldsOf(row: Row): Fields
+  fieldsOf(row: Row): TableFields
 }
 
 /** Registered nodes are logged like entities, but have no field table of their own. */
 export const nodesTable = 'nodes'
-const nodeFields: Fields = {
+const nodeFields: TableFields = {
   name: { type: 'string' },
   address: { type: 'string' },
   status: { type: 'string' },
@@ -24,14 +24,14 @@ const nodeFields: Fields = {
 }
 
 /** Rows of an unknown table show their id and the names of their columns. */
-const unknownFields: Fields = { id: commonFields.id }
+const unknownFields: TableFields = { id: commonFields.id }
 
 export class Redaction {
-  readonly entities: readonly Entity[]
-  readonly #entities: ReadonlyMap<string, Entity>
+  readonly entities: readonly Table[]
+  readonly #entities: ReadonlyMap<string, Table>
   readonly #configurations: readonly ConfigurationFields[]
 
-  constructor(entities: readonly Entity[], ...configurations: readonly ConfigurationFields[]) {
+  constructor(entities: readonly Table[], ...configurations: readonly ConfigurationFields[]) {
     this.entities = entities
     this.#entities = new Map(entities.map((entity) => [entity.name, entity]))
     this.#configurations = configurations
@@ -57,7 +57,7 @@ export class Redaction {
   }
 
   /** Returns undefined for an unknown table, or a newer version of a known one. */
-  #fieldsOf(name: string, schema: number, row: Row): Fields | undefined {
+  #fieldsOf(name: string, schema: number, row: Row): TableFields | undefined {
     if (name === nodesTable) return schema > 1 ? undefined : nodeFields
     const entity = this.#entities.get(name)
     if (!entity || schema > (entity.version ?? 1)) return undefined

@@ -2,7 +2,7 @@
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { trimText } from '../../tables/trimming.ts'
 
 /** Hashing occupies a thread of libuv's pool, which files and DNS lookups need, too. */
@@ -20,7 +20,7 @@ export class Sealer {
   }
 
   /** Seals attributes of `input`. Hashing is slow, so call this before a row is locked. */
-  async sealAttributes({ fields }: Entity, input: JsonObject): Promise<Seals> {
+  async sealAttributes({ fields }: Table, input: JsonObject): Promise<Seals> {
     const seals = new Map<string, { text: string; sealed: string }>()
     for (const [name, field] of Object.entries(fields)) {
       const { seal } = field

@@ -13,7 +13,7 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { isStorable } from '../../base/text.ts'
 import type { Filter, Store, WriteResult } from '../../store/store.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { ValidationError } from '../../tables/errors.ts'
 import { isUuid, notUuid } from '../../tables/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../tables/validate.ts'
@@ -25,7 +25,7 @@ import { findWarnings } from './warnings.ts'
 
 /** The rows in reach of a route. */
 export interface Collection {
-  readonly entity: Entity
+  readonly entity: Table
   /** Column values set by the path, e.g. `{ api_id }`. They filter the rows and override the body. */
   readonly scope: Filter
   /** Returns the shape to validate a row with these attributes against. Default: the entity's. */
@@ -173,7 +173,7 @@ function isDuplicate(error: unknown, attribute: string): boolean {
 }
 
 /** Finds a row by id or else by the entity's alias, e.g. the name of an API. An alias can be a UUID, too. */
-export async function whereNamed(store: Store, entity: Entity, name: string): Promise<Filter> {
+export async function whereNamed(store: Store, entity: Table, name: string): Promise<Filter> {
   // Postgres refuses such text with an error; no row can contain it.
   if (!isStorable(name)) throw notFound()
   const isId = isUuid(name) && (await store.read(entity, { id: name })) !== null

@@ -3,14 +3,14 @@
 
 import { type Body, count, objectOf, type Schema, schemaRef, text } from '../../admin/server/route.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
-import type { Entity, Fields } from '../../tables/define.ts'
+import type { Table, TableFields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'
 import { plugin } from '../entities/plugin.ts'
 import { bodySchema, formSchema, type Purpose, rowSchema } from './field-schemas.ts'
 import { PluginShapes } from './plugin-shapes.ts'
 
 export function entitySchemas(
-  entities: readonly Entity[],
+  entities: readonly Table[],
   plugins: readonly Plugin[],
 ): Readonly<Record<string, Schema>> {
   const pluginShapes = configurationShapes(plugins)
@@ -34,14 +34,14 @@ export function entitySchemas(
 }
 
 /** Refers to the schemas of a request body. `rule` is a further schema that JSON and forms must match. */
-export function bodyOf(entity: Entity, purpose: 'new' | 'change', rule?: Schema): Body {
+export function bodyOf(entity: Table, purpose: 'new' | 'change', rule?: Schema): Body {
   const name = `${entity.name}-${purpose}`
   const withRule = (schema: Schema): Schema => (rule ? { allOf: [schema, rule] } : schema)
   return { json: withRule(schemaRef(name)), form: withRule(schemaRef(`${name}-form`)) }
 }
 
 /** The column of the owner, which some paths set. Bodies must contain it on all others. Empty without an owner. */
-export function ownerColumn(entity: Entity): string {
+export function ownerColumn(entity: Table): string {
   return entity.owner?.column ?? ''
 }
 
@@ -50,7 +50,7 @@ function configurationShapes(plugins: readonly Plugin[]): Shape[] {
   const shapes = new PluginShapes(plugins)
   return plugins.map(({ name, perConsumer }) => {
     const { consumer_id, ...fields } = shapes.fieldsOf({ name })
-    const own: Fields = { ...fields, name: { ...plugin.fields.name, enum: [name] } }
+    const own: TableFields = { ...fields, name: { ...plugin.fields.name, enum: [name] } }
     return { fields: perConsumer && consumer_id ? { ...own, consumer_id } : own }
   })
 }
@@ -62,7 +62,7 @@ function unknownPluginRow(plugins: readonly Plugin[]): Schema {
   return { ...row, properties: { ...(properties as Record<string, Schema>), name } }
 }
 
-function listSchema(entity: Entity): Schema {
+function listSchema(entity: Table): Schema {
   const { properties, ...list } = objectOf({
     data: { type: 'array', items: schemaRef(entity.name) },
     total: { ...count, description: 'rows that match, on all pages' },

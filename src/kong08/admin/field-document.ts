@@ -1,17 +1,17 @@
 // Describes field tables for `/plugins/schema/{name}`.
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { Field, Fields } from '../../tables/define.ts'
+import type { TableField, TableFields } from '../../tables/define.ts'
 
 /**
  * Uses the terms of Kong 0.8: `type`, `required`, `default`, `enum`, `regex`, `immutable`, `func`, and `schema` for
  * nested
  * tables, `flexible` if their keys are free. Functions read `"function"`.
  */
-export function describeSchema(fields: Fields): JsonObject {
+export function describeSchema(fields: TableFields): JsonObject {
   return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, describeField(field)]))
 }
 
-function describeField(field: Field): JsonObject {
+function describeField(field: TableField): JsonObject {
   const { required, enum: words, pattern, immutable, fields, each } = field
   const parts: { [word: string]: Json | undefined } = {
     type: field.type,

@@ -2,7 +2,7 @@
 
 import type { Schema } from '../../admin/server/route.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { Field, Fields, FieldType } from '../../tables/define.ts'
+import type { FieldType, TableField, TableFields } from '../../tables/define.ts'
 import { uuidPattern } from '../../tables/uuid.ts'
 import type { Shape } from '../../tables/validate.ts'
 
@@ -21,7 +21,7 @@ const types: { readonly [Type in FieldType]: Schema } = {
 }
 
 /** Describes type and allowed values, without notes and nested fields. */
-export function valueSchema({ type, enum: values, pattern }: Field): Schema {
+export function valueSchema({ type, enum: values, pattern }: TableField): Schema {
   const rules = { ...(values && { enum: [...values] }), ...(pattern && { pattern: pattern.source }) }
   return type === 'array'
     ? { ...types.array, items: { ...types.string, ...rules } }
@@ -32,15 +32,15 @@ export function valueSchema({ type, enum: values, pattern }: Field): Schema {
  * Describes a row in responses. Nested attributes are all optional: a stored row can be older than its field table.
  * @param expires  name of the expiry attribute, which is absent in rows that never expire
  */
-export function rowSchema(fields: Fields, expires?: string): Schema {
-  const isAlwaysThere = ({ readOnly, required, default: value }: Field, name: string) =>
+export function rowSchema(fields: TableFields, expires?: string): Schema {
+  const isAlwaysThere = ({ readOnly, required, default: value }: TableField, name: string) =>
     name !== expires &&
     (readOnly === true || required === true || (value !== undefined && typeof value !== 'function'))
   return tableSchema(fields, responseSchema, isAlwaysThere)
 }
 
-function responseSchema(field: Field): Schema {
-  const inside = (fields: Fields) => tableSchema(fields, responseSchema, () => false)
+function responseSchema(field: TableField): Schema {
+  const inside = (fields: TableFields) => tableSchema(fields, responseSchema, () => false)
   return {
     ...valueSchema(field),
     ...(field.fields && inside(field.fields)),
@@ -61,21 +61,21 @@ export function bodySchema(shape: Shape, purpose: Purpose, pathAttributes: reado
   return { ...table, anyOf: atLeastOneOf.map((name) => ({ required: [name] })) }
 }
 
-function inputTable(fields: Fields, purpose: Purpose, pathAttributes: readonly string[] = []): Schema {
-  const isRequired = (field: Field, name: string) =>
+function inputTable(fields: TableFields, purpose: Purpose, pathAttributes: readonly string[] = []): Schema {
+  const isRequired = (field: TableField, name: string) =>
     purpose === 'create' && isNeeded(field) && !pathAttributes.includes(name)
   const schema = tableSchema(fields, (field) => inputSchema(field, purpose), isRequired)
   return { ...schema, additionalProperties: false }
 }
 
 /** True without a default. A table is needed if a field in it is, or if its defaults alone are invalid. */
-function isNeeded({ required, readOnly, default: value, fields, example }: Field): boolean {
+function isNeeded({ required, readOnly, default: value, fields, example }: TableField): boolean {
   if (readOnly) return false
   if (fields) return example !== undefined || Object.values(fields).some(isNeeded)
   return required === true && value === undefined
 }
 
-function inputSchema(field: Field, purpose: Purpose): Schema {
+function inputSchema(field: TableField, purpose: Purpose): Schema {
   const { fields, each, example, whole } = field
   const schema: Schema = {
     ...valueSchema(field),
@@ -99,7 +99,7 @@ function orNull(schema: Schema): Schema {
   return { ...schema, type: [schema.type as string, 'null'], ...(values && { enum: [...values, null] }) }
 }
 
-function annotations({ help, secret, default: value }: Field): Schema {
+function annotations({ help, secret, default: value }: TableField): Schema {
   return {
     ...(help !== undefined && { description: help }),
     ...(value !== undefined && typeof value !== 'function' && { default: value }),
@@ -108,9 +108,9 @@ function annotations({ help, secret, default: value }: Field): Schema {
 }
 
 function tableSchema(
-  fields: Fields,
-  schemaOf: (field: Field) => Schema,
-  isRequired: (field: Field, name: string) => boolean,
+  fields: TableFields,
+  schemaOf: (field: TableField) => Schema,
+  isRequired: (field: TableField, name: string) => boolean,
 ): Schema {
   const entries = Object.entries(fields)
   const required = entries.filter(([name, field]) => isRequired(field, name)).map(([name]) => name)

@@ -2,7 +2,7 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { Filter } from '../../store/store.ts'
 import { coerce } from '../../tables/coerce.ts'
-import type { Entity, Field } from '../../tables/define.ts'
+import type { Table, TableField } from '../../tables/define.ts'
 import { ValidationError } from '../../tables/errors.ts'
 import { notUuid } from '../../tables/uuid.ts'
 
@@ -22,7 +22,7 @@ const pagesAndSizesMax = 2 ** 31 - 1
  * Every parameter except `size` and `offset` filters by an attribute.
  * @throws {ValidationError} for an unknown attribute or a value of the wrong type
  */
-export function parseListing(entity: Entity, { size, offset, ...filters }: JsonObject): ListingRequest {
+export function parseListing(entity: Table, { size, offset, ...filters }: JsonObject): ListingRequest {
   const filter = Object.entries(filters).map(([name, value]): [string, Filter[string]] => {
     const field = Object.hasOwn(entity.fields, name) ? entity.fields[name] : undefined
     if (!field) throw new ValidationError({ [name]: 'unknown field' })
@@ -31,7 +31,7 @@ export function parseListing(entity: Entity, { size, offset, ...filters }: JsonO
   return { size: parseSize(size), page: parseOffset(offset), filter: Object.fromEntries(filter) }
 }
 
-function parseFilter(name: string, field: Field, value: Json): Filter[string] {
+function parseFilter(name: string, field: TableField, value: Json): Filter[string] {
   const typed = typeof value === 'object' ? undefined : coerce(field.type, value)
   if (typed === undefined && field.type === 'id') throw new ValidationError({ [name]: notUuid(value) })
   if (typed == null || typeof typed === 'object')

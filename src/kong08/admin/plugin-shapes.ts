@@ -1,7 +1,7 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
-import type { Fields } from '../../tables/define.ts'
+import type { TableFields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'
 import { plugin } from '../entities/plugin.ts'
 
@@ -21,15 +21,15 @@ export class PluginShapes {
   }
 
   /** Returns the fields of a stored configuration. `config` has none if this node does not have the plugin. */
-  fieldsOf({ name }: Row): Fields {
+  fieldsOf({ name }: Row): TableFields {
     return this.#shapes.get(String(name))?.fields ?? unknownPluginFields
   }
 }
 
-const unknownPluginFields: Fields = { ...plugin.fields, config: { ...plugin.fields.config, fields: {} } }
+const unknownPluginFields: TableFields = { ...plugin.fields, config: { ...plugin.fields.config, fields: {} } }
 
 function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example }: Plugin): Shape {
-  const fields: Fields = {
+  const fields: TableFields = {
     ...plugin.fields,
     config: {
       ...plugin.fields.config,

@@ -1,9 +1,9 @@
 // Finds the values of a written row that are valid, but will not do what their author means.
 import { isObject, type Row } from '../../base/json.ts'
-import type { Fields } from '../../tables/define.ts'
+import type { TableFields } from '../../tables/define.ts'
 
 /** Returns lines such as `config.host: expected …`. */
-export function findWarnings(fields: Fields, row: Row, prefix = ''): string[] {
+export function findWarnings(fields: TableFields, row: Row, prefix = ''): string[] {
   return Object.entries(fields).flatMap(([name, field]) => {
     const value = row[name]
     if (value == null) return []

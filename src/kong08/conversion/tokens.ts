@@ -2,7 +2,7 @@
 import type { Json, Row } from '../../base/json.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { StoreTransaction } from '../../store/store.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { api } from '../entities/api.ts'
 import { oauth2Credential } from '../plugins/oauth2-credential.ts'
 import { oauth2Token } from '../plugins/oauth2-token.ts'
@@ -34,7 +34,7 @@ export async function copyTokens(rows: StoreTransaction): Promise<number> {
 }
 
 /** Returns ids by the value of a field, or by the id of the row of `old` that has the same value. */
-async function idsBy(field: string, rows: StoreTransaction, entity: Entity, old?: Entity): Promise<Ids> {
+async function idsBy(field: string, rows: StoreTransaction, entity: Table, old?: Table): Promise<Ids> {
   const ids = new Map<Json | undefined, Json | undefined>()
   for await (const page of pagesOf(rows, entity)) for (const row of page) ids.set(row[field], row.id)
   if (!old) return ids
@@ -43,7 +43,7 @@ async function idsBy(field: string, rows: StoreTransaction, entity: Entity, old?
   return pairs
 }
 
-async function* pagesOf(rows: StoreTransaction, entity: Entity): AsyncGenerator<readonly Row[]> {
+async function* pagesOf(rows: StoreTransaction, entity: Table): AsyncGenerator<readonly Row[]> {
   for (let after: string | null = null; ; ) {
     const page: readonly Row[] = await rows.listById(entity, { after, size: pageRows })
     if (page.length > 0) yield page

@@ -1,16 +1,16 @@
 // The configuration of both transformers of Kong 0.8: a table per action, with a list per kind of value.
 import type { Json } from '../../base/json.ts'
 import { faultOfHeader, pairOf } from '../../plugin-kit/editing/edits.ts'
-import type { Field, Fields, FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'
 import { maskValues } from '../../tables/masks.ts'
 
 /** @param kinds  subjects of the edits, such as `headers`, by name */
-export function editFields(kinds: Readonly<Record<string, string>>): Fields {
-  const table = (what: string, check: (kind: string) => Field['check']): Field => ({
+export function editFields(kinds: Readonly<Record<string, string>>): TableFields {
+  const table = (what: string, check: (kind: string) => TableField['check']): TableField => ({
     type: 'table',
     help: what,
     fields: Object.fromEntries(
-      Object.entries(kinds).map(([kind, help]): [string, Field] => {
+      Object.entries(kinds).map(([kind, help]): [string, TableField] => {
         const ownCheck = check(kind)
         const isOfPairs = ownCheck && { check: ownCheck, redact: maskValues }
         return [kind, { type: 'array', default: [], help, ...isOfPairs }]

@@ -2,7 +2,7 @@
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { hostField, portField, timeoutField } from '../../plugin-kit/logging/record-queues.ts'
 import type { Packing } from '../../plugin-kit/logging/udp-sender.ts'
-import type { Fields } from '../../tables/define.ts'
+import type { TableFields } from '../../tables/define.ts'
 
 /** Returns undefined if the record lacks the value. */
 type Metric = (passed: Passed) => string | undefined
@@ -40,7 +40,7 @@ export const metricFields = {
     help: 'metrics to send, in this order',
   },
   timeout: timeoutField,
-} as const satisfies Fields
+} as const satisfies TableFields
 
 /** Datagrams fit into an Ethernet frame. The queue is small, as late metrics would count for the wrong minute. */
 export const metricPacking: Packing = { recordsAtOnce: 100, charsAtOnce: 1432, charsKept: 256 * 1024 }

@@ -2,14 +2,14 @@
 // warning.
 
 import { definePlugin, type Plugin } from '../../plugin-api/plugin.ts'
-import type { Fields } from '../../tables/define.ts'
+import type { TableFields } from '../../tables/define.ts'
 
 export interface Retired {
   readonly name: string
   readonly priority: number
   /** Name of the service. */
   readonly service: string
-  readonly config: Fields
+  readonly config: TableFields
 }
 
 export function retiredPlugin({ name, priority, service, config }: Retired): Plugin {

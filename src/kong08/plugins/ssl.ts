@@ -6,10 +6,10 @@ import { forwardedScheme } from '../../base/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { definePlugin, type KeyPair, type PluginAnswer } from '../../plugin-api/plugin.ts'
-import type { Field, FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict, TableField } from '../../tables/define.ts'
 
 /** Kong 0.8 shows these computed values, so its exported configurations contain them. */
-const computedBefore: Field = {
+const computedBefore: TableField = {
   type: 'string',
   secret: true,
   check: () => ({ value: null }),

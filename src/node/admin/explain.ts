@@ -5,7 +5,7 @@ import type { RequestExplanation, RequestQuestion } from '../../reports/request-
 import { DoesNotExist } from '../../store/errors.ts'
 import type { Store } from '../../store/store.ts'
 import { consumer as apiConsumer } from '../../tables/consumer.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
 
@@ -16,7 +16,7 @@ export async function explain(
   workers: WorkerPool,
 ): Promise<RequestExplanation> {
   if (name === undefined) return workers.explain({ ...question, consumers: undefined })
-  const find = async (entity: Entity): Promise<Row | null> => {
+  const find = async (entity: Table): Promise<Row | null> => {
     const withId = isUuid(name) ? await store.read(entity, { id: name }) : null
     return withId ?? store.read(entity, { username: name })
   }

@@ -12,7 +12,7 @@ import { HeadPoller, type Reachability } from '../../event-log/head-poller.ts'
 import { LogPruner, type Retention } from '../../event-log/log-pruner.ts'
 import { NotificationListener } from '../../event-log/notification-listener.ts'
 import type { Store, WriteResult } from '../../store/store.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
 import { EventFeed } from './event-feed.ts'
@@ -20,7 +20,7 @@ import { observedStore } from './observed-store.ts'
 
 export interface AgentOptions {
   readonly datastore: AgentDatastore
-  readonly entities: readonly Entity[]
+  readonly entities: readonly Table[]
   readonly heartbeatIntervalMs: number
   readonly cluster: Pick<
     ClusterOptions,

@@ -5,11 +5,11 @@ import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Database } from '../../database/database.ts'
 import { isExpired } from '../../store/expiry.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 
 export interface SweeperDeps {
   readonly database: Database
-  readonly entities: () => readonly Entity[]
+  readonly entities: () => readonly Table[]
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -65,7 +65,7 @@ export class Sweeper {
   }
 
   /** Returns the number of deleted rows. */
-  async #remove(entity: Entity, most: number): Promise<number> {
+  async #remove(entity: Table, most: number): Promise<number> {
     const table = sql.table(entity.name)
     const query = sql`
       delete from ${table} where ctid = any (array(

@@ -15,7 +15,7 @@ import {
   versionsOf,
 } from '../../plugins/plugins.ts'
 import type { Store } from '../../store/store.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 
 /** Relative paths in `custom_plugins` start at the configuration file. */
 export function pluginDirOf(configPath: string | undefined): string {
@@ -99,13 +99,13 @@ export function pluginTypes(plugins: readonly Plugin[]): readonly PluginType[] {
 }
 
 /** Entities of both models and of plugins. */
-export function entitiesOf(plugins: readonly Plugin[]): readonly Entity[] {
+export function entitiesOf(plugins: readonly Plugin[]): readonly Table[] {
   return [...coreEntities, ...storedEntities, ...plugins.flatMap(({ entities }) => entities)]
 }
 
 /** Returns the names of plugins that the datastore has configurations of, and that are not among `plugins`. */
 export async function findMissingPlugins(plugins: readonly Plugin[], store: Store): Promise<string[]> {
-  const missingIn = async (entity: Entity, loaded: readonly Plugin[]) => {
+  const missingIn = async (entity: Table, loaded: readonly Plugin[]) => {
     const configured = await store.distinct(entity, 'name')
     return configured.filter((name) => !loaded.some((plugin) => plugin.name === name))
   }

@@ -15,7 +15,7 @@ import {
 } from '../../proxy/pipeline/stored-config.ts'
 import type { Vaults } from '../../proxy/routing/vaults.ts'
 import type { Suspects } from '../../store/suspect-rows.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { referenceStart } from '../../tables/reference-text.ts'
 import { entitiesOf, routePlugins } from '../host/plugins.ts'
 
@@ -26,7 +26,7 @@ export type Finding = { readonly field: string | null } & (
 )
 
 export interface RowCheck {
-  readonly table: Entity
+  readonly table: Table
   /** As reports call the table. */
   readonly entity: string
   /** The rows to read from Postgres, besides those that the node has in memory. */
@@ -57,7 +57,7 @@ function checkRoute(route: Row): Finding[] {
 
 /** @param withCertificates  names of plugins whose field `cert` has one */
 function pluginCheck(
-  table: Entity,
+  table: Table,
   entity: string,
   plugins: readonly Plugin[],
   withCertificates: readonly string[] = [],
@@ -95,7 +95,7 @@ function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Find
 const guessable = 'it is a placeholder that was not filled, and everybody who guesses it gets in'
 
 /** Returns none for a table without secrets. */
-function credentialChecks(table: Entity): RowCheck[] {
+function credentialChecks(table: Table): RowCheck[] {
   const name = table.name.replace(/^gateway_/, '')
   const columns = secretColumns[name]
   if (!columns) return []

@@ -3,7 +3,7 @@ import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Where, Writer } from '../../plugin-api/plugin.ts'
 import type { Store, WriteResult } from '../../store/store.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 
 /** `Writer` with entity names. */
 export interface RowWriter {
@@ -17,7 +17,7 @@ export interface RowWriter {
 export interface RowWriterOptions {
   readonly store: Pick<Store, 'read' | 'write'>
   /** Includes plugins of the last reload. */
-  readonly entities: () => readonly Entity[]
+  readonly entities: () => readonly Table[]
   /** Applies a committed write here, then waits up to `waitMs` for the other nodes. */
   readonly publish: (written: WriteResult, waitMs: number) => Promise<unknown>
   /** Limit of the wait for a new row. */
@@ -29,7 +29,7 @@ export interface RowWriterOptions {
 const actor = 'plugins'
 
 export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: RowWriterOptions): RowWriter {
-  const entityOf = (name: string): Entity => {
+  const entityOf = (name: string): Table => {
     const entity = entities().find((entity) => entity.name === name)
     if (!entity) throw new TypeError(`no plugin has rows ${name}`)
     return entity
@@ -45,7 +45,7 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
   }
 
   /** Publishes the last written row, unless no node caches it. */
-  const publishRow = async ({ logged = true }: Entity, written: WriteResult): Promise<Row | null> => {
+  const publishRow = async ({ logged = true }: Table, written: WriteResult): Promise<Row | null> => {
     const row = written.rows.at(-1)?.row ?? null
     if (row && logged) await publishCommitted(written, ackTimeoutMs())
     return row
@@ -99,7 +99,7 @@ export function byEntity({ read, update, insert, exchange, remove }: RowWriter):
 }
 
 /** Columns of `row` that `entity` has too. */
-function commonColumns(row: Row, { fields }: Entity): Row {
+function commonColumns(row: Row, { fields }: Table): Row {
   const isKept = (column: string) => column !== 'id' && column !== 'created_at' && column in fields
   return Object.fromEntries(Object.entries(row).filter(([column]) => isKept(column)))
 }

@@ -6,7 +6,7 @@ import type { Lookup, View } from '../../catalog/catalog.ts'
 import { flag, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, type PluginHost, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { FailureLog } from '../failure-log.ts'
 import { PerRequest } from '../per-request.ts'
@@ -45,7 +45,7 @@ export interface AuthenticatorOptions extends Pick<PluginHost, 'clock' | 'logger
   /** Attribute of credentials that the upstream gets. */
   readonly identifier: string
   /** Has the credentials, unless a directory has them. It needs a lookup by `id`, by which sessions find theirs. */
-  readonly table?: Entity
+  readonly table?: Table
 }
 
 const { consumers } = gatewayTables
@@ -55,7 +55,7 @@ export class Authenticator {
   readonly #clock: Clock
   readonly #scheme: string
   readonly #identifier: string
-  readonly #table: Entity | undefined
+  readonly #table: Table | undefined
   readonly #failures: FailureLog
 
   constructor({ scheme, identifier, table, ...host }: AuthenticatorOptions) {
@@ -125,10 +125,10 @@ export class Authenticator {
 
 export const unauthorized = 'Unauthorized'
 
-const accepted = new PerRequest<{ readonly credential: Row; readonly table: Entity | undefined }>()
+const accepted = new PerRequest<{ readonly credential: Row; readonly table: Table | undefined }>()
 
 /** Returns the table that has `request.credential`; undefined if a directory, a session or a custom plugin has set that. */
-export function credentialTableOf(request: PluginRequest): Entity | undefined {
+export function credentialTableOf(request: PluginRequest): Table | undefined {
   const found = accepted.get(request)
   return found?.credential.id === request.credential?.id ? found?.table : undefined
 }

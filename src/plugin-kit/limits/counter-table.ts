@@ -1,11 +1,11 @@
 // The table of a plugin's cluster-wide counters (`Counters.cluster`), with its SQL function.
 import type { Migration } from 'kysely/migration'
-import { defineEntity, type Entity } from '../../tables/define.ts'
+import { defineEntity, type Table } from '../../tables/define.ts'
 import { sqlMigration } from './sql-migration.ts'
 
 export interface CounterTable {
   /** Belongs in the plugin's `entities`: `/status` counts its rows, and expired ones are deleted. */
-  readonly entity: Entity
+  readonly entity: Table
   /** Belongs in the plugin's `migrations`. Changing it needs another migration, as it runs only once. */
   readonly migration: Migration
 }

@@ -1,7 +1,7 @@
 // The fields of counting plugins that choose the subject of a limit, and their evaluation.
 import type { JsonObject } from '../../base/json.ts'
 import type { Counters, PluginRequest } from '../../plugin-api/plugin.ts'
-import type { Fields } from '../../tables/define.ts'
+import type { TableFields } from '../../tables/define.ts'
 
 const policies = ['local', 'cluster'] as const
 
@@ -20,7 +20,7 @@ export const limitKeyFields = {
     enum: subjects,
     help: 'requests that share a limit; `consumer` if not set',
   },
-} as const satisfies Fields
+} as const satisfies TableFields
 
 export function policyOf(config: JsonObject): keyof Counters {
   return (config.policy ?? 'cluster') as keyof Counters

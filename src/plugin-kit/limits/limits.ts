@@ -4,9 +4,9 @@ import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import type { Limits } from '../../plugin-api/plugin.ts'
-import type { Fields } from '../../tables/define.ts'
+import type { TableFields } from '../../tables/define.ts'
 
-export const limitFields: Fields = Object.fromEntries(
+export const limitFields: TableFields = Object.fromEntries(
   periods.map((period) => [period, { type: 'number', help: 'amount allowed in a window of this length' }]),
 )
 

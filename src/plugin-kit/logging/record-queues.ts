@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { LogRecord, Phases, PluginHost } from '../../plugin-api/plugin.ts'
-import type { Field, Fields, FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 
 export const hostField = {
@@ -12,19 +12,19 @@ export const hostField = {
   check: (value) => ({ value: receiverHost(value) }),
   warn: (value) => warnOfHost(value, 'port'),
   help: 'name or address of the receiver',
-} as const satisfies Field
+} as const satisfies TableField
 
 export const portField = {
   type: 'number',
   check: checkPort,
   help: 'port of the receiver',
-} as const satisfies Field
+} as const satisfies TableField
 
 export const timeoutField = {
   type: 'number',
   default: 10_000,
   help: 'time limit of each step, in milliseconds',
-} as const satisfies Field
+} as const satisfies TableField
 
 export const connectionFields = {
   timeout: timeoutField,
@@ -33,7 +33,7 @@ export const connectionFields = {
     default: 60_000,
     help: 'time until an idle connection is closed, in milliseconds',
   },
-} as const satisfies Fields
+} as const satisfies TableFields
 
 export interface ConnectionTimes {
   readonly timeoutMs: number

@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import type { Clock } from '../../base/clock.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
 import { text } from '../../model/fields.ts'
-import type { Field, Fields } from '../../tables/define.ts'
+import type { TableField, TableFields } from '../../tables/define.ts'
 
 /** The index is the number of the severity. */
 const severities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const
@@ -11,14 +11,14 @@ const severities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info'
 /** Facility "user" (1), shifted by three bits. */
 const facility = 1 * 8
 
-const severityField = { type: 'string', default: 'info', enum: severities } as const satisfies Field
+const severityField = { type: 'string', default: 'info', enum: severities } as const satisfies TableField
 
 export const severityFields = {
   log_level: { ...severityField, help: 'least urgent severity that is sent' },
   successful_severity: { ...severityField, help: 'severity of responses with a status below 400' },
   client_errors_severity: { ...severityField, help: 'severity of responses with a status from 400 to 499' },
   server_errors_severity: { ...severityField, help: 'severity of responses with a status of 500 or more' },
-} as const satisfies Fields
+} as const satisfies TableFields
 
 /** The same fields for routes. */
 export function severityTexts<const Given extends object>(attributes: Given) {

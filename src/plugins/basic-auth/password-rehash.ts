@@ -3,12 +3,12 @@
 import type { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { Row } from '../../base/json.ts'
 import type { PluginHost } from '../../plugin-api/plugin.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 
 /** Where credentials are. */
 export interface LoginTable {
   /** Its first lookup is by user name. */
-  readonly entity: Entity
+  readonly entity: Table
   /** Column with the id of the consumer. */
   readonly owner: string
   /** Makes the hash that replaces a SHA-1 at login, the only time when the password is known. Default: it stays. */

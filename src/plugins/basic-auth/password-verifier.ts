@@ -6,7 +6,7 @@ import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { type PluginHost, Refusal } from '../../plugin-api/plugin.ts'
 import { KeyedDigest } from '../../plugin-kit/auth/keyed-digest.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { dummyHash, isHashed, isOldPassword, isPassword } from '../../tables/password-hash.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { type LoginTable, PasswordRehash } from './password-rehash.ts'
@@ -37,7 +37,7 @@ export class PasswordVerifier {
     this.#rehash = new PasswordRehash(host, this.#limiter, table)
   }
 
-  get entity(): Entity {
+  get entity(): Table {
     return this.#table.entity
   }
 

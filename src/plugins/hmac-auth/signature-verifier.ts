@@ -6,7 +6,7 @@ import type { Lookup } from '../../catalog/catalog.ts'
 import { type AccessTools, andThen, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
 import { withSharedSecret } from '../../plugin-kit/auth/shared-secret.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import { parseHttpDate } from './http-date.ts'
 import { isSignedWith, parseSignature, type Signed } from './signature.ts'
 
@@ -22,7 +22,7 @@ type Found = Row | string | undefined
 
 export class SignatureVerifier {
   readonly #clock: Clock
-  readonly #entity: Entity
+  readonly #entity: Table
   readonly #byUsername: Lookup
   readonly #readsAlgorithms: boolean
 
@@ -30,7 +30,7 @@ export class SignatureVerifier {
    * @param entity           its first lookup is by user name
    * @param readsAlgorithms  false for Kong 0.8's signatures: HMAC-SHA1, whatever they say
    */
-  constructor(clock: Clock, entity: Entity, readsAlgorithms: boolean) {
+  constructor(clock: Clock, entity: Table, readsAlgorithms: boolean) {
     this.#clock = clock
     this.#entity = entity
     this.#byUsername = entity.lookups[0] as Lookup

@@ -1,15 +1,15 @@
 // Differences between the two models in the OAuth 2.0 grants.
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
-import type { Entity } from '../../tables/define.ts'
+import type { Table } from '../../tables/define.ts'
 import type { ParameterRules } from './parameters.ts'
 import type { OAuthError } from './responses.ts'
 
 export interface OAuthModel extends ParameterRules {
   /** With lookups by `client_id` and by `id`. */
-  readonly clients: Entity
-  readonly codes: Entity
-  readonly tokens: Entity
+  readonly clients: Table
+  readonly codes: Table
+  readonly tokens: Table
   /** Columns of codes and tokens: for the ID of the client, and of the API or service that accepts the token. */
   readonly columns: { readonly client: string; readonly place: string }
   placeOf(request: PluginRequest): string | null

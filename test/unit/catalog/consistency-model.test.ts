@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import type { Row } from '../../../src/base/json.ts'
 import { cacheKey, keyPrefix } from '../../../src/catalog/keys.ts'
 import type { ConsistencyReport, Mismatch } from '../../../src/reports/node-reports.ts'
-import type { Entity } from '../../../src/tables/define.ts'
+import type { Table } from '../../../src/tables/define.ts'
 import { allTargets, ask, calmStep, projected, Run, step, type Target } from './program.ts'
 import {
   api,
@@ -34,14 +34,14 @@ const wrong = (family: string, ...where: string[]): Mismatch[] =>
 const family = credential.name
 
 /** Makes it so, and lets everyone know. */
-function write(run: Run, entity: Entity, row: Row): number {
+function write(run: Run, entity: Table, row: Row): number {
   const position = run.world.datastore.commit(create(entity, row))
   run.world.follower.apply()
   return position
 }
 
 /** Makes it so, and nobody hears of it. */
-function writeUnapplied(run: Run, entity: Entity, id: Row, row: Row | null): void {
+function writeUnapplied(run: Run, entity: Table, id: Row, row: Row | null): void {
   const { datastore, follower } = run.world
   datastore.hide(datastore.commit(row ? create(entity, row) : remove(entity, id)))
   follower.apply()
@@ -143,7 +143,7 @@ const plants: Readonly<Record<string, Plant>> = {
 }
 
 /** Faults in a table that every thread has whole. */
-function rowPlants(entity: Entity, first: number): Record<string, Plant> {
+function rowPlants(entity: Table, first: number): Record<string, Plant> {
   const { name: table } = entity
   const row = (n: number, name: string) => plug(first + n, name)
   const everywhere = wrong(table, 'node', 'worker 1', 'worker 2')
@@ -224,7 +224,7 @@ function truthAt(position: number, datastore: Datastore): ReadonlyMap<string, Re
 }
 
 /** The ids of all rows that programs write. */
-function idsOf(entity: Entity): readonly string[] {
+function idsOf(entity: Table): readonly string[] {
   return [1, 2, 3, 4, 5].map((n) => uuid(entity.name === plugin.name ? n + 10 : n))
 }
 

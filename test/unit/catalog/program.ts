@@ -7,7 +7,7 @@ import { type Logger, silentLogger } from '../../../src/base/logger.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, type CatalogMessage, type LinkEnd, openLink } from '../../../src/catalog/worker-link.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
-import type { Entity, Lookup } from '../../../src/tables/define.ts'
+import type { Lookup, Table } from '../../../src/tables/define.ts'
 import { RecordingProjection } from '../../support/projection.ts'
 import {
   api,
@@ -59,7 +59,7 @@ function often<T>(weight: number, shape: { [K in keyof T]: fc.Arbitrary<T[K]> })
 }
 
 export interface Target {
-  readonly entity: Entity
+  readonly entity: Table
   readonly lookup: Lookup
   readonly values: readonly (string | null)[]
 }
@@ -82,7 +82,7 @@ interface RunningWorker {
 }
 
 /** Every thread has all APIs, and all plugins without a consumer. */
-export const projected: readonly Entity[] = [api, { ...plugin, whole: { unset: 'consumer_id' } }]
+export const projected: readonly Table[] = [api, { ...plugin, whole: { unset: 'consumer_id' } }]
 
 /** Runs one program against the real agent, links and two workers, checking every lookup as it is answered. */
 export class Run {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { Changes } from '../../../src/catalog/change-broadcaster.ts'
-import type { Entity } from '../../../src/tables/define.ts'
+import type { Table } from '../../../src/tables/define.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { api, byKey, create, credential, makeWorld, plugin, remove, rowOf, settle } from './world.ts'
 
@@ -170,7 +170,7 @@ describe('AgentCatalog.revalidate', () => {
   it('corrects each table by its own rows if several have the same ids', async () => {
     const clock = new ManualClock()
     const { catalog, datastore, follower } = makeWorld({ clock, projected: [api, plugin] })
-    const namesOf = (entity: Entity) => catalog.rows(entity).map(({ name }) => name)
+    const namesOf = (entity: Table) => catalog.rows(entity).map(({ name }) => name)
     const row = (n: number, name: string) => rowOf(n, { name, api_id: null, consumer_id: null })
     datastore.commit(...[api, plugin].flatMap((entity) => [1, 2].map((n) => create(entity, row(n, `${n}`)))))
     await follower.load('start')

@@ -14,7 +14,7 @@ import { api } from '../../../src/kong08/entities/api.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
 import type { KeyPage, StampedReader, TakeRows } from '../../../src/store/store.ts'
 import { consumer } from '../../../src/tables/consumer.ts'
-import { commonFields, defineEntity, type Entity, type Lookup } from '../../../src/tables/define.ts'
+import { commonFields, defineEntity, type Lookup, type Table } from '../../../src/tables/define.ts'
 
 export const credential = defineEntity({
   name: 'keyauth_credentials',
@@ -26,11 +26,11 @@ export { api, consumer, plugin }
 export const byKey = credential.lookups[0]
 export const byId = consumer.lookups[0]
 export const byApi = plugin.lookups[0]
-export const entities: readonly Entity[] = [api, consumer, plugin, credential]
+export const entities: readonly Table[] = [api, consumer, plugin, credential]
 
 /** One change of a transaction: `row` of null deletes. */
 export interface Write {
-  readonly entity: Entity
+  readonly entity: Table
   readonly id: string
   readonly row: Row | null
   readonly schema?: number
@@ -113,24 +113,24 @@ export class Datastore implements StampedReader {
     return this.#events.filter(({ first }) => first === position)
   }
 
-  rowsAt(position: Position, entity: Entity): readonly Row[] {
+  rowsAt(position: Position, entity: Table): readonly Row[] {
     const rows = [...(this.#states[position] ?? [])].filter(([name]) => name.startsWith(`${entity.name}/`))
     return rows.map(([, row]) => row).sort(byCreation)
   }
 
   /** The rows that every thread must have. */
-  projectedAt(position: Position, entity: Entity): readonly Row[] {
+  projectedAt(position: Position, entity: Table): readonly Row[] {
     return this.rowsAt(position, entity).filter((row) => isProjected(entity, row))
   }
 
   /** What a lookup must answer at a position: a row or null, or a list. */
-  truthAt(position: Position, entity: Entity, lookup: Lookup, values: readonly (string | null)[]) {
+  truthAt(position: Position, entity: Table, lookup: Lookup, values: readonly (string | null)[]) {
     const rows = this.#matching(position, entity, lookup, values)
     return lookup.many ? rows : (rows[0] ?? null)
   }
 
   find(
-    entity: Entity,
+    entity: Table,
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
     source: 'primary' | 'replica',
@@ -146,7 +146,7 @@ export class Datastore implements StampedReader {
   }
 
   /** Hands out one row at a time. */
-  async scan(scanned: readonly Entity[], take: TakeRows): Promise<Stamped<number>> {
+  async scan(scanned: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
     await settle()
     if (this.scanFails) throw this.scanFails
     const { head } = this
@@ -157,7 +157,7 @@ export class Datastore implements StampedReader {
     return { value: rows.length, stamp: head }
   }
 
-  page(entity: Entity, { columns, after, size }: KeyPage): Promise<Stamped<readonly Row[]>> {
+  page(entity: Table, { columns, after, size }: KeyPage): Promise<Stamped<readonly Row[]>> {
     const isAfter = (row: Row) => after === null || idOf(row) > after
     const imageOf = (row: Row) => Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
     const read = (position: Position) =>
@@ -197,7 +197,7 @@ export class Datastore implements StampedReader {
     return promise
   }
 
-  #matching(position: Position, entity: Entity, lookup: Lookup, values: readonly (string | null)[]) {
+  #matching(position: Position, entity: Table, lookup: Lookup, values: readonly (string | null)[]) {
     const key = cacheKey(lookup, values)
     const isWithout = (row: Row) => lookup.by.every((column) => (row[column] ?? null) === null)
     return this.rowsAt(position, entity).filter(
@@ -285,7 +285,7 @@ export function makeWorld({
   filterKeysMax = 0,
   pageRows = 2,
   partRows = 2,
-  projected = [api] as readonly Entity[],
+  projected = [api] as readonly Table[],
 } = {}): World {
   const datastore = new Datastore()
   const follower = new Follower(datastore)
@@ -315,11 +315,11 @@ export function uuid(n: number): string {
   return `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`
 }
 
-export function create(entity: Entity, row: Row): Write {
+export function create(entity: Table, row: Row): Write {
   return { entity, id: idOf(row), row }
 }
 
-export function remove(entity: Entity, row: Row): Write {
+export function remove(entity: Table, row: Row): Write {
   return { entity, id: idOf(row), row: null }
 }
 

@@ -5,11 +5,11 @@ import { describeSchema } from '../../../src/kong08/admin/field-document.ts'
 import { toReply } from '../../../src/kong08/admin/row-reply.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
 import { consumer } from '../../../src/tables/consumer.ts'
-import { commonFields, defineEntity, type Entity } from '../../../src/tables/define.ts'
+import { commonFields, defineEntity, type Table } from '../../../src/tables/define.ts'
 import { ValidationError } from '../../../src/tables/errors.ts'
 import { validate } from '../../../src/tables/validate.ts'
 
-function check(entity: Entity, input: JsonObject): JsonObject {
+function check(entity: Table, input: JsonObject): JsonObject {
   try {
     return validate(entity, input, { mode: 'create' }, systemRandom)
   } catch (error) {
@@ -155,7 +155,7 @@ describe('consumer entity', () => {
 })
 
 describe('defineEntity', () => {
-  const counts: Entity = {
+  const counts: Table = {
     name: 'counts',
     fields: { value: { type: 'number' }, over_at: { type: 'timestamp' } },
     lookups: [],

@@ -5,7 +5,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { toReply } from '../../../src/kong08/admin/row-reply.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
 import { consumer } from '../../../src/tables/consumer.ts'
-import { commonFields, type Field, type Fields } from '../../../src/tables/define.ts'
+import { commonFields, type TableField, type TableFields } from '../../../src/tables/define.ts'
 import { ValidationError } from '../../../src/tables/errors.ts'
 import { type Shape, validate, type WriteMode } from '../../../src/tables/validate.ts'
 
@@ -25,9 +25,9 @@ function errorsOf(shape: Shape, input: JsonObject, task: WriteMode = create): un
   }
 }
 
-const one = (field: Field): Shape => ({ fields: { it: field } })
-const value = (field: Field, it: Json) => check(one(field), { it }).it
-const error = (field: Field, it: Json) => (errorsOf(one(field), { it }) as JsonObject).it
+const one = (field: TableField): Shape => ({ fields: { it: field } })
+const value = (field: TableField, it: Json) => check(one(field), { it }).it
+const error = (field: TableField, it: Json) => (errorsOf(one(field), { it }) as JsonObject).it
 
 describe('validate', () => {
   describe('coercion', () => {
@@ -37,7 +37,7 @@ describe('validate', () => {
     })
 
     it('keeps white space around secrets, unless there is nothing else', () => {
-      const password: Field = { type: 'string', secret: true }
+      const password: TableField = { type: 'string', secret: true }
       expect(value(password, ' two words \n')).to.equal(' two words \n')
       expect(value(password, ' \n')).to.equal(null)
       expect(
@@ -127,20 +127,20 @@ describe('validate', () => {
     })
 
     it('reports the value and all allowed words of an enum', () => {
-      const field: Field = { type: 'string', enum: ['A', 'B'] }
+      const field: TableField = { type: 'string', enum: ['A', 'B'] }
       expect(error(field, 'c')).to.equal('"c" is not allowed. Allowed values are: "A", "B"')
       expect(value(field, 'B')).to.equal('B')
     })
 
     it('checks each element of a list against an enum [contract 487]', () => {
-      const field: Field = { type: 'array', enum: ['exp', 'nbf'] }
+      const field: TableField = { type: 'array', enum: ['exp', 'nbf'] }
       const text = (word: string) => `"${word}" is not allowed. Allowed values are: "exp", "nbf"`
       expect(value(field, 'nbf,exp')).to.deep.equal(['nbf', 'exp'])
       expect(error(field, 'exp,a,b')).to.deep.equal([text('a'), text('b')])
     })
 
     it('refuses fractions for whole numbers', () => {
-      const field: Field = { type: 'number', whole: true }
+      const field: TableField = { type: 'number', whole: true }
       expect([value(field, '-5'), error(field, 5.5)]).to.deep.equal([
         -5,
         'it must be a whole number, got 5.5',
@@ -153,7 +153,7 @@ describe('validate', () => {
 
     it('runs the check of a field last, and only on valid values', () => {
       const asked: Json[] = []
-      const field: Field = {
+      const field: TableField = {
         type: 'number',
         check(given) {
           asked.push(given)
@@ -202,8 +202,8 @@ describe('validate', () => {
   })
 
   describe('nested attributes', () => {
-    const limits: Fields = { second: { type: 'number' }, name: { type: 'string', required: true } }
-    const config: Field = { type: 'table', fields: { limits: { type: 'table', fields: limits } } }
+    const limits: TableFields = { second: { type: 'number' }, name: { type: 'string', required: true } }
+    const config: TableField = { type: 'table', fields: { limits: { type: 'table', fields: limits } } }
 
     it('are reported by dotted path, with their own name in the text [contract 487]', () => {
       expect(errorsOf({ fields: { config } }, { config: { limits: { second: 'x', z: 1 } } })).to.deep.equal({
@@ -214,9 +214,9 @@ describe('validate', () => {
     })
 
     it('get defaults and are required in a missing table', () => {
-      const fields: Fields = { a: { type: 'number', default: 1 }, b: { type: 'number' } }
+      const fields: TableFields = { a: { type: 'number', default: 1 }, b: { type: 'number' } }
       expect(check({ fields: { config: { type: 'table', fields } } }, {})).to.deep.equal({ config: { a: 1 } })
-      const required: Fields = { url: { type: 'url', required: true } }
+      const required: TableFields = { url: { type: 'url', required: true } }
       expect(errorsOf({ fields: { config: { type: 'table', fields: required } } }, {})).to.deep.equal({
         'config.url': 'url is required',
       })
@@ -234,7 +234,11 @@ describe('validate', () => {
     })
 
     it('skip the rule over the whole table if they are invalid', () => {
-      const whole: Field = { ...config, fields: { n: { type: 'number' } }, check: () => ({ error: 'whole' }) }
+      const whole: TableField = {
+        ...config,
+        fields: { n: { type: 'number' } },
+        check: () => ({ error: 'whole' }),
+      }
       expect(errorsOf({ fields: { config: whole } }, { config: {} })).to.deep.equal({ config: 'whole' })
       expect(errorsOf({ fields: { config: whole } }, { config: { n: 'x' } })).to.deep.equal({
         'config.n': 'n is not a number',
@@ -328,7 +332,7 @@ describe('validate', () => {
     })
 
     it('keeps stored values that fail newer checks, unless the rest of the patch makes them wrong', () => {
-      const limits: Fields = {
+      const limits: TableFields = {
         minute: { type: 'number', whole: true },
         hour: { type: 'number' },
         scopes: { type: 'array' },

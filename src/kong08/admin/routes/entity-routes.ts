@@ -16,7 +16,7 @@ import {
   text,
 } from '../../../admin/server/route.ts'
 import type { Filter, Store } from '../../../store/store.ts'
-import type { Entity } from '../../../tables/define.ts'
+import type { Table } from '../../../tables/define.ts'
 import { type Collection, type Crud, whereId, whereNamed } from '../crud.ts'
 import { bodyOf, ownerColumn } from '../entity-schemas.ts'
 import { valueSchema } from '../field-schemas.ts'
@@ -30,7 +30,7 @@ export interface EntityRoutes extends Pick<Collection, 'entity' | 'shapeOf'> {
   /** e.g. `/consumers/:consumer/key-auth` */
   readonly path: string
   /** The owner in the path, e.g. parameter `consumer`, and the column that refers to it. */
-  readonly within?: { readonly parameter: string; readonly owner: Entity; readonly column: string }
+  readonly within?: { readonly parameter: string; readonly owner: Table; readonly column: string }
   /** A PUT that contains these attributes replaces a row. Default: `id`. */
   readonly primaryKey?: readonly string[]
   /** Path parameter of an item. Default: `id`. */
@@ -147,7 +147,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
 }
 
 /** Makes the routes of a collection over all owners, if the entity has one. */
-export function collectionRoutes(tools: RouteTools, entity: Entity): readonly Route[] {
+export function collectionRoutes(tools: RouteTools, entity: Table): readonly Route[] {
   if (!entity.collection) return []
   const { listOnly = false, wrongId } = entity.collection
   const path = `/${entity.collection.path}`
@@ -192,16 +192,16 @@ const ifMatch = headerParameter(
 )
 const ifNoneMatch = headerParameter('If-None-Match', 'the ETag of what the client has')
 
-function rowResponse(entity: Entity, description: string): RouteResponse {
+function rowResponse(entity: Table, description: string): RouteResponse {
   return jsonResponse(description, schemaRef(entity.name), ['ETag', ...writeHeaders])
 }
 
-function describeId({ alias, name }: Entity): string {
+function describeId({ alias, name }: Table): string {
   return alias === undefined ? `id of one of the ${name}` : `${alias} or id of one of the ${name}`
 }
 
 /** Lists and tables can't be filters. */
-function listParameters({ fields }: Entity): Parameter[] {
+function listParameters({ fields }: Table): Parameter[] {
   const filters = Object.entries(fields).filter(([, { type }]) => type !== 'array' && type !== 'table')
   return [
     queryParameter('size', 'rows a page; 0 asks for the total alone', { ...count, default: 100 }),
@@ -211,7 +211,7 @@ function listParameters({ fields }: Entity): Parameter[] {
 }
 
 /** Returns the owner's column, which a body needs if the path has no owner. */
-function requiredColumns(entity: Entity): readonly string[] | undefined {
+function requiredColumns(entity: Table): readonly string[] | undefined {
   const name = ownerColumn(entity)
   return name === '' ? undefined : [name]
 }
@@ -221,7 +221,7 @@ function mergeSchemas(one: Schema | undefined, other: Schema | undefined): Schem
 }
 
 /** A PUT with an id must also contain `created_at`, if the entity requires it. */
-function replaceRule({ fields }: Entity, required: readonly string[] | undefined): Schema | undefined {
+function replaceRule({ fields }: Table, required: readonly string[] | undefined): Schema | undefined {
   const needsCreatedAt = fields.created_at?.required === true
   if (!required && !needsCreatedAt) return undefined
   return {
@@ -231,7 +231,7 @@ function replaceRule({ fields }: Entity, required: readonly string[] | undefined
 }
 
 /** Finds the owner in the path by id or alias. @throws {AdminError} 404 */
-async function ownerId(store: Store, entity: Entity, name: string | undefined): Promise<string> {
+async function ownerId(store: Store, entity: Table, name: string | undefined): Promise<string> {
   const row = await store.read(entity, await whereNamed(store, entity, name ?? ''))
   if (!row) throw notFound()
   return row.id as string

@@ -5,7 +5,7 @@ import { count, jsonResponse, objectOf, type Route, type Schema, text } from '..
 import type { Information } from '../../../admin/server/routes/information.ts'
 import type { Plugin } from '../../../plugin-api/plugin.ts'
 import type { Store } from '../../../store/store.ts'
-import type { Entity } from '../../../tables/define.ts'
+import type { Table } from '../../../tables/define.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { RouteTools } from './entity-routes.ts'
 
@@ -16,7 +16,7 @@ export function informationRoutes(
   { store }: RouteTools,
   information: Information,
   plugins: readonly Plugin[],
-  entities: readonly Entity[],
+  entities: readonly Table[],
 ): readonly Route[] {
   return [nodeRoute(store, information, plugins), statusRoute(store, information, entities)]
 }
@@ -61,7 +61,7 @@ function nodeRoute(store: Store, information: Information, plugins: readonly Plu
   }
 }
 
-function statusRoute(store: Store, { status, countNodes }: Information, entities: readonly Entity[]): Route {
+function statusRoute(store: Store, { status, countNodes }: Information, entities: readonly Table[]): Route {
   const collections = [...entities.map(({ name }) => name), 'nodes']
   const countsOf = (names: readonly string[]) =>
     objectOf(Object.fromEntries(names.map((name) => [name, count])))

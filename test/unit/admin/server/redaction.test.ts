@@ -8,7 +8,12 @@ import { api } from '../../../../src/kong08/entities/api.ts'
 import { coreEntities } from '../../../../src/kong08/entities/entities.ts'
 import { shippedPlugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { definePlugin, type Plugin } from '../../../../src/plugin-api/plugin.ts'
-import { commonFields, defineEntity, type Field, type Fields } from '../../../../src/tables/define.ts'
+import {
+  commonFields,
+  defineEntity,
+  type TableField,
+  type TableFields,
+} from '../../../../src/tables/define.ts'
 
 const id = '3c1a5c3e-2d5b-4a53-9d0e-1f7c7b6f0a11'
 const apiId = '0f7b1e5a-8a25-4c1f-9b16-4b2f0d3c9e22'
@@ -178,11 +183,11 @@ describe('Redaction', () => {
 })
 
 /** A row, or part of one, with everything in it. */
-function sampleOf(fields: Fields): { readonly [name: string]: Json } {
+function sampleOf(fields: TableFields): { readonly [name: string]: Json } {
   return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, sampleValue(field)]))
 }
 
-function sampleValue(field: Field): Json {
+function sampleValue(field: TableField): Json {
   const { type, secret, fields, each } = field
   if (secret)
     return { number: 987654321, array: ['pass', 'pass'], table: { pass: 'pass' } }[type as 'number'] ?? 'pass'
