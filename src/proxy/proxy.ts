@@ -14,7 +14,7 @@ import type { RequestHandler } from './inbound/inbound.ts'
 import type { ContextFor } from './inbound/tls-server.ts'
 import type { Outbound } from './outbound/outbound.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './pipeline/active-request.ts'
-import type { Rival } from './pipeline/match.ts'
+import type { Kong08Routing } from './pipeline/match.ts'
 import type { PluginActivityTracker } from './pipeline/plugin-activity-tracker.ts'
 import { PluginChains } from './pipeline/plugin-chains.ts'
 import { ReadConsistency } from './pipeline/read-consistency.ts'
@@ -36,12 +36,12 @@ export interface ProxyOptions {
   /** The plugins for routes and services. Among equal priorities, the first runs first. */
   readonly routePlugins: readonly Plugin[]
   /**
-   * Makes the routing of an older model. The result follows `catalog`.
+   * Makes the routing of Kong 0.8's APIs. The result follows `catalog`.
    * @param product  `troop/<version>`, for `Server` and `Via`
    */
-  readonly rival: (chains: PluginChains, product: string) => Rival
-  /** The plugins of that model. */
-  readonly plugins: readonly Plugin[]
+  readonly kong08: (chains: PluginChains, product: string) => Kong08Routing
+  /** The plugins for those APIs. */
+  readonly kong08Plugins: readonly Plugin[]
   readonly host: PluginHost
   readonly outbound: Outbound
   /** Addresses and ranges of proxies whose `X-Forwarded-For` and similar headers are trusted. */
@@ -93,7 +93,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   })
   const { host, pluginActivity } = options
   const product = `troop/${options.version}`
-  const chains = new PluginChains(options.plugins, host, pluginActivity)
+  const chains = new PluginChains(options.kong08Plugins, host, pluginActivity)
   const routeChains = new PluginChains(options.routePlugins, host, pluginActivity, chains)
   const peerTrust = peerTrustRule(trustedIps)
   const connect = (
@@ -103,7 +103,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   ): Resolving => {
     const routing = new RouteRouting({
       ...{ tables: options.routes, chains: routeChains, product, peerTrust, random: host.random },
-      rival: options.rival(chains, product),
+      kong08: options.kong08(chains, product),
     })
     const resolver = new RequestResolver({
       ...{ catalog, routing, readConsistency, clientAddress, heldBytesMax, peerTrust, ...output },
@@ -134,7 +134,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       openRequests.add()
       new ActiveRequest(deps, incoming, reply).start()
     },
-    refusalPage: (reason) => routing.wording.refusalPage(reason),
+    refusalPage: (reason) => routing.dialect.refusalPage(reason),
     contextFor: (serverName) => certificates.contextFor(serverName),
     needsHellos: () => options.routes.needsHellos,
     explain: (request) =>
@@ -143,7 +143,7 @@ export function createProxy(options: ProxyOptions): Gateway {
           ...{ catalog, host, outbound },
           plugins: [
             { plugins: options.routePlugins, chains: routeChains },
-            { plugins: options.plugins, chains },
+            { plugins: options.kong08Plugins, chains },
           ],
           connect: (routeChains, chains) =>
             connect(routeChains, chains, { logger: silentLogger, logThrottle: new LogThrottle(clock) }),

@@ -178,7 +178,7 @@ function outcomeOf(
       targets,
     }
   }
-  const own = response ?? (match as Match).wording.withoutUpstream(request as ProxyRequest)
+  const own = response ?? (match as Match).dialect.withoutUpstream(request as ProxyRequest)
   const { status } = own
   const isUnmatched = status === 404 && !match?.subject.id
   const outcome = isUnmatched ? 'unmatched' : status < 400 ? 'answered' : 'refused'

@@ -93,8 +93,8 @@ export class DataPlane {
       catalog: this.catalog,
       routes: this.routes,
       routePlugins: routePlugins(plugins),
-      rival: (chains, product) => new ApiRouting(this.router, chains, product),
-      plugins,
+      kong08: (chains, product) => new ApiRouting(this.router, chains, product),
+      kong08Plugins: plugins,
       host: {
         logger,
         clock: pluginClock,

@@ -4,7 +4,7 @@ import type { LogView } from '../admin/server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
 import { silentLogger } from '../base/logger.ts'
 import { systemRandom } from '../base/random.ts'
-import type { AdminOptions } from '../kong08/admin/admin.ts'
+import type { Kong08AdminOptions } from '../kong08/admin/admin.ts'
 import { figuresOf } from '../proxy/stats/traffic-counts.ts'
 
 const emptyLog: LogView = {
@@ -13,7 +13,7 @@ const emptyLog: LogView = {
   watch: () => ({ end() {} }),
 }
 
-export const emptyCluster: AdminOptions['cluster'] = {
+export const emptyCluster: Kong08AdminOptions['cluster'] = {
   members: () => [],
   positions: async () => ({ head: 0, digest: '', members: [] }),
   forceLeave: async () => false,
@@ -22,7 +22,7 @@ export const emptyCluster: AdminOptions['cluster'] = {
 
 const noRows = async () => ({ data: [], unanswered: [] })
 
-const noActivity: AdminOptions['activity'] = {
+const noActivity: Kong08AdminOptions['activity'] = {
   members: async () => ({ data: [], total: 0, node: 'gw-1', head: 0 }),
   watchMembers: () => ({ end() {} }),
   changes: async () => ({ ...(await noRows()), before: null }),
@@ -34,7 +34,7 @@ const noActivity: AdminOptions['activity'] = {
   targets: async () => ({ ...(await noRows()), nodes: 1 }),
 }
 
-export const standaloneAdminOptions: Omit<AdminOptions, 'store' | 'streams'> &
+export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams'> &
   Pick<GatewayAdminOptions, 'explain' | 'targetHealth' | 'responseCache' | 'rowSearch'> = {
   log: emptyLog,
   plugins: [],

@@ -10,9 +10,9 @@ import { systemClock } from '../base/clock.ts'
 import { http } from '../base/http.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import { systemRandom } from '../base/random.ts'
-import { createAdmin } from '../kong08/admin/admin.ts'
+import { createKong08Admin } from '../kong08/admin/admin.ts'
 import { coreEntities } from '../kong08/entities/entities.ts'
-import { shippedPlugins } from '../kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../kong08/plugins/plugins.ts'
 import { makeSelfSigned } from '../node/host/self-signed.ts'
 import { byEntity, rowWriter } from '../node/workers/row-writer.ts'
 import type { KeyPair, LogRecord, Plugin } from '../plugin-api/plugin.ts'
@@ -86,7 +86,7 @@ export class Bench {
       if (line.level === 'error') print(shownLine(line))
     })
     this.#plugins = joinPlugins(
-      shippedPlugins,
+      kong08Plugins,
       plugins.map((plugin) => ({ name: plugin?.name, plugin })),
     )
     const entities = [...coreEntities, ...this.#plugins.flatMap(({ entities }) => entities)]
@@ -115,7 +115,9 @@ export class Bench {
       logger,
       clock: this.clock,
     }
-    this.#admin = http.createServer(createAdmin({ ...admin, streams: new EventStreams(admin) }).callback())
+    this.#admin = http.createServer(
+      createKong08Admin({ ...admin, streams: new EventStreams(admin) }).callback(),
+    )
   }
 
   /** Called by {startBench}. */

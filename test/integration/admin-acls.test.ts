@@ -1,7 +1,7 @@
 // The Admin routes of acl, and what its configuration may be.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { encodings, sendAs, startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import type { TestDatabase } from '../support/postgres.ts'
 
@@ -14,7 +14,7 @@ describe('/consumers/{consumer}/acls', () => {
   let id: string
 
   before(async () => {
-    admin = await startAdminOnPostgres({ plugins: shippedPlugins })
+    admin = await startAdminOnPostgres({ plugins: kong08Plugins })
   })
   after(() => admin.stop())
   beforeEach(async () => {

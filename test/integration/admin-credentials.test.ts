@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { Redaction } from '../../src/admin/server/redaction.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { PluginShapes } from '../../src/kong08/admin/plugin-shapes.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { isPassword } from '../../src/tables/password-hash.ts'
 import { encodings, sendAs, startAdminOnPostgres } from '../support/admin.ts'
 import { cheapHash, oldHash } from '../support/passwords.ts'
@@ -57,13 +57,13 @@ const kinds: readonly Kind[] = [
 
 let admin: Awaited<ReturnType<typeof startAdminOnPostgres>>
 before(async () => {
-  admin = await startAdminOnPostgres({ plugins: shippedPlugins })
+  admin = await startAdminOnPostgres({ plugins: kong08Plugins })
 })
 after(() => admin.stop())
 
 const redaction = new Redaction(
-  shippedPlugins.flatMap(({ entities }) => entities),
-  new PluginShapes(shippedPlugins),
+  kong08Plugins.flatMap(({ entities }) => entities),
+  new PluginShapes(kong08Plugins),
 )
 const told = ({ status, body }: { status: number; body: unknown }) => [status, body]
 

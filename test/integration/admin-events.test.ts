@@ -6,7 +6,7 @@ import { EventStreams, streamLimits } from '../../src/admin/server/event-streams
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { DatastoreAway } from '../../src/database/errors.ts'
-import type { AdminOptions } from '../../src/kong08/admin/admin.ts'
+import type { Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import { keyAuth } from '../../src/kong08/plugins/key-auth.ts'
 import { AdminServer } from '../../src/node/admin/admin-server.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
@@ -40,7 +40,7 @@ describe('/cluster/events', () => {
   let base: number
   const clients: EventClient[] = []
 
-  const start = async (options: Partial<AdminOptions> = {}) => {
+  const start = async (options: Partial<Kong08AdminOptions> = {}) => {
     running = await startEventNode(test, { plugins, ...options })
     base = running.feed.applied().position
   }

@@ -6,7 +6,7 @@ import { expect } from 'chai'
 import type { Json, Row } from '../../src/base/json.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { DatastoreAway, DatastoreError, OutcomeUnknown } from '../../src/database/errors.ts'
-import { type AdminOptions, createAdmin } from '../../src/kong08/admin/admin.ts'
+import { createKong08Admin, type Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import type { ApiCache } from '../../src/kong08/admin/api-table.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { emptyCluster, samplePlugins, startAdmin, type TestAdmin } from '../support/admin.ts'
@@ -23,7 +23,7 @@ describe('Admin API', () => {
   }
   afterEach(stop)
 
-  const start = async (options: Partial<AdminOptions> = {}) => {
+  const start = async (options: Partial<Kong08AdminOptions> = {}) => {
     await stop()
     store = new MemoryStore()
     admin = running = await startAdmin(store, { plugins: samplePlugins, ...options })
@@ -517,7 +517,7 @@ describe('Admin API', () => {
           { host: '0.0.0.0', port: 8444 },
         ],
       }
-      const make = (options: object) => createAdmin({ ...admin.options, ...options })
+      const make = (options: object) => createKong08Admin({ ...admin.options, ...options })
       expect(() => make(open))
         .to.throw('open to other machines at 0.0.0.0:8444')
         .with.property('code', 'admin-exposed')

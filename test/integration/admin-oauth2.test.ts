@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { Redaction } from '../../src/admin/server/redaction.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { PluginShapes } from '../../src/kong08/admin/plugin-shapes.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { encodings, sendAs, startAdminOnPostgres } from '../support/admin.ts'
 
 const unknownId = '00000000-0000-4000-8000-000000000000'
@@ -14,7 +14,7 @@ describe('Admin API of oauth2', () => {
   let admin: Awaited<ReturnType<typeof startAdminOnPostgres>>
   let consumerId: string
   before(async () => {
-    admin = await startAdminOnPostgres({ plugins: shippedPlugins })
+    admin = await startAdminOnPostgres({ plugins: kong08Plugins })
   })
   after(() => admin.stop())
   beforeEach(async () => {
@@ -211,8 +211,8 @@ describe('Admin API of oauth2', () => {
     it('masks tokens in events', async () => {
       const row = await makeToken({ refresh_token: 'r' })
       const redaction = new Redaction(
-        shippedPlugins.flatMap(({ entities }) => entities),
-        new PluginShapes(shippedPlugins),
+        kong08Plugins.flatMap(({ entities }) => entities),
+        new PluginShapes(kong08Plugins),
       )
       const shown = redaction.show({
         ...{ position: 1, first: 1, at: 0, digest: '', actor: null, schema: 1, old: null, new: row },

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { cors } from '../../src/kong08/plugins/cors.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { encodings, sendAs, startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import type { TestDatabase } from '../support/postgres.ts'
 
@@ -476,7 +476,7 @@ describe('/plugins', () => {
 describe('plugin configurations of 0.1.0', () => {
   let admin: TestAdmin & { readonly test: TestDatabase }
   before(async () => {
-    admin = await startAdminOnPostgres({ plugins: shippedPlugins })
+    admin = await startAdminOnPostgres({ plugins: kong08Plugins })
   })
   after(() => admin.stop())
   beforeEach(() => admin.test.query('delete from plugins'))

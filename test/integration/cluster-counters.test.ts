@@ -7,7 +7,7 @@ import { type Period, periods } from '../../src/base/calendar.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import type { Database } from '../../src/database/database.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { Sweeper } from '../../src/node/agent/sweeper.ts'
 import { PostgresCounters } from '../../src/node/counters/postgres-counters.ts'
 import { entitiesOf } from '../../src/node/host/plugins.ts'
@@ -191,7 +191,7 @@ describe('cluster counters on Postgres', () => {
 
   describe('expired counters', () => {
     const sweeper = () =>
-      new Sweeper({ ...parts, clock: systemClock, database, entities: () => entitiesOf(shippedPlugins) })
+      new Sweeper({ ...parts, clock: systemClock, database, entities: () => entitiesOf(kong08Plugins) })
     const left = async () =>
       (await test.query('select identifier from ratelimiting_metrics order by 1')).map(
         ({ identifier }) => identifier,

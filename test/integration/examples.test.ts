@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { loadPlugins } from '../../src/plugins/plugins.ts'
 import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import { root } from '../support/sources.ts'
@@ -25,7 +25,7 @@ describe('example plugins of the documentation', () => {
   describe('example plugins on Postgres', () => {
     let admin: TestAdmin
     before(async () => {
-      admin = await startAdminOnPostgres({ plugins: await loadPlugins(shippedPlugins, files, root) })
+      admin = await startAdminOnPostgres({ plugins: await loadPlugins(kong08Plugins, files, root) })
       await admin.json('POST', '/consumers', { username: 'bob' })
       await admin.json('POST', '/consumers', { username: 'eve' })
     })

@@ -5,7 +5,7 @@ import type { Database } from '../../src/database/database.ts'
 import { eventDigest, extendsChain } from '../../src/event-log/digest.ts'
 import { type LogEvent, parseChange, type RowChange, transactionsOf } from '../../src/event-log/event.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { entitiesOf } from '../../src/node/host/plugins.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
@@ -301,7 +301,7 @@ describe('event log', () => {
   })
 
   it('logs every entity table with triggers that are always enabled and deferred', async () => {
-    for (const { name } of entitiesOf(shippedPlugins).filter(({ logged }) => logged !== false)) {
+    for (const { name } of entitiesOf(kong08Plugins).filter(({ logged }) => logged !== false)) {
       const triggers = await test.query(
         `select tgname as name, tgenabled as enabled, tgdeferrable and tginitdeferred as deferred
          from pg_trigger where tgrelid = $1::regclass and tgname in ('log_change', 'refuse_truncate')

@@ -5,7 +5,7 @@ import formats from 'ajv-formats'
 import { expect } from 'chai'
 import { isObject, type Json, type JsonObject } from '../../src/base/json.ts'
 import { createRouter } from '../../src/kong08/admin/admin.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { flattened, type Reply, sendAs, startAdmin, startAdminOnPostgres } from '../support/admin.ts'
@@ -26,7 +26,7 @@ const every = definePlugin({
     secret: { type: 'string', secret: true },
   },
 })
-const plugins = [...shippedPlugins, every]
+const plugins = [...kong08Plugins, every]
 
 describe('/openapi.json', () => {
   let admin: Awaited<ReturnType<typeof startAdminOnPostgres>>

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
 import { codeOf, describeError, type TroopError } from '../../src/base/errors.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { loadPlugins } from '../../src/plugins/plugins.ts'
 
 describe('plugin loader', () => {
@@ -39,9 +39,9 @@ describe('plugin loader', () => {
 
   after(() => rm(directory, { recursive: true, force: true }))
 
-  const load = (...names: string[]) => loadPlugins(shippedPlugins, names, directory)
+  const load = (...names: string[]) => loadPlugins(kong08Plugins, names, directory)
   const names = async (...custom: string[]) => (await load(...custom)).map(({ name }) => name)
-  const shipped = shippedPlugins.map(({ name }) => name)
+  const shipped = kong08Plugins.map(({ name }) => name)
   const failure = (...custom: string[]) =>
     load(...custom).then(
       () => undefined,

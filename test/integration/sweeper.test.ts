@@ -6,7 +6,7 @@ import type { Database } from '../../src/database/database.ts'
 import { oauth2AuthorizationCode } from '../../src/kong08/plugins/oauth2-code.ts'
 import { oauth2Credential } from '../../src/kong08/plugins/oauth2-credential.ts'
 import { oauth2Token } from '../../src/kong08/plugins/oauth2-token.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { Sweeper } from '../../src/node/agent/sweeper.ts'
 import { entitiesOf } from '../../src/node/host/plugins.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
@@ -40,7 +40,7 @@ describe('sweeper of expired rows', () => {
   const sweep = () =>
     new Sweeper({
       ...{ ...parts, clock: systemClock, database },
-      entities: () => entitiesOf(shippedPlugins),
+      entities: () => entitiesOf(kong08Plugins),
     }).sweep()
   const addToken = (access_token: string, expires_at: number | null) =>
     insertRow(store, oauth2Token, { credential_id, expires_in: 5, access_token, expires_at })

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { record, text } from '../../src/model/fields.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { definePlugin, Refusal } from '../../src/plugin-api/plugin.ts'
@@ -228,7 +228,7 @@ describe('a write of a reference to a vault', () => {
   })
 
   it('is refused for the credentials of APIs', () => {
-    const secrets = shippedPlugins
+    const secrets = kong08Plugins
       .flatMap(({ entities }) => entities)
       .flatMap(({ fields }) => Object.entries(fields).filter(([, { secret }]) => secret))
     expect(secrets.map(([name]) => name)).include.members(['key', 'password', 'secret', 'client_secret'])

@@ -256,9 +256,14 @@ export class SimulatedNode {
         })
       : undefined
     const gateway = createProxy({
-      ...{ catalog, plugins, outbound: outbound ?? upstreams, trustedIps: [], minPositionWaitMs },
-      ...{ routes, routePlugins },
-      rival: (chains, product) => new ApiRouting(router, chains, product),
+      catalog,
+      kong08Plugins: plugins,
+      outbound: outbound ?? upstreams,
+      trustedIps: [],
+      minPositionWaitMs,
+      routes,
+      routePlugins,
+      kong08: (chains, product) => new ApiRouting(router, chains, product),
       // What no plugin of a simulation asks for.
       host: { logger, clock, random, counters: new ProxyCounters() as never, writer: {} as never },
       freshness,

@@ -6,7 +6,7 @@ import { EventStreams } from '../../src/admin/server/event-streams.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { isObject, type Json, type JsonObject } from '../../src/base/json.ts'
 import { migrateUp, ownModules } from '../../src/database/migrate.ts'
-import { type AdminOptions, createAdmin } from '../../src/kong08/admin/admin.ts'
+import { createKong08Admin, type Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import { keyAuth } from '../../src/kong08/plugins/key-auth.ts'
 import { rateLimiting } from '../../src/kong08/plugins/rate-limiting.ts'
 import type { AdminSetup } from '../../src/node/admin/admin-server.ts'
@@ -27,7 +27,7 @@ export interface Reply {
 
 export interface TestAdmin {
   readonly origin: string
-  readonly options: AdminOptions
+  readonly options: Kong08AdminOptions
   /** Sends a request as it is. */
   fetch(method: string, path: string, init?: RequestInit): Promise<Reply>
   get(path: string): Promise<Reply>
@@ -64,14 +64,17 @@ export function flattened(body: JsonObject, prefix = ''): Record<string, string>
 }
 
 /** For an `AdminServer`. */
-export function adminSetup(options: Omit<AdminOptions, 'streams'>): AdminSetup {
-  return { ...options, createApp: (streams) => createAdmin({ ...options, streams }) }
+export function adminSetup(options: Omit<Kong08AdminOptions, 'streams'>): AdminSetup {
+  return { ...options, createApp: (streams) => createKong08Admin({ ...options, streams }) }
 }
 
-export async function startAdmin(store: Store, options: Partial<AdminOptions> = {}): Promise<TestAdmin> {
+export async function startAdmin(
+  store: Store,
+  options: Partial<Kong08AdminOptions> = {},
+): Promise<TestAdmin> {
   const given = { ...standaloneAdminOptions, store, ...options }
   const all = { streams: new EventStreams(given), ...given }
-  const app = createAdmin(all)
+  const app = createKong08Admin(all)
   const server = createServer(app.callback())
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -80,7 +83,7 @@ export async function startAdmin(store: Store, options: Partial<AdminOptions> = 
 
 /** Starts an Admin API on its own database, with the sample plugins. */
 export async function startAdminOnPostgres(
-  options: Partial<AdminOptions> = {},
+  options: Partial<Kong08AdminOptions> = {},
 ): Promise<TestAdmin & { readonly test: TestDatabase; readonly published: number[] }> {
   const test = await testDatabase()
   const database = openDatabase(test)
@@ -106,7 +109,7 @@ export async function startAdminOnPostgres(
   }
 }
 
-function clientOf(server: Server, options: AdminOptions): TestAdmin {
+function clientOf(server: Server, options: Kong08AdminOptions): TestAdmin {
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const send = async (method: string, path: string, init: RequestInit = {}): Promise<Reply> => {
     const response = await fetch(origin + path, { ...init, method })

@@ -3,7 +3,7 @@
 import type { LogEvent } from '../../src/event-log/event.ts'
 import { History } from '../../src/event-log/history.ts'
 import type { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
-import type { AdminOptions } from '../../src/kong08/admin/admin.ts'
+import type { Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import { EventFeed } from '../../src/node/agent/event-feed.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { startAdmin, type TestAdmin } from './admin.ts'
@@ -41,7 +41,7 @@ class Teller extends Recorder {
 
 export async function startEventNode(
   test: TestDatabase,
-  options: Partial<AdminOptions> = {},
+  options: Partial<Kong08AdminOptions> = {},
 ): Promise<EventNode> {
   const database = openDatabase(test)
   const feed = new EventFeed(new History(database))

@@ -2,7 +2,7 @@
 import type { Clock } from '../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import type { LogFields, Logger } from '../../src/base/logger.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import type { Counters, Plugin, Writer } from '../../src/plugin-api/plugin.ts'
 import type { HttpInbound } from '../../src/proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../src/proxy/inbound/limits.ts'
@@ -52,7 +52,7 @@ export class TestGateway extends DataPlane {
     const lines: { sentence: string; fields: LogFields }[] = []
     super({
       ...{ clock: fairClock, pluginClock: fairClock, ...options },
-      plugins: [...shippedPlugins, ...(options.plugins ?? [])],
+      plugins: [...kong08Plugins, ...(options.plugins ?? [])],
       logger: collect(lines),
       limits: limitsOf(options),
       fastLane: options.lane !== 'ordinary',

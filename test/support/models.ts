@@ -3,7 +3,7 @@
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { schemaViolation } from '../../src/model/errors.ts'
 import { GatewayModel } from '../../src/model/model.ts'
 import type { Entity } from '../../src/model/schema.ts'
@@ -35,7 +35,7 @@ export const api: Model = {
     consumer_id: null,
   }),
   complete(plugin, config) {
-    const fields = shippedPlugins.find(({ name }) => name === plugin)?.config ?? {}
+    const fields = kong08Plugins.find(({ name }) => name === plugin)?.config ?? {}
     return validate({ fields }, config, { mode: 'create' }, systemRandom)
   },
   ofConsumer: 'consumer_id',

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Help } from '../../src/admin/kong3/help/help.ts'
 import { pluginHelp, sharedHelp } from '../../src/admin/kong3/help/plugin-help.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import type { Field as SchemaField, Fields as SchemaFields } from '../../src/model/schema.ts'
 import type { Plugin } from '../../src/plugin-api/plugin.ts'
 import { pluginTypeOf } from '../../src/plugin-api/plugin-type.ts'
@@ -14,7 +14,7 @@ import { root } from './sources.ts'
 /** Plugins for APIs by priority; a star marks those that can be configured for one consumer. */
 export function priorityTable(): string {
   // These two have no effect.
-  const plugins = shippedPlugins.filter(({ name }) => name !== 'galileo' && name !== 'runscope')
+  const plugins = kong08Plugins.filter(({ name }) => name !== 'galileo' && name !== 'runscope')
   const rows = [...Map.groupBy(plugins, ({ priority }) => priority)]
     .sort(([one], [other]) => other - one)
     .map(([priority, own]) => `| ${priority} | ${own.map(withStar).join(', ')} |`)

@@ -11,7 +11,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { EmbeddedServer } from '../../src/database/embedded/embedded-server.ts'
 import { migrateUp, ownModules } from '../../src/database/migrate.ts'
-import { shippedPlugins } from '../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 
 export interface TestDatabase {
   readonly host: string
@@ -178,7 +178,7 @@ async function makeTemplate(address: ServerAddress): Promise<void> {
   pool.on('error', () => {})
   const db = new Kysely<unknown>({ dialect: new PostgresDialect({ pool }) })
   try {
-    await migrateUp(db, [...ownModules, ...shippedPlugins], systemClock)
+    await migrateUp(db, [...ownModules, ...kong08Plugins], systemClock)
   } finally {
     await db.destroy()
     await sessionsEnd(address, template)

@@ -36,7 +36,7 @@ import { collectionRoutes } from './routes/entity-routes.ts'
 import { informationRoutes } from './routes/information.ts'
 import { pluginRoutes } from './routes/plugins.ts'
 
-export interface AdminOptions extends AdminServerOptions, CrudOptions, EventSources, Information {
+export interface Kong08AdminOptions extends AdminServerOptions, CrudOptions, EventSources, Information {
   /** In the order in which responses list them. */
   readonly plugins: readonly Plugin[]
   readonly cache: ApiCache
@@ -48,7 +48,7 @@ export interface AdminOptions extends AdminServerOptions, CrudOptions, EventSour
 }
 
 /** @throws {AdminExposed} if other machines can reach the listener and no token is set */
-export function createAdmin(options: AdminOptions): Koa {
+export function createKong08Admin(options: Kong08AdminOptions): Koa {
   const app = createAdminServer(options)
   app.use((ctx, next) => {
     if (ctx.method !== 'OPTIONS') return next()
@@ -63,7 +63,7 @@ export function createAdmin(options: AdminOptions): Koa {
   return app
 }
 
-export function createRouter(options: AdminOptions): Router {
+export function createRouter(options: Kong08AdminOptions): Router {
   return routerOf(createRoutes(options))
 }
 
@@ -88,7 +88,7 @@ const description = [
   'What is null, or blank text, counts as not given. docs/kong-0.8.md tells more.',
 ].join('\n')
 
-function createRoutes(options: AdminOptions): readonly Route[] {
+function createRoutes(options: Kong08AdminOptions): readonly Route[] {
   const { store, plugins, version, tokens } = options
   const tools = { store, crud: createCrud(options) }
   const shapes = new PluginShapes(plugins)

@@ -30,7 +30,7 @@ import { tcpLog } from './tcp-log.ts'
 import { udpLog } from './udp-log.ts'
 
 /** The order decides between equal priorities. */
-export const shippedPlugins: readonly Plugin[] = [
+export const kong08Plugins: readonly Plugin[] = [
   jwt,
   acl,
   botDetection,

@@ -9,12 +9,12 @@ import type { GatewayResponse } from '../../proxy/http/request.ts'
 import type { Upstream } from '../../proxy/http/upstream.ts'
 import { defaultPorts } from '../../proxy/pipeline/log-record.ts'
 import type {
+  Dialect,
   Exactness,
+  Kong08Match,
   Match,
   OpenOptions,
-  RivalMatch,
   RoutedRequest,
-  Wording,
 } from '../../proxy/pipeline/match.ts'
 import { type Chain, emptyChain } from '../../proxy/pipeline/plugin-chains.ts'
 import { ProxyRequest } from '../../proxy/pipeline/proxy-request.ts'
@@ -22,18 +22,18 @@ import type { ApiPlugins } from './api-plugins.ts'
 import { type FoundApi, withoutPort } from './router.ts'
 import { isStripped, upstreamOf, upstreamPath } from './upstream-path.ts'
 
-export class ApiMatch implements RivalMatch {
+export class ApiMatch implements Kong08Match {
   readonly subject: Row
   /** No plugin sees a request that has one. */
   readonly answer: GatewayResponse | undefined
-  readonly wording: Wording
+  readonly dialect: Dialect
   readonly #found: FoundApi
   readonly #plugins: ApiPlugins
 
-  constructor(found: FoundApi, plugins: ApiPlugins, wording: Wording, answer?: GatewayResponse) {
+  constructor(found: FoundApi, plugins: ApiPlugins, dialect: Dialect, answer?: GatewayResponse) {
     this.answer = answer
     this.subject = found.api
-    this.wording = wording
+    this.dialect = dialect
     this.#found = found
     this.#plugins = plugins
   }

@@ -3,7 +3,7 @@ import { andThen } from '../../plugin-api/plugin.ts'
 import { PathAmbiguous, plainRefusal, refusalPage } from '../../proxy/http/errors.ts'
 import { makeHeaderField } from '../../proxy/http/header-field.ts'
 import { encodeResponse } from '../../proxy/http/response-encoding.ts'
-import type { CertificateMatch, Rival, RoutedRequest, Wording } from '../../proxy/pipeline/match.ts'
+import type { CertificateMatch, Dialect, Kong08Routing, RoutedRequest } from '../../proxy/pipeline/match.ts'
 import { isPlainPath, isReadAs } from '../../proxy/pipeline/path-readings.ts'
 import type { PluginChains } from '../../proxy/pipeline/plugin-chains.ts'
 import { ApiMatch } from './api-match.ts'
@@ -15,14 +15,14 @@ import { hostsOf, type Router } from './router.ts'
 import { upstreamHeaders } from './upstream-headers.ts'
 import { staysBelowUpstream } from './upstream-path.ts'
 
-export class ApiRouting implements Rival {
-  readonly wording: Wording
+export class ApiRouting implements Kong08Routing {
+  readonly dialect: Dialect
   readonly #router: Router
   readonly #plugins: ApiPlugins
 
   /** @param product  `troop/<version>`, for `Server` and `Via` */
   constructor(router: Router, chains: PluginChains, product: string) {
-    this.wording = wordingFor(product)
+    this.dialect = dialectFor(product)
     this.#router = router
     this.#plugins = new ApiPlugins(chains)
   }
@@ -45,7 +45,7 @@ export class ApiRouting implements Rival {
       const isClear = (found.by !== 'path' || isReadAs(path, isSame)) && staysBelowUpstream(found, path)
       if (!isClear) throw new PathAmbiguous(path)
     }
-    return new ApiMatch(found, this.#plugins, this.wording, isForRobots(path) ? robots : undefined)
+    return new ApiMatch(found, this.#plugins, this.dialect, isForRobots(path) ? robots : undefined)
   }
 
   matchServerName(serverName: string): CertificateMatch | undefined {
@@ -64,7 +64,7 @@ function isForRobots(path: string): boolean {
   return path.startsWith('/robots.txt')
 }
 
-function wordingFor(product: string): Wording {
+function dialectFor(product: string): Dialect {
   const via = makeHeaderField('Via', product)
   return {
     subject: 'api',

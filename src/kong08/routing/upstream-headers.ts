@@ -3,7 +3,7 @@ import { makeHeaderField, makeNamedField } from '../../proxy/http/header-field.t
 import { Headers } from '../../proxy/http/headers.ts'
 import type { ProxyRequest } from '../../proxy/pipeline/proxy-request.ts'
 
-/** As `Wording.upstreamHeaders`. */
+/** As `Dialect.upstreamHeaders`. */
 export function upstreamHeaders({ clientAddress, scheme, port, headers, host }: ProxyRequest): Headers {
   const fields = [makeNamedField(names.host, host)]
   let forwardedFor = ''

@@ -7,7 +7,7 @@ import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { codeOf } from '../../base/errors.ts'
 import { isObject, type Json } from '../../base/json.ts'
 import type { Config } from '../../config/config.ts'
-import { type AdminOptions, createAdmin } from '../../kong08/admin/admin.ts'
+import { createKong08Admin, type Kong08AdminOptions } from '../../kong08/admin/admin.ts'
 import { PluginShapes } from '../../kong08/admin/plugin-shapes.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
@@ -19,8 +19,8 @@ import { AdminServer, type AdminSetup } from './admin-server.ts'
 
 /** Options of both Admin APIs. */
 export interface AdminApisOptions
-  extends Omit<AdminOptions, 'streams' | 'listens'>,
-    Omit<GatewayAdminOptions, keyof AdminOptions | 'nodeId' | 'redaction'> {
+  extends Omit<Kong08AdminOptions, 'streams' | 'listens'>,
+    Omit<GatewayAdminOptions, keyof Kong08AdminOptions | 'nodeId' | 'redaction'> {
   readonly config: Config
   /** Of this node in the cluster. */
   readonly name: string
@@ -91,7 +91,7 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
   const routeConfigurations = configurationFields(routePlugins(plugins))
   const createApp: AdminSetup['createApp'] = (streams) =>
     api[0] === 'admin_api_listen'
-      ? createAdmin({ ...all, listens, streams, otherConfigurations: [routeConfigurations] })
+      ? createKong08Admin({ ...all, listens, streams, otherConfigurations: [routeConfigurations] })
       : createGatewayAdmin({
           ...all,
           ...{ listens, streams, nodeId: nodeIdOf(name), plugins: pluginTypes(plugins) },

@@ -2,7 +2,7 @@
 import { dirname } from 'node:path'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
-import { shippedPlugins } from '../../kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { gatewayTables, storedEntities } from '../../model/stored.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
@@ -31,7 +31,7 @@ export function loadPlugins(
   configPath: string | undefined,
   versions?: PluginVersions,
 ): Promise<readonly Plugin[]> {
-  return load(shippedPlugins, custom, pluginDirOf(configPath), versions)
+  return load(kong08Plugins, custom, pluginDirOf(configPath), versions)
 }
 
 export interface LoadedPlugins {
@@ -49,7 +49,7 @@ export async function loadUsablePlugins(
   configPath: string | undefined,
   versions: PluginVersions,
 ): Promise<LoadedPlugins> {
-  let plugins = shippedPlugins
+  let plugins = kong08Plugins
   const custom: string[] = []
   const failures = new Map<string, unknown>()
   for (const name of wanted) {
@@ -81,7 +81,7 @@ export function foldersOfPlugins(
 /** Reason why a plugin can't have this name; undefined if it can. */
 export function nameFault(name: string): string | undefined {
   if (!/^[a-z0-9-]+$/.test(name)) return 'it has more than lower-case letters, digits and -'
-  return shippedPlugins.some((plugin) => plugin.name === name) ? 'Troop has one of that name' : undefined
+  return kong08Plugins.some((plugin) => plugin.name === name) ? 'Troop has one of that name' : undefined
 }
 
 /**
@@ -89,7 +89,7 @@ export function nameFault(name: string): string | undefined {
  * @param plugins  plugins for APIs. Custom plugins are for routes, too, unless a shipped plugin has the same name.
  */
 export function routePlugins(plugins: readonly Plugin[]): readonly Plugin[] {
-  const names = new Set([...shippedPlugins, ...gatewayPlugins].map(({ name }) => name))
+  const names = new Set([...kong08Plugins, ...gatewayPlugins].map(({ name }) => name))
   return [...gatewayPlugins, ...plugins.filter(({ name }) => !names.has(name))]
 }
 

@@ -11,7 +11,7 @@ import { SharedCache } from '../../base/shared-cache.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
 import type { PublicConfig } from '../../config/config.ts'
 import { api } from '../../kong08/entities/api.ts'
-import { shippedPlugins } from '../../kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
 import { Router } from '../../kong08/routing/router.ts'
 import type { Counters, Writer } from '../../plugin-api/plugin.ts'
@@ -183,15 +183,15 @@ class ProxyWorker implements WorkerMethods {
     const heldBytesMax = config['proxy.held_body_max']
     const logger = this.#logger
     const freshness = this.#setup.freshness && new Deadline(this.#setup.freshness, systemClock)
-    const plugins = await loadPlugins(shippedPlugins, config.custom_plugins, pluginDir, pluginVersions)
+    const plugins = await loadPlugins(kong08Plugins, config.custom_plugins, pluginDir, pluginVersions)
     // Creating one is slow, so a reload keeps it unless its options changed.
     if (!this.#upstreamTls.hasOptions(upstreamTls)) this.#upstreamTls = new UpstreamTlsContext(upstreamTls)
     return createProxy({
       catalog: this.#catalog,
       routes: this.#routes,
       routePlugins: routePlugins(plugins),
-      rival: (chains, product) => new ApiRouting(this.#router, chains, product),
-      plugins,
+      kong08: (chains, product) => new ApiRouting(this.#router, chains, product),
+      kong08Plugins: plugins,
       host: {
         ...{ logger, clock: systemClock, random: systemRandom },
         nodeId: () => Buffer.from(this.#setup.nodeId).toString(),

@@ -37,7 +37,7 @@ import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subje
 import type { BusiestCounts } from '../stats/traffic-counts.ts'
 import { BufferedResponse } from './buffered-response.ts'
 import { isLooping } from './forwarding-loop.ts'
-import type { Match, ResponseContext, Routing, Wording } from './match.ts'
+import type { Dialect, Match, ResponseContext, Routing } from './match.ts'
 import { MutableResponse } from './mutable-response.ts'
 import type { PipedResponse } from './piped-body.ts'
 import type { PluginStep } from './plugin-chains.ts'
@@ -138,7 +138,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   #forward(match: Match, request: ProxyRequest): void {
     const upstream = match.upstreamOf(request)
     if (!upstream) {
-      const response = this.#wording.withoutUpstream(request)
+      const response = this.#dialect.withoutUpstream(request)
       // A route may do without a service.
       if (response.status === 500)
         this.#log('error', 'requests answered 500: the upstream_url of their API cannot be used')
@@ -151,7 +151,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     }
     if (isLooping(this.#incoming)) {
       this.#log('error', 'requests answered 508: their upstream leads back to the gateway')
-      this.#respond(this.#wording.refusal(loopDetected(), request), { reason: 'loop' })
+      this.#respond(this.#dialect.refusal(loopDetected(), request), { reason: 'loop' })
       return
     }
     this.#upstream = upstream
@@ -195,7 +195,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
 
   /** Clients of routes get it in the format that they accept. */
   #bodyRefusal(answer: GatewayResponse): GatewayResponse {
-    return this.#request ? this.#wording.refusal(new BodyRefused(answer), this.#request) : answer
+    return this.#request ? this.#dialect.refusal(new BodyRefused(answer), this.#request) : answer
   }
 
   onRequestAborted(response: GatewayResponse): void {
@@ -333,8 +333,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       const plugin = error instanceof PluginFailed ? error.plugin : undefined
       this.#log('error', 'a request failed in the gateway', { error, plugin })
       if (this.#status === undefined) {
-        const page = this.#wording.errorPage(error, this.#incoming, this.#request)
-        const { body, headers } = this.#wording.encode(page, this.#context)
+        const page = this.#dialect.errorPage(error, this.#incoming, this.#request)
+        const { body, headers } = this.#dialect.encode(page, this.#context)
         this.#recordRefusal(page.status, headers, { plugin, reason: reasonOf(error) })
         this.#sendWhole(new MutableResponse(page.status, headers), body)
       } else {
@@ -351,12 +351,12 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   }
 
   #respondWithError(error: unknown): void {
-    this.#respond(this.#wording.errorPage(error, this.#incoming, this.#request), { reason: reasonOf(error) })
+    this.#respond(this.#dialect.errorPage(error, this.#incoming, this.#request), { reason: reasonOf(error) })
   }
 
   /** Sends a response of the gateway or of a plugin. */
   #respond(gatewayResponse: GatewayResponse, cause: Cause = {}): void {
-    const { body, headers } = this.#wording.encode(gatewayResponse, this.#context)
+    const { body, headers } = this.#dialect.encode(gatewayResponse, this.#context)
     this.#recordRefusal(gatewayResponse.status, headers, cause)
     const response = this.#runHeadersPhase(gatewayResponse.status, headers)
     if (response.isBodyChanged && body.length > 0) void this.#sendChanged(response, body)
@@ -459,7 +459,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     const headers = upstreamResponseHeaders(status, upstreamHeaders)
     this.#observers = this.#request?.responseObservers ?? []
     for (const observer of this.#observers) observer.onHead(status, headers)
-    this.#wording.addResponseHeaders(headers, this.#context, status)
+    this.#dialect.addResponseHeaders(headers, this.#context, status)
     const cookie = this.#exchange?.cookie
     if (cookie !== undefined) headers.append('Set-Cookie', cookie)
     return headers
@@ -502,7 +502,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     const match = this.#match
     if (!match || !this.#request || match.answer) return
     const { subjects, routeCounts } = this.#deps
-    this.#countFor(subjects[match.wording.subject].of(match.subject.id as string))
+    this.#countFor(subjects[match.dialect.subject].of(match.subject.id as string))
     const { route, service } = this.#request
     if (route)
       routeCounts.count(route.id as string, this.#status ?? clientClosedRequest, endedAt - this.#startedAt)
@@ -520,7 +520,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     const request = this.#request
     const steps = this.#steps.filter(hasLogPhase)
     if (!request || steps.every(({ plugin }) => plugin.addsToRecord)) return
-    const record = this.#wording.logRecord({
+    const record = this.#dialect.logRecord({
       request,
       bodyBytes: request.bodyBytes(this.#exchange?.bodyBytes ?? 0),
       exchange: this.#exchange,
@@ -557,7 +557,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     const { logThrottle, logger } = this.#deps
     const subject = this.#match?.subject.id
     logThrottle.log(`${sentence} ${subject} ${fields.plugin}`, (keptBack) =>
-      logger[level](sentence, { ...fields, [this.#wording.subject]: subject, keptBack }),
+      logger[level](sentence, { ...fields, [this.#dialect.subject]: subject, keptBack }),
     )
   }
 
@@ -573,8 +573,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     }
   }
 
-  get #wording(): Wording {
-    return (this.#match ?? this.#deps.routing).wording
+  get #dialect(): Dialect {
+    return (this.#match ?? this.#deps.routing).dialect
   }
 }
 
@@ -589,7 +589,7 @@ function outboundRequest(match: Match, request: ProxyRequest, upstream: Upstream
     upstream,
     method,
     target: upstreamTarget(upstream, path, query),
-    headers: match.wording.upstreamHeaders(request),
+    headers: match.dialect.upstreamHeaders(request),
     body: request.takeBody(),
     needsLength: match.buffersRequest === true,
     trailers: () => passableTrailers(request.trailers()),

@@ -16,22 +16,22 @@ import type { ProxyRequest } from './proxy-request.ts'
 export interface Routing {
   /** Rises with every change that could change a match. */
   readonly revision: number
-  readonly wording: Wording
+  readonly dialect: Dialect
   /** @throws {PathAmbiguous} if an upstream could read the path as one that has another match */
   match(request: RoutedRequest): Match | null
   /** Returns what decides about the certificate for a TLS client, whose path is not known yet. */
   matchServerName(serverName: string): CertificateMatch | undefined
 }
 
-/** The routing of an older model, whose matches routes have to beat. */
-export interface Rival extends Routing {
+/** The routing of Kong 0.8's APIs, whose matches routes have to beat. */
+export interface Kong08Routing extends Routing {
   /** Nothing can match. */
   readonly isEmpty: boolean
   /** @param isReading  the path is one of the ways to read the request's own, and is taken as it is */
-  match(request: RoutedRequest, isReading?: boolean): RivalMatch | null
+  match(request: RoutedRequest, isReading?: boolean): Kong08Match | null
 }
 
-export interface RivalMatch extends Match {
+export interface Kong08Match extends Match {
   readonly exactness: Exactness
 }
 
@@ -51,7 +51,7 @@ export interface Match {
   readonly preservesHost: boolean
   /** The upstream gets a length with each body that can be buffered (`request_buffering` of a route). */
   readonly buffersRequest?: boolean
-  readonly wording: Wording
+  readonly dialect: Dialect
   /**
    * Returns the request that the first plugin sees.
    * @param clientAddress  behind trusted proxies
@@ -84,7 +84,7 @@ export interface CertificateMatch {
 }
 
 /** How a model speaks to upstreams, clients and loggers. There is one object for each model. */
-export interface Wording {
+export interface Dialect {
   /** The field of log lines that has the id of the match's subject. */
   readonly subject: 'api' | 'route'
   /**

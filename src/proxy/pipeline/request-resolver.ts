@@ -76,7 +76,7 @@ export class RequestResolver {
   /** @throws {LookupUnavailable} when the catalog can't tell what is configured; or rejects so */
   #resolve(incoming: IncomingRequest, client: Client): Resolution | Promise<Resolution> {
     const target = parseTarget(incoming.target)
-    if (!target) return unrouted(this.#deps.routing.wording.targetRefused(incoming))
+    if (!target) return unrouted(this.#deps.routing.dialect.targetRefused(incoming))
     const headers = headersOf(incoming, target)
     const { readConsistency } = this.#deps
     const minPosition = readConsistency.minPosition(incoming, headers)
@@ -94,7 +94,7 @@ export class RequestResolver {
     readConsistency.check(input.minPosition, view)
     const { revision } = routing
     const match = routing.match(input)
-    if (!match) return unrouted(routing.wording.notFound(input))
+    if (!match) return unrouted(routing.dialect.notFound(input))
 
     const check = (resolution: Resolution) => {
       if (this.#isCurrent(input, match, view, revision)) return resolution
@@ -148,12 +148,12 @@ export class RequestResolver {
   #errorResponse(error: unknown, match?: Match, request?: ProxyRequest, plugin?: string): GatewayResponse {
     const { logger, logThrottle } = this.#deps
     if (error instanceof Refusal)
-      return match && request ? match.wording.refusal(error, request) : error.answer
+      return match && request ? match.dialect.refusal(error, request) : error.answer
     const { level, sentence, key, ...fields } = logLineFor(error, match, plugin)
     logThrottle.log(key ?? sentence, (keptBack) => logger[level](sentence, { ...fields, keptBack }))
     const failed = resolutionFailed(error)
     if (failed.status !== 500 || !match || !request) return failed
-    return match.wording.refusal(new Refusal(500, failureTexts[500] as string), request)
+    return match.dialect.refusal(new Refusal(500, failureTexts[500] as string), request)
   }
 }
 
@@ -165,7 +165,7 @@ interface LogLine extends LogFields {
 }
 
 function logLineFor(error: unknown, match: Match | undefined, plugin: string | undefined): LogLine {
-  const fields = { error, ...(match && { [match.wording.subject]: match.subject.id }) }
+  const fields = { error, ...(match && { [match.dialect.subject]: match.subject.id }) }
   if (error instanceof RowUnusable) {
     const sentence = 'requests answered 503: this node cannot run a row that concerns them'
     return { level: 'error', sentence, key: `unusable ${error.id}`, ...fields }

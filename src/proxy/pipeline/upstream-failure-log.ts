@@ -33,7 +33,7 @@ export class UpstreamFailureLog {
   }
 
   /** @param match  of the request that failed */
-  failed(upstream: Upstream, error: UpstreamFailed, match: Pick<Match, 'subject' | 'wording'> | null): void {
+  failed(upstream: Upstream, error: UpstreamFailed, match: Pick<Match, 'subject' | 'dialect'> | null): void {
     const now = this.#clock.monotonic()
     const name = nameOf(upstream)
     const state = this.#failing.get(name) ?? newState()
@@ -44,7 +44,7 @@ export class UpstreamFailureLog {
     const { reason } = error
     this.#logger.warn('an upstream fails', {
       ...{ upstream: name, reason, error },
-      ...(match && { [match.wording.subject]: match.subject.id }),
+      ...(match && { [match.dialect.subject]: match.subject.id }),
       keptBack: state.failures - 1,
     })
     state.failingSince ??= now

@@ -1,4 +1,4 @@
-// Decides between two routers on one listener. The match of the other one, the rival, keeps a request unless a route is more
+// Decides between two routers on one listener. The match of Kong 0.8 keeps a request unless a route is more
 // exact, so that a new route can't take requests past the plugins that they ran before.
 
 import type { Exactness } from '../pipeline/match.ts'

@@ -28,7 +28,7 @@ export interface NearMiss {
 export interface ExplanationOptions {
   readonly isServed?: (route: Route) => boolean
   /** As for `RouteIndex.match`. */
-  readonly rival?: Exactness | undefined
+  readonly kong08?: Exactness | undefined
   /** Most losing routes, and most near misses, that are kept: those of the highest priority. Default: 20. */
   readonly listMax?: number
 }
@@ -43,7 +43,7 @@ interface Found {
 export class Explanation {
   readonly #request: RequestAttributes
   readonly #isServed: (route: Route) => boolean
-  readonly #rival: Exactness | undefined
+  readonly #kong08: Exactness | undefined
   readonly #listMax: number
   /** The best first, one candidate of each route. */
   readonly #matches: Found[] = []
@@ -51,11 +51,11 @@ export class Explanation {
 
   constructor(
     request: RequestAttributes,
-    { isServed = () => true, rival, listMax = 20 }: ExplanationOptions = {},
+    { isServed = () => true, kong08, listMax = 20 }: ExplanationOptions = {},
   ) {
     this.#request = request
     this.#isServed = isServed
-    this.#rival = rival
+    this.#kong08 = kong08
     this.#listMax = listMax
   }
 
@@ -106,8 +106,8 @@ export class Explanation {
     // Only what matches has an exactness.
     if (
       reasons.length === 0 &&
-      this.#rival &&
-      !isMoreExact(exactnessOf(candidate, this.#request), this.#rival)
+      this.#kong08 &&
+      !isMoreExact(exactnessOf(candidate, this.#request), this.#kong08)
     )
       reasons.push('exactness')
     return reasons

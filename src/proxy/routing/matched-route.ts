@@ -7,7 +7,7 @@ import { headerFlags } from '../http/field-names.ts'
 import { clientHeaders, notForUpstream } from '../http/header-forwarding.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Upstream } from '../http/upstream.ts'
-import type { Match, OpenOptions, RoutedRequest, Wording } from '../pipeline/match.ts'
+import type { Dialect, Match, OpenOptions, RoutedRequest } from '../pipeline/match.ts'
 import type { Chain } from '../pipeline/plugin-chains.ts'
 import { ProxyRequest } from '../pipeline/proxy-request.ts'
 import { claims } from './forwarded-headers.ts'
@@ -18,7 +18,7 @@ import { upstreamHost, upstreamPath } from './upstream-request.ts'
 
 export class MatchedRoute implements Match {
   readonly answer: GatewayResponse | undefined
-  readonly wording: Wording
+  readonly dialect: Dialect
   readonly #plan: RoutePlan
   readonly #found: RouteMatch | null
   readonly #path: string
@@ -37,10 +37,10 @@ export class MatchedRoute implements Match {
     id: string,
     answer: GatewayResponse | undefined,
     plans: RoutePlans,
-    wording: Wording,
+    dialect: Dialect,
   ) {
     this.answer = answer
-    this.wording = wording
+    this.dialect = dialect
     this.#plan = plan
     this.#found = found
     this.#path = path

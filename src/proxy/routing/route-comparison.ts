@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import type { CloseMatch, Reference } from '../../reports/request-explanation.ts'
-import type { RivalMatch } from '../pipeline/match.ts'
+import type { Kong08Match } from '../pipeline/match.ts'
 import { matchedHost } from './conditions.ts'
 import { Explanation, type LosingRoute, type NearMiss } from './explanation.ts'
 import { headerConditions, isHeaderMet } from './header-condition.ts'
@@ -21,15 +21,15 @@ export interface Comparison {
   readonly close: readonly CloseMatch[]
 }
 
-/** @param rival  the match among APIs */
+/** @param kong08  the match among APIs */
 export async function compareRoutes(
   tables: RouteTables,
   request: RequestAttributes,
-  rival: RivalMatch | null,
+  kong08: Kong08Match | null,
   clock: Clock,
 ): Promise<Comparison> {
   const isServed: RouteTables['isServed'] = (route) => tables.isServed(route)
-  const explanation = new Explanation(request, { isServed, rival: rival?.exactness })
+  const explanation = new Explanation(request, { isServed, kong08: kong08?.exactness })
   let compared = 0
   let startMs = clock.monotonic()
   for (const route of tables.routes.all()) {
@@ -39,7 +39,7 @@ export async function compareRoutes(
     startMs = clock.monotonic()
   }
   const { winner, nearMisses, losers } = explanation
-  const api = rival && referenceTo(rival.subject)
+  const api = kong08 && referenceTo(kong08.subject)
   const close = [
     ...(winner && api
       ? [{ route: null, api, lacks: 'exactness', reason: 'its host or path is less exact' }]

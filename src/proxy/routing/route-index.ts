@@ -79,9 +79,9 @@ export class RouteIndex {
     for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
   }
 
-  /** @param rival  the exactness of another router's match: only routes that are more exact compete */
-  match(request: RequestAttributes, rival?: Exactness): RouteMatch | null {
-    const search = new RouteSearch(request, this.#isServed, rival)
+  /** @param kong08  the exactness of another router's match: only routes that are more exact compete */
+  match(request: RequestAttributes, kong08?: Exactness): RouteMatch | null {
+    const search = new RouteSearch(request, this.#isServed, kong08)
     this.#table.search(search)
     return search.best ? matchOf(search.best, request) : null
   }

@@ -9,12 +9,12 @@ import { PathAmbiguous } from '../http/errors.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import type {
   CertificateMatch,
+  Dialect,
+  Kong08Match,
+  Kong08Routing,
   Match,
-  Rival,
-  RivalMatch,
   RoutedRequest,
   Routing,
-  Wording,
 } from '../pipeline/match.ts'
 import { isPlainPath, isReadAs, staysBelow } from '../pipeline/path-readings.ts'
 import type { PluginChains } from '../pipeline/plugin-chains.ts'
@@ -25,17 +25,17 @@ import { hostAttributes, type RequestAttributes } from './request-attributes.ts'
 import { RequestIds } from './request-ids.ts'
 import { encodePath, normalizePath } from './request-path.ts'
 import { type Comparison, compareRoutes } from './route-comparison.ts'
+import { badRequest, misdirected, noRouteMatched, routeDialect } from './route-dialect.ts'
 import type { RouteMatch } from './route-index.ts'
 import type { RoutePlan } from './route-plan.ts'
 import { RoutePlans } from './route-plans.ts'
 import type { RouteTables } from './route-tables.ts'
-import { badRequest, misdirected, noRouteMatched, routeWording } from './route-wording.ts'
 import { upstreamPath } from './upstream-request.ts'
 
 export interface RouteRoutingOptions {
   readonly tables: RouteTables
   /** Matched first. */
-  readonly rival: Rival
+  readonly kong08: Kong08Routing
   readonly chains: PluginChains
   /** `troop/<version>`, for `Server` and `Via`. */
   readonly product: string
@@ -46,7 +46,7 @@ export interface RouteRoutingOptions {
 export class RouteRouting implements Routing {
   readonly #options: RouteRoutingOptions
   readonly #plans: RoutePlans
-  readonly #wording: Wording
+  readonly #dialect: Dialect
   readonly #ids: RequestIds
 
   constructor(options: RouteRoutingOptions) {
@@ -54,38 +54,38 @@ export class RouteRouting implements Routing {
     this.#options = options
     this.#plans = new RoutePlans(tables, chains)
     this.#ids = new RequestIds(random)
-    this.#wording = routeWording(product, this.#ids)
+    this.#dialect = routeDialect(product, this.#ids)
   }
 
   get revision(): number {
-    const { tables, rival } = this.#options
-    return tables.revision + rival.revision
+    const { tables, kong08 } = this.#options
+    return tables.revision + kong08.revision
   }
 
-  /** Requests without a match belong to the rival only as long as there is no route. */
-  get wording(): Wording {
-    return this.#hasRoutes ? this.#wording : this.#options.rival.wording
+  /** Requests without a match belong to Kong 0.8 only as long as there is no route. */
+  get dialect(): Dialect {
+    return this.#hasRoutes ? this.#dialect : this.#options.kong08.dialect
   }
 
   match(request: RoutedRequest): Match | null {
-    const { rival: older } = this.#options
-    if (!this.#hasRoutes) return older.match(request)
-    const rival = older.isEmpty ? null : older.match(request)
+    const { kong08: apis } = this.#options
+    if (!this.#hasRoutes) return apis.match(request)
+    const kong08 = apis.isEmpty ? null : apis.match(request)
     const path = normalizePath(request.target.path)
-    const found = path === undefined ? null : this.#find(request, path, rival)
-    if (path !== undefined && this.#isMisdirected(request, path, found, rival))
+    const found = path === undefined ? null : this.#find(request, path, kong08)
+    if (path !== undefined && this.#isMisdirected(request, path, found, kong08))
       return this.#misdirected(request, path)
-    const subject = found?.route ?? rival?.subject
+    const subject = found?.route ?? kong08?.subject
     if (subject && !isPlainPath(request.target.path)) {
       this.#requireClear(request, subject)
       if (found) this.#requireBelowService(request, found, path as string)
     }
-    return found || !rival ? this.#matchOf(request, path, found) : rival
+    return found || !kong08 ? this.#matchOf(request, path, found) : kong08
   }
 
   matchServerName(serverName: string): CertificateMatch | undefined {
-    const { rival, tables } = this.#options
-    const older = rival.matchServerName(serverName)
+    const { kong08, tables } = this.#options
+    const older = kong08.matchServerName(serverName)
     const name = tables.serverNames.find(serverName)
     const certificate = tables.certificate(name?.row.certificate)
     if (!name || !certificate) return older
@@ -105,12 +105,12 @@ export class RouteRouting implements Routing {
   async compare(request: RoutedRequest, clock: Clock): Promise<Comparison> {
     const path = normalizePath(request.target.path)
     if (path === undefined) return { reason: null, close: [] }
-    const { tables, rival } = this.#options
-    return compareRoutes(tables, attributesOf(request, path), rival.match(request), clock)
+    const { tables, kong08 } = this.#options
+    return compareRoutes(tables, attributesOf(request, path), kong08.match(request), clock)
   }
 
-  #find(request: RoutedRequest, path: string, rival: RivalMatch | null): RouteMatch | null {
-    return this.#options.tables.routes.match(attributesOf(request, path), rival?.exactness)
+  #find(request: RoutedRequest, path: string, kong08: Kong08Match | null): RouteMatch | null {
+    return this.#options.tables.routes.match(attributesOf(request, path), kong08?.exactness)
   }
 
   /**
@@ -121,21 +121,21 @@ export class RouteRouting implements Routing {
     request: RoutedRequest,
     path: string,
     found: RouteMatch | null,
-    rival: RivalMatch | null,
+    kong08: Kong08Match | null,
   ): boolean {
     const { routes } = this.#options.tables
     if (!routes.hasServerNames || !request.incoming.encrypted) return false
     const attributes = attributesOf(request, path)
     const { hostName, serverName } = attributes
     if (hostName === undefined || hostName === serverName) return false
-    const meant = routes.match({ ...attributes, serverName: hostName }, rival?.exactness)?.route
+    const meant = routes.match({ ...attributes, serverName: hostName }, kong08?.exactness)?.route
     return meant !== found?.route && Boolean(meant?.snis?.length)
   }
 
   #misdirected({ incoming }: RoutedRequest, path: string): MatchedRoute {
     const id = this.#ids.next()
     const plan = this.#plans.planOf(undefined)
-    return new MatchedRoute(plan, null, path, id, misdirected(incoming, id), this.#plans, this.#wording)
+    return new MatchedRoute(plan, null, path, id, misdirected(incoming, id), this.#plans, this.#dialect)
   }
 
   /** @throws {PathAmbiguous} if another route or API takes the request once its path is decoded */
@@ -143,11 +143,11 @@ export class RouteRouting implements Routing {
     const { path } = request.target
     const isClear = isReadAs(path, (reading) => {
       const read = { ...request, target: { ...request.target, path: reading } }
-      const rival = this.#options.rival.match(read, true)
+      const kong08 = this.#options.kong08.match(read, true)
       // It is decoded already, so a `%` stands for itself.
       const normalized = normalizePath(reading.replaceAll('%', '%25'))
-      const found = normalized === undefined ? null : this.#find(read, normalized, rival)
-      const other = found?.route ?? rival?.subject
+      const found = normalized === undefined ? null : this.#find(read, normalized, kong08)
+      const other = found?.route ?? kong08?.subject
       return other === undefined || other === subject
     })
     if (!isClear) throw new PathAmbiguous(path, 'match')
@@ -165,7 +165,7 @@ export class RouteRouting implements Routing {
     const id = this.#ids.next()
     const plan = this.#plans.planOf(found?.candidate)
     const answer = this.#answerTo(request, path, plan, id)
-    return new MatchedRoute(plan, found, path ?? '/', id, answer, this.#plans, this.#wording)
+    return new MatchedRoute(plan, found, path ?? '/', id, answer, this.#plans, this.#dialect)
   }
 
   #answerTo(

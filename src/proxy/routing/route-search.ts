@@ -14,13 +14,13 @@ export type IsServed = (route: Route, plan?: CachedPlan) => boolean
 export class RouteSearch {
   readonly request: RequestAttributes
   readonly #isServed: IsServed
-  readonly #rival: Exactness | undefined
+  readonly #kong08: Exactness | undefined
   #best: Candidate | undefined
 
-  constructor(request: RequestAttributes, isServed: IsServed, rival: Exactness | undefined) {
+  constructor(request: RequestAttributes, isServed: IsServed, kong08: Exactness | undefined) {
     this.request = request
     this.#isServed = isServed
-    this.#rival = rival
+    this.#kong08 = kong08
   }
 
   get best(): Candidate | undefined {
@@ -31,7 +31,7 @@ export class RouteSearch {
   offer(candidate: Candidate): boolean {
     if (this.#best && compareCandidates(this.#best, candidate) <= 0) return true
     if (!isMet(candidate, this.request) || !this.#isServed(candidate.route, candidate.plan)) return false
-    if (this.#rival && !isMoreExact(exactnessOf(candidate, this.request), this.#rival)) return false
+    if (this.#kong08 && !isMoreExact(exactnessOf(candidate, this.request), this.#kong08)) return false
     this.#best = candidate
     return true
   }

@@ -6,7 +6,7 @@ import type { LoggedChange } from '../../../../src/event-log/history.ts'
 import { PluginShapes } from '../../../../src/kong08/admin/plugin-shapes.ts'
 import { api } from '../../../../src/kong08/entities/api.ts'
 import { coreEntities } from '../../../../src/kong08/entities/entities.ts'
-import { shippedPlugins } from '../../../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { definePlugin, type Plugin } from '../../../../src/plugin-api/plugin.ts'
 import {
   commonFields,
@@ -45,7 +45,7 @@ const vault = definePlugin({
   ],
 })
 
-const plugins: readonly Plugin[] = [...shippedPlugins, vault]
+const plugins: readonly Plugin[] = [...kong08Plugins, vault]
 const entities = [...coreEntities, ...plugins.flatMap((plugin) => plugin.entities)]
 const redaction = new Redaction(entities, new PluginShapes(plugins))
 

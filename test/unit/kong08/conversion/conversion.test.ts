@@ -6,14 +6,14 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { readGateway } from '../../../../src/declarative/declarative.ts'
 import { exportGateway } from '../../../../src/declarative/export.ts'
 import { convertApis } from '../../../../src/kong08/conversion/conversion.ts'
-import { shippedPlugins } from '../../../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { GatewayModel } from '../../../../src/model/model.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
 import { certificate, certificateKey } from '../../../support/certificate.ts'
 
 const model = new GatewayModel({
   ...{ clock: systemClock, random: systemRandom },
-  plugins: pluginTypes(shippedPlugins),
+  plugins: pluginTypes(kong08Plugins),
 })
 const timeouts = { connect_timeout: 60_000, write_timeout: 60_000, read_timeout: 5000 }
 
@@ -21,7 +21,7 @@ const idOf = (number: number) => `00000000-0000-4000-8000-${String(number).padSt
 
 /** Rows by table, as 0.8 stores them. Returns the file without its header, and the notes as `entity, field: message`. */
 async function convert(tables: Readonly<Record<string, readonly JsonObject[]>>) {
-  const plugins = shippedPlugins
+  const plugins = kong08Plugins
   const store = {
     async scan(entities, take) {
       for (const entity of entities) take(entity, (tables[entity.name] ?? []) as Row[])

@@ -3,10 +3,10 @@ import type { JsonObject } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { PluginShapes } from '../../../../src/kong08/admin/plugin-shapes.ts'
 import { findWarnings } from '../../../../src/kong08/admin/warnings.ts'
-import { shippedPlugins } from '../../../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { validate } from '../../../../src/tables/validate.ts'
 
-const shapes = new PluginShapes(shippedPlugins)
+const shapes = new PluginShapes(kong08Plugins)
 
 function warningsOf(input: JsonObject): string[] {
   const shape = shapes.shapeOf(input)

@@ -3,7 +3,7 @@ import { systemClock } from '../../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { LogThrottle } from '../../../../src/base/log-throttle.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { shippedPlugins } from '../../../../src/kong08/plugins/plugins.ts'
+import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { ApiRouting } from '../../../../src/kong08/routing/api-routing.ts'
 import { Router } from '../../../../src/kong08/routing/router.ts'
 import { definePlugin, type Plugin, type PluginRequest, Refusal } from '../../../../src/plugin-api/plugin.ts'
@@ -56,7 +56,7 @@ describe('RequestResolver', () => {
     lines = []
     const logger = collect(lines)
     const clock = systemClock
-    const chains = new PluginChains([...shippedPlugins, ...plugins], {
+    const chains = new PluginChains([...kong08Plugins, ...plugins], {
       logger,
       clock,
       random: systemRandom,

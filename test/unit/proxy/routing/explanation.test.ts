@@ -73,8 +73,8 @@ describe('Explanation', () => {
     expect(nearMisses.map(({ route }) => route.methods)).deep.equal([['POST']])
   })
 
-  it('names routes that are not more exact than the rival', () => {
-    const { nearMisses } = explain([{ paths: ['~/shop'] }], { rival: { host: 0, pathLength: 2 } })
+  it('names routes that are not more exact than the match of Kong 0.8', () => {
+    const { nearMisses } = explain([{ paths: ['~/shop'] }], { kong08: { host: 0, pathLength: 2 } })
     expect(nearMisses.map(({ unmet }) => unmet)).deep.equal(['exactness'])
   })
 

@@ -29,10 +29,10 @@ describe('RouteIndex, with random routes', () => {
             }
           }
           expect(index.size).equal(routes.size)
-          for (const { rival, ...text } of requests) {
-            const explanation = new Explanation(requestOf(text), { isServed: served, rival })
+          for (const { kong08, ...text } of requests) {
+            const explanation = new Explanation(requestOf(text), { isServed: served, kong08 })
             for (const route of routes.values()) explanation.add(route)
-            expect(index.match(requestOf(text), rival)?.route.id).equal(explanation.winner?.id)
+            expect(index.match(requestOf(text), kong08)?.route.id).equal(explanation.winner?.id)
           }
         },
       ),
@@ -82,13 +82,13 @@ const fields: fc.Arbitrary<Omit<Route, 'id'>> = fc.record({
 /** Without fields, the route is removed. */
 const change = fc.record({ id: fc.integer({ min: 1, max: 15 }), fields: fc.option(fields, { freq: 5 }) })
 
-const rival: fc.Arbitrary<Exactness> = fc.record({
+const kong08: fc.Arbitrary<Exactness> = fc.record({
   host: fc.constantFrom(0, 1, 2),
   pathLength: fc.constantFrom(0, 2, 5),
 })
 
 const request = fc.record({
-  rival: fc.option(rival, { nil: undefined, freq: 1 }),
+  kong08: fc.option(kong08, { nil: undefined, freq: 1 }),
   method: words('GET', 'POST'),
   host: fc.option(words('s.test', 'a.s.test', 's.test:81', 'b.test', 'a.b', 's.x.y'), { nil: null }),
   uri: words('/', '/s', '/shop', '/shop/7', '/shops/7/x', '/cart', '/%C3%A9/x', '/c'),

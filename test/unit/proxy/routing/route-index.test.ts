@@ -215,7 +215,7 @@ describe('RouteIndex', () => {
     expect(index.match(requestOf({ uri: '/cart' }))).equal(null)
   })
 
-  it('lets only routes compete that are more exact than the rival', () => {
+  it('lets only routes compete that are more exact than the match of Kong 0.8', () => {
     const index = new RouteIndex()
     const [regex, prefix] = [makeRoute('1', { paths: ['~/s\\w+'] }), makeRoute('2', { paths: ['/shop'] })]
     for (const route of [regex, prefix]) index.insert(route)

@@ -113,9 +113,9 @@ describe('RouteRouting', () => {
 function routingOfBoth() {
   const [router, tables] = [new Router(), new RouteTables()]
   const chains = new PluginChains([], undefined as never)
-  const rival = new ApiRouting(router, chains, 'troop/1')
+  const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
-    ...{ tables, rival, chains, product: 'troop/1', peerTrust: undefined, random: systemRandom },
+    ...{ tables, kong08, chains, product: 'troop/1', peerTrust: undefined, random: systemRandom },
   })
   return { router, tables, routing }
 }

@@ -7,7 +7,7 @@ import { headerFlags, headerNameOf } from '../http/field-names.ts'
 import { makeHeaderField, makeNamedField } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
-import type { ResponseContext, Wording } from '../pipeline/match.ts'
+import type { Dialect, ResponseContext } from '../pipeline/match.ts'
 import { errorMessage, grpcStatus, isGrpcRequest, plainMessage } from './error-message.ts'
 import { forwardedHeaders, listsTrailers } from './forwarded-headers.ts'
 import type { RequestIds } from './request-ids.ts'
@@ -39,7 +39,7 @@ const refusals: Readonly<Record<number | string, readonly [status: number, messa
 }
 
 /** @param product  `troop/<version>`, for `Server` and `Via` */
-export function routeWording(product: string, ids: RequestIds): Wording {
+export function routeDialect(product: string, ids: RequestIds): Dialect {
   const server = makeHeaderField('Server', product)
   const http1Via = makeHeaderField('Via', `1.1 ${product}`)
   const http2Via = makeHeaderField('Via', `2 ${product}`)
