@@ -58,7 +58,10 @@ export class Explain extends TroopCommand {
     const { data, consumer, from } = flags
     const question = questionOf({
       ...{ method: method?.toUpperCase(), url: url && /^https?:/i.test(url) ? url : `http://${url ?? ''}` },
-      ...{ headers: headersOf(flags.header ?? []), body: data, consumer, from },
+      headers: headersOf(flags.header ?? []),
+      body: data,
+      consumer,
+      from,
     })
     const { told, admin } = flags.admin
       ? {

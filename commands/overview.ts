@@ -14,7 +14,13 @@ const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
     (name) => `cluster ${name}`,
   ),
   NODE: [
-    ...['start', 'status', 'reload', 'restart', 'quit', 'stop', 'check'],
+    'start',
+    'status',
+    'reload',
+    'restart',
+    'quit',
+    'stop',
+    'check',
     ['migrations', "List, run or reset the datastore's migrations"],
   ],
   TOOLS: ['dev', ['plugin create, test', 'Write a plugin']],
@@ -45,7 +51,9 @@ export class Overview extends TroopCommand {
     const lines = hintLines(entries.map(({ hint }) => hint))
     this.printLines([
       ...wrapped(String(pjson.description), widthOf(process.stdout)),
-      ...['', 'USAGE', `  ${bin} <command> [flags]     ${bin} help <command>     ${bin} version`],
+      '',
+      'USAGE',
+      `  ${bin} <command> [flags]     ${bin} help <command>     ${bin} version`,
       ...lines.flatMap((line, i) => {
         const title = entries[i]?.title ?? ''
         return title === entries[i - 1]?.title ? [line] : ['', title, line]

@@ -5,7 +5,14 @@
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 
 const tables = [
-  ...['certificates', 'snis', 'services', 'routes', 'consumers', 'plugins', 'keyauth_credentials', 'acls'],
+  'certificates',
+  'snis',
+  'services',
+  'routes',
+  'consumers',
+  'plugins',
+  'keyauth_credentials',
+  'acls',
 ].map((name) => `gateway_${name}`)
 
 export async function up(db: Kysely<unknown>): Promise<void> {

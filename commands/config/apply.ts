@@ -33,7 +33,9 @@ export class ConfigApply extends ApplyingCommand {
     const { args, flags } = await this.parse(ConfigApply)
     const files = await readFiles(args.files, this.callerDir)
     const request: Partial<ConfigurationRequest> = {
-      ...{ ...contentsOf(files, flags.env), prune: flags.prune, tags: splitList(flags.tags ?? '') },
+      ...contentsOf(files, flags.env),
+      prune: flags.prune,
+      tags: splitList(flags.tags ?? ''),
       skip_unknown: flags['skip-unknown'],
     }
     await this.apply(await this.findAdmin(flags), request, nameAll(files), flags)

@@ -106,7 +106,10 @@ export class MonitoredUpstream {
   get state(): UpstreamState {
     const addresses = this.#addresses().map(({ state }) => state)
     return {
-      ...{ id: this.id, name: this.#name, epoch: this.#epoch, settings: this.#settings.balancer },
+      id: this.id,
+      name: this.#name,
+      epoch: this.#epoch,
+      settings: this.#settings.balancer,
       addresses: addresses.filter(({ weight }) => weight > 0),
       formerName: this.formerName,
       targets: this.#targets.size,
@@ -121,7 +124,9 @@ export class MonitoredUpstream {
     const { probe, balancer } = this.#settings
     const isNew = !isDeepStrictEqual(this.#probes?.settings, probe)
     this.#probes = {
-      ...{ settings: probe, clock, limiter: new ConcurrencyLimiter(probe.concurrency) },
+      settings: probe,
+      clock,
+      limiter: new ConcurrencyLimiter(probe.concurrency),
       tls: () => tlsFor(balancer.clientCertificate),
       onVerdict: (address, outcome) => this.onVerdict(address, 'probe', outcome),
     }
@@ -210,7 +215,9 @@ export class MonitoredUpstream {
   get targets(): readonly TargetHealth[] {
     return [...this.#targets.values()].map(({ row, host, port, resolved, addresses }) => {
       const all = [...addresses.values()].map(({ memory, state }) => ({
-        ...{ ip: state.address, port: state.port, weight: state.weight },
+        ip: state.address,
+        port: state.port,
+        weight: state.weight,
         health: this.#healthOf(state.weight, memory.isDown),
       }))
       const healths = all.map(({ health }) => health)
@@ -238,7 +245,12 @@ export class MonitoredUpstream {
           },
         ]
       return [...addresses].map(([address, { state, memory, outages, lastFailure, createdAt: since }]) => ({
-        ...{ ...common, address, weight: state.weight, open: memory.open, since, outages },
+        ...common,
+        address,
+        weight: state.weight,
+        open: memory.open,
+        since,
+        outages,
         addressId: state.id,
         isHealthy: state.weight === 0 || !memory.isDown,
         ...(lastFailure && { lastFailure }),
@@ -265,7 +277,12 @@ export class MonitoredUpstream {
     }
     const { host, port } = parseAddress(text) ?? { host: text, port: 0 }
     const target: MonitoredTarget = {
-      ...{ row, host, port, resolved: undefined, addresses: new Map(), unfollow: () => undefined },
+      row,
+      host,
+      port,
+      resolved: undefined,
+      addresses: new Map(),
+      unfollow: () => undefined,
     }
     this.#targets.set(text, target)
     let isNew = true

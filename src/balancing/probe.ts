@@ -66,7 +66,9 @@ function connect({ address, port, host, settings, tls: tlsOptions }: ProbeOption
   const serverName = (parseAddress(named)?.host ?? named).replace(/\.$/, '')
   return tls.connect({
     ...tlsOptions(),
-    ...{ host: address, port, rejectUnauthorized: settings.verifiesTls },
+    host: address,
+    port,
+    rejectUnauthorized: settings.verifiesTls,
     servername: net.isIP(serverName) === 0 ? serverName : '',
     checkServerIdentity: (_name, certificate) => tls.checkServerIdentity(serverName, certificate),
     ...(settings.type === 'grpcs' && { ALPNProtocols: ['h2'] }),
@@ -128,8 +130,18 @@ function checkGrpc(socket: Socket, options: ProbeOptions, onOutcome: OnOutcome):
   session.on('error', (error) => onOutcome({ report: 'tcp', reason: describeError(error) }))
   try {
     const stream = session.request([
-      ...[':method', 'POST', ':scheme', scheme, ':authority', host, ':path', '/grpc.health.v1.Health/Check'],
-      ...['content-type', 'application/grpc', 'te', 'trailers'],
+      ':method',
+      'POST',
+      ':scheme',
+      scheme,
+      ':authority',
+      host,
+      ':path',
+      '/grpc.health.v1.Health/Check',
+      'content-type',
+      'application/grpc',
+      'te',
+      'trailers',
       ...fields.filter(({ name }) => !notMetadata.test(name)).flatMap(({ name, value }) => [name, value]),
     ])
     readGrpcHealth(stream, onOutcome)

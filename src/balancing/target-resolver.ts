@@ -42,7 +42,8 @@ export class TargetResolver {
       return () => undefined
     }
     const name = this.#names.get(host) ?? {
-      ...{ addresses: undefined, listeners: new Set() },
+      addresses: undefined,
+      listeners: new Set(),
       followedAt: this.#clock.monotonic(),
     }
     this.#names.set(host, name)

@@ -436,7 +436,8 @@ export class AgentCatalog implements Subscriber {
     const changes = { kind: 'changes', position, operations, patches } as const
     const rest = isAhead
       ? {
-          ...{ ...changes, isAhead },
+          ...changes,
+          isAhead,
           // Workers have few of these entries, and copying all new values would take them long.
           operations: operations.map(toDrop),
           patches: patches.filter(({ row }) => row === null),

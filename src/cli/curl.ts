@@ -22,20 +22,24 @@ const flags = {
   admin: word,
   'exit-code': { type: 'boolean' },
   // Ignored, but their values could be mistaken for the URL.
-  ...{
-    cert: { ...word, short: 'E' },
-    'cookie-jar': { ...word, short: 'c' },
-    'dump-header': { ...word, short: 'D' },
-  },
-  ...{ form: { ...words, short: 'F' }, 'max-time': { ...word, short: 'm' }, output: { ...word, short: 'o' } },
-  ...{ proxy: { ...word, short: 'x' }, range: { ...word, short: 'r' }, referer: { ...word, short: 'e' } },
-  ...{
-    'upload-file': { ...word, short: 'T' },
-    'write-out': { ...word, short: 'w' },
-    cacert: word,
-    key: word,
-  },
-  ...{ 'connect-timeout': word, 'connect-to': word, 'data-urlencode': words, resolve: word, retry: word },
+  cert: { ...word, short: 'E' },
+  'cookie-jar': { ...word, short: 'c' },
+  'dump-header': { ...word, short: 'D' },
+  form: { ...words, short: 'F' },
+  'max-time': { ...word, short: 'm' },
+  output: { ...word, short: 'o' },
+  proxy: { ...word, short: 'x' },
+  range: { ...word, short: 'r' },
+  referer: { ...word, short: 'e' },
+  'upload-file': { ...word, short: 'T' },
+  'write-out': { ...word, short: 'w' },
+  cacert: word,
+  key: word,
+  'connect-timeout': word,
+  'connect-to': word,
+  'data-urlencode': words,
+  resolve: word,
+  retry: word,
 } as const
 
 /**
@@ -62,7 +66,8 @@ export function explainArguments(args: readonly string[]): string[] {
     ...list('header'),
   ]
   return [
-    ...[method as string, ...(url === undefined ? [] : [url])],
+    method as string,
+    ...(url === undefined ? [] : [url]),
     ...headers.flatMap((header) => ['--header', header]),
     ...(data.length > 0 ? ['--data', data.join('&')] : []),
     ...(['consumer', 'from', 'admin'] as const).flatMap((name) =>

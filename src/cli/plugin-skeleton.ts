@@ -94,9 +94,16 @@ test('a configuration with a word that the plugin does not know is refused', asy
 function compilerOptions({ troop, testing, roots }: EditorTypes): string {
   return json({
     compilerOptions: {
-      ...{ target: 'es2024', module: 'nodenext', lib: ['es2024', 'esnext.disposable', 'esnext.iterator'] },
-      ...{ strict: true, exactOptionalPropertyTypes: true, noEmit: true, skipLibCheck: true },
-      ...{ allowImportingTsExtensions: true, erasableSyntaxOnly: true, verbatimModuleSyntax: true },
+      target: 'es2024',
+      module: 'nodenext',
+      lib: ['es2024', 'esnext.disposable', 'esnext.iterator'],
+      strict: true,
+      exactOptionalPropertyTypes: true,
+      noEmit: true,
+      skipLibCheck: true,
+      allowImportingTsExtensions: true,
+      erasableSyntaxOnly: true,
+      verbatimModuleSyntax: true,
       paths: { troop: [troop], 'troop/testing': [testing] },
       ...(roots === undefined ? {} : { typeRoots: [roots], types: ['node'] }),
     },

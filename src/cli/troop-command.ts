@@ -96,7 +96,10 @@ export abstract class TroopCommand extends Command {
     const progress = isTerminal(process.stdout) ? new Progress(process.stdout, 'Starting') : undefined
     try {
       await launch({
-        ...{ configPath: path, workingDir: config.working_dir, timeoutMs, signal: interrupt.signal },
+        configPath: path,
+        workingDir: config.working_dir,
+        timeoutMs,
+        signal: interrupt.signal,
         report: (line) => {
           progress?.step(line)
           this.printer.step(line)

@@ -21,7 +21,10 @@ export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameO
   const isSecret = entity.secrets?.includes(entity.key ?? '')
   const differences = action === 'delete' ? [] : differencesOf({ ...change, after: row }, entity, nameOf)
   return {
-    ...{ action, entity: kind, id: row.id as string, label },
+    action,
+    entity: kind,
+    id: row.id as string,
+    label,
     name: kind === 'plugins' ? (row.name as string) : isSecret ? null : (name as string | null),
     fields: Object.fromEntries(differences.map(([path, old, next]) => [path, { old, new: next }])),
   }

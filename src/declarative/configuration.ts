@@ -208,8 +208,15 @@ export class GatewayConfiguration {
     const { entities } = this.#options.model
     const count = (action: string) => plan.changes.filter((change) => change.action === action).length
     return {
-      ...{ outcome: 'planned', position: plan.position, applied: null, nodes: null, lagging: [] },
-      ...{ create: count('create'), update: count('update'), delete: count('delete'), keep: plan.kept },
+      outcome: 'planned',
+      position: plan.position,
+      applied: null,
+      nodes: null,
+      lagging: [],
+      create: count('create'),
+      update: count('update'),
+      delete: count('delete'),
+      keep: plan.kept,
       changes: plan.changes.flatMap((change) => {
         const entity = entities.get(change.kind)
         return entity ? [reportChange(change, entity, plan.nameOf)] : []

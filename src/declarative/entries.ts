@@ -14,9 +14,17 @@ import { entitiesMax } from './values.ts'
 
 /** Entities of Kong and decK that the model lacks, or that plugins make. */
 export const otherKinds: readonly string[] = [
-  ...['oauth2_tokens', 'oauth2_authorization_codes', 'sessions'],
-  ...['mtls_auth_credentials', 'filter_chains', 'groups', 'consumer_groups', 'partials', 'licenses'],
-  ...['rbac_roles', 'workspaces'],
+  'oauth2_tokens',
+  'oauth2_authorization_codes',
+  'sessions',
+  'mtls_auth_credentials',
+  'filter_chains',
+  'groups',
+  'consumer_groups',
+  'partials',
+  'licenses',
+  'rbac_roles',
+  'workspaces',
 ]
 
 /** For people, for `#withDefaults`, and for Kong 1. */

@@ -60,8 +60,12 @@ export class LocalNode {
   async #launch(): Promise<void> {
     try {
       await launch({
-        ...{ configPath: undefined, workingDir: this.dir.path, env: this.#env },
-        ...{ timeoutMs: startTimeoutMs, report: () => undefined, signal: this.#stopping.signal },
+        configPath: undefined,
+        workingDir: this.dir.path,
+        env: this.#env,
+        timeoutMs: startTimeoutMs,
+        report: () => undefined,
+        signal: this.#stopping.signal,
       })
     } catch (error) {
       const { hint } = error as { hint?: string }

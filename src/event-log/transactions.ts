@@ -31,8 +31,20 @@ export interface TransactionPage {
 
 /** Columns that name a row or its owner. None is a secret, so a search reveals no more than the events show. */
 const searchedColumns = [
-  ...['id', 'name', 'username', 'custom_id', 'instance_name', 'target', 'group', 'hosts', 'paths', 'tags'],
-  ...['route', 'service', 'consumer', 'upstream'],
+  'id',
+  'name',
+  'username',
+  'custom_id',
+  'instance_name',
+  'target',
+  'group',
+  'hosts',
+  'paths',
+  'tags',
+  'route',
+  'service',
+  'consumer',
+  'upstream',
 ]
 
 /** Without transactions, one row has a null position. */

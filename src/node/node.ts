@@ -349,7 +349,10 @@ class Node implements RunningNode {
       cluster: {
         makeTransport: (urgent) =>
           new TlsTransport({
-            ...{ listen: config.cluster_listen, urgent, clock, logger: logger.scope('cluster') },
+            listen: config.cluster_listen,
+            urgent,
+            clock,
+            logger: logger.scope('cluster'),
             keys: keys.length > 0 ? parseKeys(keys) : undefined,
           }),
         identify: (port) => this.#identify(port),
@@ -384,7 +387,9 @@ class Node implements RunningNode {
     this.#upstreams = new HealthMonitor({
       resolver: new HostResolver({ clock }),
       tlsFor: probeTls(() => this.#proxySetup.upstreamTls),
-      ...{ workers: config.workers, clock, logger: logger.scope('balancing') },
+      workers: config.workers,
+      clock,
+      logger: logger.scope('balancing'),
     })
     this.#resources.use('upstreams', this.#upstreams)
     this.#agent.catalog.attach(
@@ -412,8 +417,10 @@ class Node implements RunningNode {
   async #startAgent(): Promise<void> {
     this.#addListener('cluster_listen', await this.#agent.start(this.#resources))
     const sweeper = new Sweeper({
-      ...{ ...this.#services, logger: this.#services.logger.scope('node') },
-      ...{ database: this.#database, entities: () => entitiesOf(this.#plugins) },
+      ...this.#services,
+      logger: this.#services.logger.scope('node'),
+      database: this.#database,
+      entities: () => entitiesOf(this.#plugins),
     })
     this.#resources.use('sweeper', sweeper).start()
   }
@@ -507,7 +514,9 @@ class Node implements RunningNode {
   #startActivity(): void {
     const { cluster } = this.#agent
     this.#activity = new NodeActivity({
-      ...{ workers: this.#workers, upstreams: this.#upstreams, clock: systemClock },
+      workers: this.#workers,
+      upstreams: this.#upstreams,
+      clock: systemClock,
       arrivals: () => cluster.arrivals.all,
       problems: () => this.#problems.problems.slice(0, problemsMax),
       addresses: () => ({
@@ -521,11 +530,15 @@ class Node implements RunningNode {
   async #openAdmin(): Promise<void> {
     this.#cacheView = new CacheView(this.#agent.catalog, () => this.#workers.count('routed'))
     this.#metrics = new Metrics({
-      ...{ agent: this.#agent, database: this.#database, workers: this.#workers, version: this.#version },
+      agent: this.#agent,
+      database: this.#database,
+      workers: this.#workers,
+      version: this.#version,
       upstreams: this.#upstreams,
       problems: this.#problems,
       cacheBytesMax: cacheBytesOf(this.#config),
-      ...{ startedAtMs: this.#startedAtMs, clock: systemClock },
+      startedAtMs: this.#startedAtMs,
+      clock: systemClock,
     })
     this.#resources.use('metrics', this.#metrics)
     this.#metrics.start()

@@ -27,45 +27,61 @@ const named =
     String(fields.map((field) => [row[field]].flat()[0]).find((name) => name) ?? String(row.id).slice(0, 8))
 
 export const routes: Kind = {
-  ...{
-    entity: 'routes',
-    path: 'routes',
-    noun: 'route',
-    key: 'name',
-    nameOf: named('name', 'paths', 'hosts'),
-  },
+  entity: 'routes',
+  path: 'routes',
+  noun: 'route',
+  key: 'name',
+  nameOf: named('name', 'paths', 'hosts'),
   mainFields: ['name', 'service', 'protocols', 'hosts', 'paths', 'methods', 'headers', 'strip_path', 'tags'],
   deletion: 'Its plugins go with it, and other routes may take its requests.',
 }
 
 export const services: Kind = {
-  ...{ entity: 'services', path: 'services', noun: 'service', key: 'name', nameOf: named('name', 'host') },
+  entity: 'services',
+  path: 'services',
+  noun: 'service',
+  key: 'name',
+  nameOf: named('name', 'host'),
   mainFields: ['name', 'protocol', 'host', 'port', 'path', 'enabled', 'tags'],
   deletion: 'Its plugins go with it.',
 }
 
 export const consumers: Kind = {
-  ...{ entity: 'consumers', path: 'consumers', noun: 'consumer', key: 'username' },
+  entity: 'consumers',
+  path: 'consumers',
+  noun: 'consumer',
+  key: 'username',
   nameOf: named('username', 'custom_id'),
   deletion: 'Its credentials and plugins go with it.',
 }
 
 export const plugins: Kind = {
-  ...{ entity: 'plugins', path: 'plugins', noun: 'plugin', nameOf: named('name') },
+  entity: 'plugins',
+  path: 'plugins',
+  noun: 'plugin',
+  nameOf: named('name'),
   mainFields: ['route', 'service', 'consumer', 'enabled', 'config'],
   deletion: 'Requests pass without it from then on.',
 }
 
 export const certificates: Kind = {
-  ...{ entity: 'certificates', path: 'certificates', noun: 'certificate', nameOf: named('snis') },
+  entity: 'certificates',
+  path: 'certificates',
+  noun: 'certificate',
+  nameOf: named('snis'),
   mainFields: ['snis', 'cert', 'key', 'tags'],
   deletion: 'Clients that ask for its names get another certificate.',
 }
 
 export const upstreams: Kind = {
-  ...{ entity: 'upstreams', path: 'upstreams', noun: 'upstream', key: 'name', nameOf: named('name') },
+  entity: 'upstreams',
+  path: 'upstreams',
+  noun: 'upstream',
+  key: 'name',
+  nameOf: named('name'),
   mainFields: [
-    ...['name', 'algorithm'],
+    'name',
+    'algorithm',
     ...['type', 'http_path', 'healthy.interval', 'unhealthy.interval', 'healthy.successes']
       .concat(['unhealthy.tcp_failures', 'unhealthy.timeouts', 'unhealthy.http_failures'])
       .map((name) => `healthchecks.active.${name}`),
@@ -75,7 +91,11 @@ export const upstreams: Kind = {
 }
 
 export const targets: Kind = {
-  ...{ entity: 'targets', path: 'targets', noun: 'target', owner: 'upstream', nameOf: named('target') },
+  entity: 'targets',
+  path: 'targets',
+  noun: 'target',
+  owner: 'upstream',
+  nameOf: named('target'),
   deletion: 'It gets no more requests.',
 }
 
@@ -85,7 +105,12 @@ const credential = (
   noun: string,
   nameOf: Kind['nameOf'],
 ): Kind => ({
-  ...{ entity, path, commonPath, noun, nameOf, owner: 'consumer' },
+  entity,
+  path,
+  commonPath,
+  noun,
+  nameOf,
+  owner: 'consumer',
   deletion: 'Requests that need it are refused from then on.',
 })
 

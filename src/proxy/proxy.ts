@@ -89,7 +89,12 @@ export function createProxy(options: ProxyOptions): Gateway {
   const clientAddress = clientAddressRule(trustedIps)
   const { freshness, heldBytesMax = heldBytesMaxDefault } = options
   const readConsistency = new ReadConsistency({
-    ...{ catalog, clientAddress, trustedIps, minPositionWaitMs, freshness, clock },
+    catalog,
+    clientAddress,
+    trustedIps,
+    minPositionWaitMs,
+    freshness,
+    clock,
   })
   const { host, pluginActivity } = options
   const product = `troop/${options.version}`
@@ -102,11 +107,21 @@ export function createProxy(options: ProxyOptions): Gateway {
     output: Pick<RequestResolverDeps, 'logger' | 'logThrottle'>,
   ): Resolving => {
     const routing = new RouteRouting({
-      ...{ tables: options.routes, chains: routeChains, product, peerTrust, random: host.random },
+      tables: options.routes,
+      chains: routeChains,
+      product,
+      peerTrust,
+      random: host.random,
       kong08: options.kong08(chains, product),
     })
     const resolver = new RequestResolver({
-      ...{ catalog, routing, readConsistency, clientAddress, heldBytesMax, peerTrust, ...output },
+      catalog,
+      routing,
+      readConsistency,
+      clientAddress,
+      heldBytesMax,
+      peerTrust,
+      ...output,
     })
     return { routing, resolver }
   }
@@ -140,7 +155,9 @@ export function createProxy(options: ProxyOptions): Gateway {
     explain: (request) =>
       explainRequest(
         {
-          ...{ catalog, host, outbound },
+          catalog,
+          host,
+          outbound,
           plugins: [
             { plugins: options.routePlugins, chains: routeChains },
             { plugins: options.kong08Plugins, chains },

@@ -83,7 +83,9 @@ export async function explainRequest(
     service: service ? referenceTo(service) : null,
     consumer: consumer ? referenceTo({ ...consumer, name: consumer.username ?? null }) : null,
     plugins: steps.map((step) => ({
-      ...{ id: String(step.row.id), name: step.plugin.name, on: scopeOf(step.row) },
+      id: String(step.row.id),
+      name: step.plugin.name,
+      on: scopeOf(step.row),
       ...forecasts.of(request as ProxyRequest, step),
       config: maskedConfig(step.plugin, step.config),
     })),
@@ -173,7 +175,10 @@ function outcomeOf(
     const { isGrpc, encrypted, host, port, authority } = upstream
     const scheme = `${isGrpc ? 'grpc' : 'http'}${encrypted ? 's' : ''}`
     return {
-      ...{ outcome: 'served', status: null, message: null, target: formatAddress({ host, port }) },
+      outcome: 'served',
+      status: null,
+      message: null,
+      target: formatAddress({ host, port }),
       url: `${scheme}://${authority}${upstreamTarget(upstream, request.path, request.query)}`,
       targets,
     }
@@ -232,7 +237,11 @@ function incomingRequest(question: ExplainedRequest, receivedAt: number): Incomi
   const content = body === undefined ? null : Buffer.from(body)
   if (content && !headers.has('content-length')) headers.set('Content-Length', String(content.length))
   return {
-    ...{ method, headers, encrypted, receivedAt, remoteAddress: from },
+    method,
+    headers,
+    encrypted,
+    receivedAt,
+    remoteAddress: from,
     target: bytesOf(rest.startsWith('/') ? rest : `/${rest}`),
     httpVersion: isGrpcType(headers.get('content-type')) ? http2Version : '1.1',
     body: content && Readable.from([content]),

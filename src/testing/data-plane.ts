@@ -116,9 +116,15 @@ export class DataPlane {
     const handler: RequestHandler = this.gateway.handle
     const inboundOptions = {
       refusalPage: this.gateway.refusalPage,
-      ...{ handler, clock, logger, product: `troop/${version}`, counters: this.counters },
-      ...{ limits: options.limits ?? {}, graceMs: options.graceMs ?? 1000 },
-      ...{ fastLane: options.fastLane ?? true, http2: options.http2 ?? true },
+      handler,
+      clock,
+      logger,
+      product: `troop/${version}`,
+      counters: this.counters,
+      limits: options.limits ?? {},
+      graceMs: options.graceMs ?? 1000,
+      fastLane: options.fastLane ?? true,
+      http2: options.http2 ?? true,
     }
     const { contextFor, needsHellos } = this.gateway
     this.inbound = new HttpInbound(inboundOptions)

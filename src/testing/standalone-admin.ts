@@ -27,10 +27,15 @@ const noActivity: Kong08AdminOptions['activity'] = {
   watchMembers: () => ({ end() {} }),
   changes: async () => ({ ...(await noRows()), before: null }),
   traffic: async () => ({
-    ...{ minutes: [], gateway_p99_ms: null, unanswered: [] },
+    minutes: [],
+    gateway_p99_ms: null,
+    unanswered: [],
     recent: { ...figuresOf([], []), requests_per_s: 0 },
   }),
-  ...{ routeTraffic: noRows, refusals: noRows, problems: noRows, upstreams: noRows },
+  routeTraffic: noRows,
+  refusals: noRows,
+  problems: noRows,
+  upstreams: noRows,
   targets: async () => ({ ...(await noRows()), nodes: 1 }),
 }
 

@@ -98,13 +98,18 @@ export class Bench {
       },
     })
     const writer = rowWriter({
-      ...{ store: this.#store, entities: () => entities, logger },
+      store: this.#store,
+      entities: () => entities,
+      logger,
       // The catalog is updated by `onChange`.
-      ...{ publish: async () => {}, ackTimeoutMs: () => 0 },
+      publish: async () => {},
+      ackTimeoutMs: () => 0,
     })
     this.#plane = new DataPlane({
       ...options,
-      ...{ plugins: this.#plugins, logger, pluginClock: this.clock },
+      plugins: this.#plugins,
+      logger,
+      pluginClock: this.clock,
       tls: tls ? { pair: ownPair() } : undefined,
       writer: byEntity(writer),
     })
@@ -171,7 +176,8 @@ export class Bench {
     const before = all.find((row) => row.name === plugin && (row.consumer_id ?? null) === consumerId)
     if (before) await this.admin('DELETE', `/apis/${apiName}/plugins/${before.id}`)
     return this.#made(`/apis/${apiName}/plugins`, {
-      ...{ name: plugin, config },
+      name: plugin,
+      config,
       ...(consumerId !== null && { consumer_id: consumerId }),
     })
   }

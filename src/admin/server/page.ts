@@ -64,14 +64,14 @@ async function readDocument(folder: URL): Promise<PageDocument> {
 `
   const sourceOf = (text: string) => `'sha256-${hash('sha256', text, 'base64')}'`
   const policy = [
-    ...["default-src 'none'", `script-src ${sourceOf(script)}`, `style-src ${sourceOf(style)}`],
-    ...[
-      "connect-src 'self'",
-      'img-src data:',
-      "base-uri 'none'",
-      "form-action 'none'",
-      "frame-ancestors 'none'",
-    ],
+    "default-src 'none'",
+    `script-src ${sourceOf(script)}`,
+    `style-src ${sourceOf(style)}`,
+    "connect-src 'self'",
+    'img-src data:',
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
     "require-trusted-types-for 'script'",
   ].join('; ')
   return {

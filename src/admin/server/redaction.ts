@@ -43,7 +43,13 @@ export class Redaction {
     const { position, first, at, entity, operation, actor = null, schema } = event
     const [before, after] = [imageOf(event, event.old), imageOf(event, event.new)]
     return {
-      ...{ position, first, at, entity, operation, actor, schema },
+      position,
+      first,
+      at,
+      entity,
+      operation,
+      actor,
+      schema,
       ...(before && after && { changed: changedColumns(before, after) }),
       old: before && this.#showRow(event, before),
       new: after && this.#showRow(event, after),

@@ -143,8 +143,18 @@ export class EmbeddedServer {
     await writeFile(passwordFile, await this.#makePassword(), { mode: 0o600 })
     await this.#giveAway(passwordFile)
     const args = [
-      ...['--pgdata', join(incomplete, 'data'), '--username', user, '--pwfile', passwordFile],
-      ...['--encoding', 'UTF8', '--locale', 'C', '--auth', 'scram-sha-256'],
+      '--pgdata',
+      join(incomplete, 'data'),
+      '--username',
+      user,
+      '--pwfile',
+      passwordFile,
+      '--encoding',
+      'UTF8',
+      '--locale',
+      'C',
+      '--auth',
+      'scram-sha-256',
       ...(this.#options.durable === false ? ['--no-sync'] : []),
     ]
     await this.#run('initdb', initialiseLimitMs, args, signal)
@@ -229,8 +239,16 @@ export class EmbeddedServer {
     )
     const seconds = String(startWaitSeconds)
     const started = this.#run('pg_ctl', startLimitMs, [
-      ...['start', '--pgdata', this.data, '--log', this.#log, '--wait', '--timeout', seconds],
-      ...['--options', [...settings, `-p ${port}`].join(' ')],
+      'start',
+      '--pgdata',
+      this.data,
+      '--log',
+      this.#log,
+      '--wait',
+      '--timeout',
+      seconds,
+      '--options',
+      [...settings, `-p ${port}`].join(' '),
     ])
     try {
       await this.#killIfAborted(started, signal)
@@ -275,9 +293,7 @@ export class EmbeddedServer {
   async stop(): Promise<void> {
     const postmaster = await readPostmaster(this.data)
     if (!postmaster) return
-    await this.#run('pg_ctl', stopLimitMs, [
-      ...['stop', '--pgdata', this.data, '--mode', 'fast', '--no-wait'],
-    ])
+    await this.#run('pg_ctl', stopLimitMs, ['stop', '--pgdata', this.data, '--mode', 'fast', '--no-wait'])
     // pg_ctl would wait until the directory has no server, but another process can start one at once.
     const deadline = this.#options.clock.monotonic() + stopLimitMs
     while ((await readPostmaster(this.data))?.pid === postmaster.pid) {

@@ -16,7 +16,9 @@ export function serviceFields(api: Row, timeouts: Timeouts): JsonObject | undefi
   const { isGrpc, encrypted, host, port } = url
   const path = Buffer.from(url.path, 'latin1').toString()
   return {
-    ...{ protocol: `${isGrpc ? 'grpc' : 'http'}${encrypted ? 's' : ''}`, host, port },
+    protocol: `${isGrpc ? 'grpc' : 'http'}${encrypted ? 's' : ''}`,
+    host,
+    port,
     // An API appends `/` too, so a request for `/` gets the same path.
     path: path === '' ? null : `${path}/`,
     ...timeouts,
@@ -44,7 +46,9 @@ export class ApiRoutes {
     if (path)
       routes.push({
         name: host ? this.#freeName(name && `${name}-path`) : name,
-        ...{ preserve_host, strip_path: api.strip_request_path === true, ...this.#pathFields(String(path)) },
+        preserve_host,
+        strip_path: api.strip_request_path === true,
+        ...this.#pathFields(String(path)),
       })
     return routes
   }

@@ -112,7 +112,8 @@ class ApiConversion {
       return
     }
     this.#add(kind, {
-      ...{ ...fields, consumer: consumer_id as string },
+      ...fields,
+      consumer: consumer_id as string,
       ...(redirect_uri !== undefined && { redirect_uris: redirect_uri }),
       ...(typeof key === 'string' && { rsa_public_key: pemOf(key).toString() }),
     })
@@ -138,7 +139,10 @@ class ApiConversion {
     const routes = this.#routes.fieldsOf(api)
     for (const [at, route] of routes.entries())
       this.#add('routes', {
-        ...{ id: `${id}${at}`, service: id, protocols, ...route },
+        id: `${id}${at}`,
+        service: id,
+        protocols,
+        ...route,
         // An API would cut off the name of the method.
         ...(isGrpc && { strip_path: false }),
       })

@@ -40,7 +40,8 @@ const counting = ({
   ...config
 }: JsonObject) => ({
   ...config,
-  ...{ policy, fault_tolerant: continue_on_error },
+  policy,
+  fault_tolerant: continue_on_error,
   ...(isAhead === true && { sync_rate: 1 }),
 })
 

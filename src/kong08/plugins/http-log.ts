@@ -26,7 +26,9 @@ export const httpLog = definePlugin({
     sendRecords(
       host,
       (config) => ({
-        ...{ endpoint: config.http_endpoint, method: config.method, ...connectionTimes(config) },
+        endpoint: config.http_endpoint,
+        method: config.method,
+        ...connectionTimes(config),
         headers: ['Host', new URL(config.http_endpoint).hostname, 'Content-Type', 'application/json'],
       }),
       (options) => new HttpSender(options, () => receiverTls(host)),

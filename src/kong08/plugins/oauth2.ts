@@ -91,7 +91,9 @@ const byAccessToken = oauth2Token.lookups[0] as Lookup
 const byId = oauth2Credential.lookups[1] as Lookup
 
 const model: OAuthModel = {
-  ...{ clients: oauth2Credential, codes: oauth2AuthorizationCode, tokens: oauth2Token },
+  clients: oauth2Credential,
+  codes: oauth2AuthorizationCode,
+  tokens: oauth2Token,
   columns: { client: 'credential_id', place: 'api_id' },
   placeOf: ({ api }) => String(api.id),
   urisOf: ({ redirect_uri }) => redirect_uri as readonly string[],

@@ -4,8 +4,19 @@ import { LuaPattern } from '../lua-pattern.ts'
 import type { Entity } from '../schema.ts'
 
 const algorithms = [
-  ...['HS256', 'HS384', 'HS512', 'RS256', 'RS384', 'RS512', 'ES256', 'ES384', 'ES512'],
-  ...['PS256', 'PS384', 'PS512', 'EdDSA'],
+  'HS256',
+  'HS384',
+  'HS512',
+  'RS256',
+  'RS384',
+  'RS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'EdDSA',
 ] as const
 
 /** Kong accepts credentials for ES256 and the like without a key, and then no token of theirs. */

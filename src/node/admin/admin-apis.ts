@@ -94,7 +94,10 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
       ? createKong08Admin({ ...all, listens, streams, otherConfigurations: [routeConfigurations] })
       : createGatewayAdmin({
           ...all,
-          ...{ listens, streams, nodeId: nodeIdOf(name), plugins: pluginTypes(plugins) },
+          listens,
+          streams,
+          nodeId: nodeIdOf(name),
+          plugins: pluginTypes(plugins),
           redaction: new Redaction(entitiesOf(plugins), new PluginShapes(plugins), routeConfigurations),
         })
   return { ...all, createApp }

@@ -136,7 +136,8 @@ export class Agent {
       log: this.cluster,
       follower: this.#follower,
       intervalMs: heartbeatIntervalMs,
-      ...{ clock, logger },
+      clock,
+      logger,
     })
     this.#prune = new LogPruner({ log, clock, random, logger }, retention)
     this.#listener = new NotificationListener({

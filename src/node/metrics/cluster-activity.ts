@@ -64,10 +64,16 @@ export class ClusterActivity implements ActivityView {
       const answers = (uptimeMs ?? freshnessMs) != null
       return {
         ...this.#stateOf(member),
-        ...{ answers, version: version ?? null, uptime_ms: uptimeMs ?? null },
-        ...{ applied: applied ?? null, lag: lag ?? null, open_requests: load?.openRequests ?? null },
-        ...{ requests: load?.requests ?? null, errors: load?.errors ?? null },
-        ...{ admin_url: load?.adminUrl ?? null, proxy_port: load?.proxyPort ?? null },
+        answers,
+        version: version ?? null,
+        uptime_ms: uptimeMs ?? null,
+        applied: applied ?? null,
+        lag: lag ?? null,
+        open_requests: load?.openRequests ?? null,
+        requests: load?.requests ?? null,
+        errors: load?.errors ?? null,
+        admin_url: load?.adminUrl ?? null,
+        proxy_port: load?.proxyPort ?? null,
       }
     })
     return { data, total: data.length, node: cluster.name, head }

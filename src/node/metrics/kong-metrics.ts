@@ -12,8 +12,13 @@ const healths: readonly Health[] = ['HEALTHCHECKS_OFF', 'HEALTHY', 'UNHEALTHY', 
 
 /** By the state in Kong. */
 const connectionCounters: Readonly<Record<string, Counter>> = {
-  ...{ accepted: 'accepted', handled: 'handled', total: 'requests' },
-  ...{ active: 'active', reading: 'reading', writing: 'writing', waiting: 'waiting' },
+  accepted: 'accepted',
+  handled: 'handled',
+  total: 'requests',
+  active: 'active',
+  reading: 'reading',
+  writing: 'writing',
+  waiting: 'waiting',
 }
 
 /** The cache of Kong that has configuration and credentials. */
@@ -96,7 +101,10 @@ export const kongMetrics: FamilyGroup = {
 function ofPlugin(metric: SeriesMetric): Family {
   const { name, help, labels, bounds } = metric
   return {
-    ...{ name, help: `${help} Needs the plugin prometheus.`, labels, isInMs: true },
+    name,
+    help: `${help} Needs the plugin prometheus.`,
+    labels,
+    isInMs: true,
     type: bounds ? 'histogram' : 'counter',
     read: ({ series }) =>
       series.read(metric).map(({ labels: values, numbers }) => ({
@@ -114,7 +122,10 @@ function ofNode(
   read: (snapshot: MetricsSnapshot) => number | undefined,
 ): Family {
   return {
-    ...{ name, help, type: 'gauge', labels: ['node_id', ...Object.keys(others)] },
+    name,
+    help,
+    type: 'gauge',
+    labels: ['node_id', ...Object.keys(others)],
     read: (snapshot) => [{ labels: { node_id: nodeIdOf(snapshot.name), ...others }, value: read(snapshot) }],
   }
 }

@@ -165,7 +165,8 @@ function statesOf(upstream: MonitoredUpstream): readonly TargetState[] {
     if (addresses.length === 0) return [{ ...common, address: '', health }]
     return addresses.map(({ ip, port, health }) => ({
       ...common,
-      ...{ address: formatAddress({ host: ip, port }), health },
+      address: formatAddress({ host: ip, port }),
+      health,
     }))
   })
 }

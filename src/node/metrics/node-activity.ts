@@ -32,16 +32,18 @@ export const activityReplies = {
   'route-traffic': routeTraffic,
   refusals: z.array(
     z.object({
-      ...{
-        at: z.number(),
-        id: name,
-        method: z.string(),
-        scheme: z.string(),
-        host: z.string(),
-        path: z.string(),
-      },
-      ...{ route: reference, status: z.int(), plugin: name },
-      ...{ reason: name.default(null), address: name.default(null), consumer: reference.default(null) },
+      at: z.number(),
+      id: name,
+      method: z.string(),
+      scheme: z.string(),
+      host: z.string(),
+      path: z.string(),
+      route: reference,
+      status: z.int(),
+      plugin: name,
+      reason: name.default(null),
+      address: name.default(null),
+      consumer: reference.default(null),
     }),
   ),
   upstreams: z.array(
@@ -55,8 +57,13 @@ export const activityReplies = {
   ),
   targets: z.array(
     z.object({
-      ...{ id: z.string(), target: z.string(), address: name, weight: z.number() },
-      ...{ open: z.int(), since: z.number(), isHealthy: z.boolean() },
+      id: z.string(),
+      target: z.string(),
+      address: name,
+      weight: z.number(),
+      open: z.int(),
+      since: z.number(),
+      isHealthy: z.boolean(),
       outages: z
         .array(z.object({ from: z.number(), to: z.number().nullable(), by: z.string(), failure: name }))
         .readonly(),

@@ -270,8 +270,13 @@ export class WorkerPool {
     const thread = new WorkerThread({
       catalog,
       setup: {
-        ...{ ...setup, number, stats, proxy: this.#proxy, balancing: balancing.connect(number) },
-        ...{ subjectSlots: this.#subjectSlots, localCounters: this.#localCounters },
+        ...setup,
+        number,
+        stats,
+        proxy: this.#proxy,
+        balancing: balancing.connect(number),
+        subjectSlots: this.#subjectSlots,
+        localCounters: this.#localCounters,
         responseCache: this.#responseCache,
       },
       countBatch,

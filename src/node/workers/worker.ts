@@ -104,12 +104,10 @@ class ProxyWorker implements WorkerMethods {
     this.#writer = agent.writer
     new LoopDelay(systemClock, new Histogram(loopDelayBoundsMs, new Float64Array(stats.loopDelay))).start()
     this.#catalog = new WorkerCatalog({
-      ...{
-        end,
-        projections: { [api.name]: this.#router, ...this.#routes.projections },
-        clock: systemClock,
-        maxBytes,
-      },
+      end,
+      projections: { [api.name]: this.#router, ...this.#routes.projections },
+      clock: systemClock,
+      maxBytes,
       counters: new Float64Array(stats.cache),
     })
     const inboundOptions: HttpInboundOptions = {
@@ -131,7 +129,9 @@ class ProxyWorker implements WorkerMethods {
     this.#tlsInbound = new HttpInbound({
       ...inboundOptions,
       tls: {
-        ...{ pair: proxy.pair, contextFor, ticketKeys },
+        pair: proxy.pair,
+        contextFor,
+        ticketKeys,
         needsHellos: () => this.#gateway?.needsHellos() ?? false,
         handshakeTimeoutMs: config['proxy.tls_handshake_timeout'],
       },
@@ -193,9 +193,13 @@ class ProxyWorker implements WorkerMethods {
       kong08: (chains, product) => new ApiRouting(this.#router, chains, product),
       kong08Plugins: plugins,
       host: {
-        ...{ logger, clock: systemClock, random: systemRandom },
+        logger,
+        clock: systemClock,
+        random: systemRandom,
         nodeId: () => Buffer.from(this.#setup.nodeId).toString(),
-        ...{ counters: this.#counting, writer: this.#writer, series: this.#series },
+        counters: this.#counting,
+        writer: this.#writer,
+        series: this.#series,
         authorities: upstreamTls.authorities,
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
         responseCache: new SharedCache(this.#setup.responseCache),

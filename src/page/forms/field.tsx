@@ -60,13 +60,13 @@ export function Field({ draft, field, isInner, repeatsHelp }: RowProps) {
       )}
       <div class={field.type === 'boolean' && field.default !== undefined ? 'flag' : undefined}>
         {choices ? (
-          <Picks {...{ draft, field, common, choices }} />
+          <Picks draft={draft} field={field} common={common} choices={choices} />
         ) : (
-          <Control {...{ draft, field, common }} />
+          <Control draft={draft} field={field} common={common} />
         )}
         <p class={error ? 'note fail' : 'note'} id={`${id}-note`}>
           {error ? (
-            <FieldError {...{ draft, field, error }} />
+            <FieldError draft={draft} field={field} error={error} />
           ) : (
             <Help field={repeatsHelp ? { ...field, description: '' } : field} hasHint={!choices} />
           )}
@@ -165,12 +165,12 @@ function Text({ draft, field, common }: ControlProps) {
       </button>
     )
   const attributes = {
-    ...{
-      ...common,
-      class: notation === 'block' || notation === 'json' ? 'input mono' : 'input',
-      value: text,
-    },
-    ...{ spellcheck: false, autocomplete: 'off', autocapitalize: 'off' as const },
+    ...common,
+    class: notation === 'block' || notation === 'json' ? 'input mono' : 'input',
+    value: text,
+    spellcheck: false,
+    autocomplete: 'off',
+    autocapitalize: 'off' as const,
     placeholder: field.required && !field.auto && field.default === undefined ? 'required' : '',
     onInput: (event: { currentTarget: { value: string } }) =>
       draft.set(field.path, { text: event.currentTarget.value }),

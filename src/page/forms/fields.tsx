@@ -23,7 +23,9 @@ export function Fields({ draft, isInner = false }: { readonly draft: Draft; read
       {[...main, ...(isOpened ? others : [])].map((field, i, shown) => (
         <Field
           key={field.path}
-          {...{ draft, field, isInner }}
+          draft={draft}
+          field={field}
+          isInner={isInner}
           repeatsHelp={field.description === shown[i - 1]?.description}
         />
       ))}

@@ -148,7 +148,13 @@ export function Arrivals({ change, changes = [], isLarge = false }: ArrivalsProp
                 {isGone ? (
                   <td class="gone">× does not have it</td>
                 ) : (
-                  <Mark {...{ node, change, changes, isLarge }} unit={isLarge ? '' : ' ms'} />
+                  <Mark
+                    node={node}
+                    change={change}
+                    changes={changes}
+                    isLarge={isLarge}
+                    unit={isLarge ? '' : ' ms'}
+                  />
                 )}
               </tr>
             )

@@ -34,7 +34,9 @@ const joined = (list: Json | undefined, separator = ', ') => [list ?? []].flat()
 
 const tags: Column = { title: 'Tags', classes: 'wide soft', cell: ({ tags }) => joined(tags) }
 const changed: Column = {
-  ...{ title: 'Changed', classes: 'n soft c-time', sort: '-updated_at' },
+  title: 'Changed',
+  classes: 'n soft c-time',
+  sort: '-updated_at',
   cell: ({ updated_at }) => <Time at={Number(updated_at) * 1000} format={momentOf} />,
 }
 

@@ -121,7 +121,8 @@ function RowView(props: EditProps) {
   const refusals = routeIds.length > 0 && <Refusals routes={routeIds} />
   const { editor, choices, related } = data
   const row = editor.main.stored.value?.row
-  if (saved && row) return <SavedView {...{ kind, row, saved }} onEdit={() => setSaved(undefined)} />
+  if (saved && row)
+    return <SavedView kind={kind} row={row} saved={saved} onEdit={() => setSaved(undefined)} />
   const remove = async () =>
     setSaved({
       delivery: await deliveryOf(await editor.main.remove()),
@@ -131,7 +132,7 @@ function RowView(props: EditProps) {
   return (
     <>
       {row ? (
-        <RowReading {...{ kind, row, related }} traffic={traffic.data}>
+        <RowReading kind={kind} row={row} related={related} traffic={traffic.data}>
           {error?.status === 404 && <b class="fail">× It has been deleted meanwhile. </b>}
           <LastChange row={row} change={change} />
         </RowReading>
@@ -148,7 +149,15 @@ function RowView(props: EditProps) {
         {choices && <PluginFields editor={editor} choices={choices} />}
       </Form>
       {row && kind === consumers && <Credentials consumer={row} />}
-      {row && <Deletion {...{ kind, row, related, remove }} startsAsking={query.remove === 'true'} />}
+      {row && (
+        <Deletion
+          kind={kind}
+          row={row}
+          related={related}
+          remove={remove}
+          startsAsking={query.remove === 'true'}
+        />
+      )}
       {row && kind === routes && <RouteTraffic route={String(row.id)} />}
       {!beginsWithErrors.current && refusals}
     </>

@@ -260,8 +260,13 @@ function reachOf(change: Change): string {
 }
 
 const heads = {
-  ...{ Time: 'c-time', What: '', Kind: 'wide c-short', Changed: '', By: 'wide c-short' },
-  ...{ Nodes: 'n wide c-time', 'Last node after': 'n wide c-short' },
+  Time: 'c-time',
+  What: '',
+  Kind: 'wide c-short',
+  Changed: '',
+  By: 'wide c-short',
+  Nodes: 'n wide c-time',
+  'Last node after': 'n wide c-short',
 }
 
 function HistoryHead() {

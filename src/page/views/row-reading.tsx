@@ -43,7 +43,7 @@ export function RowReading({ kind, row, related, traffic, children }: RowReading
   )
   return (
     <Reading title={name} sentence={failing || name}>
-      <Relations {...{ kind, row, related }} />
+      <Relations kind={kind} row={row} related={related} />
       {traffic && (
         <>
           It takes <b>{amount(traffic.requests_per_s)} requests per s</b>.{' '}

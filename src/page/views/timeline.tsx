@@ -61,7 +61,7 @@ export function Timeline({ changes, isKnown }: TimelineProps) {
         </thead>
         <tbody>
           {lines.map((node) => (
-            <NodeLine key={node.name} {...{ node, shown, changes }} />
+            <NodeLine key={node.name} node={node} shown={shown} changes={changes} />
           ))}
         </tbody>
       </table>
@@ -134,7 +134,9 @@ function NodeLine({ node, shown, changes }: NodeLineProps) {
       {drawn.map((change) => (
         <Mark
           key={change.position}
-          {...{ node, change, changes }}
+          node={node}
+          change={change}
+          changes={changes}
           isLarge={change === changes[0]}
           stops={isFailed && change === drawn.at(-1)}
         />

@@ -62,7 +62,9 @@ export function headerEditsOf(config: JsonObject): Edits {
   return {
     remove: edits.remove.map((text) => pairOf(text)[0]),
     rename: edits.rename.filter(([, to]) => !isIgnored(to)),
-    ...{ replace: effective(edits.replace), add: effective(edits.add), append: effective(edits.append) },
+    replace: effective(edits.replace),
+    add: effective(edits.add),
+    append: effective(edits.append),
   }
 }
 

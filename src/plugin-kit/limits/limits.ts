@@ -14,8 +14,12 @@ const limit = { type: 'number', gt: 0 } as const
 
 /** The same fields for routes. */
 export const periodFields = {
-  ...{ second: limit, minute: limit, hour: limit },
-  ...{ day: limit, month: limit, year: limit },
+  second: limit,
+  minute: limit,
+  hour: limit,
+  day: limit,
+  month: limit,
+  year: limit,
 } as const
 
 /** Reads the limits of a configuration, or of a part of one. */

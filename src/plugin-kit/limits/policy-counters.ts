@@ -63,7 +63,9 @@ export class PolicyCounters {
     const { clock, logger } = this.#host
     const connection = new RedisConnection(redis, this.#host)
     const counters = new ClusterCounters({
-      ...{ clock, logger, count: countInRedis(connection, this.#redisKey, clock) },
+      clock,
+      logger,
+      count: countInRedis(connection, this.#redisKey, clock),
       ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),
     })
     return { counters, connection }

@@ -50,8 +50,11 @@ function optionsOf(settings: RedisSettings, trust: Trust) {
   // As in Kong, 0 stands for a default. ioredis would wait for 0 ms.
   const timeoutMs = timeout || usualTimeoutMs
   return {
-    ...{ host: String(host), port: Number(port), db: database ?? 0 },
-    ...{ connectTimeout: timeoutMs, socketTimeout: timeoutMs },
+    host: String(host),
+    port: Number(port),
+    db: database ?? 0,
+    connectTimeout: timeoutMs,
+    socketTimeout: timeoutMs,
     ...(password && { password, ...(username && { username }) }),
     ...(ssl && { tls: tlsOf(settings, trust) }),
   }

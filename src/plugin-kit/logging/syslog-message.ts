@@ -24,8 +24,10 @@ export const severityFields = {
 export function severityTexts<const Given extends object>(attributes: Given) {
   const severity = text({ default: 'info', one_of: severities.toReversed(), ...attributes })
   return {
-    ...{ log_level: severity, successful_severity: severity },
-    ...{ client_errors_severity: severity, server_errors_severity: severity },
+    log_level: severity,
+    successful_severity: severity,
+    client_errors_severity: severity,
+    server_errors_severity: severity,
   }
 }
 

@@ -17,7 +17,8 @@ export const basicAuth = definePlugin({
   authenticates: 'password',
   schema: {
     fields: {
-      ...{ ...forHttp, ...notForConsumers },
+      ...forHttp,
+      ...notForConsumers,
       config: record({ ...authenticationFields, realm: text({ ...required, default: 'service' }) }),
     },
   },

@@ -25,7 +25,9 @@ const common = { consumer_identifier: 'custom_id', tags: ['app:kong'] } as const
 const usualMetrics = [
   { name: 'request_count', stat_type: 'counter', sample_rate: 1, ...common },
   ...['latency', 'request_size', 'response_size', 'upstream_latency', 'kong_latency'].map((name) => ({
-    ...{ name, stat_type: 'timer', ...common },
+    name,
+    stat_type: 'timer',
+    ...common,
   })),
 ]
 

@@ -18,7 +18,8 @@ export const hmacAuth = definePlugin({
   authenticates: 'signature',
   schema: {
     fields: {
-      ...{ ...forHttp, ...notForConsumers },
+      ...forHttp,
+      ...notForConsumers,
       config: record({
         ...authenticationFields,
         clock_skew: { type: 'number', default: usualSkewSeconds, gt: 0 },
@@ -61,7 +62,8 @@ const rulesOf = memoize((config: SignatureConfig): SignatureRules => {
   const { clock_skew, enforce_headers: enforced, hide_credentials: isHidden } = config
   const algorithms: readonly string[] = config.algorithms ?? algorithmNames
   return {
-    ...{ skewSeconds: clock_skew ?? usualSkewSeconds, isHidden },
+    skewSeconds: clock_skew ?? usualSkewSeconds,
+    isHidden,
     accepts: ({ algorithm = '', headers }) =>
       algorithms.includes(algorithm) && (enforced ?? []).every((name) => headers.includes(name)),
   }

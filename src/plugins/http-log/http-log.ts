@@ -54,7 +54,10 @@ export const httpLog = definePlugin({
         endpoint: config.http_endpoint,
         method: config.method ?? 'POST',
         headers: [
-          ...['Host', new URL(config.http_endpoint).host, 'Content-Type', config.content_type ?? types[0]],
+          'Host',
+          new URL(config.http_endpoint).host,
+          'Content-Type',
+          config.content_type ?? types[0],
           ...Object.entries(config.headers ?? {}).flatMap(([name, value]) => [name, headerValue(value)]),
         ],
         ...connectionTimes(config),

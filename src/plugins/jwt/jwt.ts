@@ -25,9 +25,11 @@ export const jwt = definePlugin({
   authenticates: 'token',
   schema: {
     fields: {
-      ...{ ...forHttp, ...notForConsumers },
+      ...forHttp,
+      ...notForConsumers,
       config: record({
-        ...{ anonymous, realm },
+        anonymous,
+        realm,
         uri_param_names: set(text(), { default: ['jwt'] }),
         cookie_names: set(text(), { default: [] }),
         header_names: set(text(), { default: ['authorization'] }),

@@ -18,7 +18,8 @@ export const keyAuth = definePlugin({
   authenticates: 'key',
   schema: {
     fields: {
-      ...{ ...forHttp, ...notForConsumers },
+      ...forHttp,
+      ...notForConsumers,
       config: record({
         ...authenticationFields,
         key_names: list(header, { ...required, default: ['apikey'] }),

@@ -21,7 +21,8 @@ export const ldapAuth = definePlugin({
   authenticates: 'password',
   schema: {
     fields: {
-      ...{ ...forHttp, ...notForConsumers },
+      ...forHttp,
+      ...notForConsumers,
       config: record(
         {
           ...authenticationFields,
@@ -52,7 +53,8 @@ export const ldapAuth = definePlugin({
     const authenticatorOf = memoize(({ header_type }: JsonObject) => {
       const type = String(header_type ?? usualType)
       return new Authenticator({
-        ...{ ...host, identifier: 'username' },
+        ...host,
+        identifier: 'username',
         scheme: type === usualType ? type.toUpperCase() : type,
       })
     })

@@ -29,7 +29,8 @@ export class EndpointServer {
     const common = { model: this.#model, grants: this.#grants }
     try {
       return await endpoints[endpoint]({
-        ...{ ...ask, ...common },
+        ...ask,
+        ...common,
         parameters: await readParameters(ask.request, this.#model),
       })
     } finally {

@@ -38,7 +38,8 @@ export const oauth2 = definePlugin({
   authenticates: 'token',
   schema: {
     fields: {
-      ...{ ...forHttp, ...notForConsumers },
+      ...forHttp,
+      ...notForConsumers,
       config: record(
         {
           ...authenticationFields,
@@ -113,7 +114,9 @@ export const oauth2 = definePlugin({
 })
 
 const model: OAuthModel = {
-  ...{ clients, codes, tokens },
+  clients,
+  codes,
+  tokens,
   columns: { client: 'credential', place: 'service' },
   placeOf: ({ service }) => (service?.id as string | undefined) ?? null,
   urisOf: ({ redirect_uris }) => (redirect_uris ?? []) as readonly string[],

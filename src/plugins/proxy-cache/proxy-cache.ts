@@ -84,7 +84,14 @@ export const proxyCache = definePlugin({
         }
         request.observeResponse(
           new ResponseRecorder({
-            ...{ request, config, cache, key, purges, version, plugin: id, nowMs: () => clock.now() },
+            request,
+            config,
+            cache,
+            key,
+            purges,
+            version,
+            plugin: id,
+            nowMs: () => clock.now(),
             onStored() {
               outcome.status = isKnown ? 'Refresh' : 'Miss'
             },

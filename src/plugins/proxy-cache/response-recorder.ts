@@ -70,7 +70,11 @@ export class ResponseRecorder implements ResponseObserver {
       Number(headers.get('content-length') ?? 0) <= cache.bytesMax
     if (!isStored) return
     this.#head = {
-      ...{ status, headers: sharedHeaders(headers, request.method), plugin, version, storedAtMs },
+      status,
+      headers: sharedHeaders(headers, request.method),
+      plugin,
+      version,
+      storedAtMs,
       ...freshness,
       vary: Object.fromEntries(vary.filter(Boolean).map((name) => [name, headerText(request, name)])),
     }

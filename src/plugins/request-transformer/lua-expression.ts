@@ -260,8 +260,13 @@ function literal(value: Value): Expression {
 }
 
 const escapes: Readonly<Record<string, string>> = {
-  ...{ a: '\x07', b: '\b', f: '\f', n: '\n' },
-  ...{ r: '\r', t: '\t', v: '\v' },
+  a: '\x07',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
 }
 
 /** Escapes with numbers stand for bytes, so `\195\164` is one letter in UTF-8. */

@@ -30,7 +30,8 @@ export const responseRatelimiting = definePlugin({
           hide_client_headers: flag(false),
           limits: {
             type: 'map',
-            ...{ ...required, len_min: 1 },
+            ...required,
+            len_min: 1,
             keys: text(),
             values: record(periodFields, { entity_checks: [{ at_least_one_of: Object.keys(periodFields) }] }),
             check: checkLimits,

@@ -20,8 +20,12 @@ const attributeNames = set(text({ one_of: attributes }))
 
 export const sessionFields = {
   secret: text({
-    ...{ auto: true, default: '<random>', required: false },
-    ...{ referenceable: true, encrypted: true, format: withoutPartialReference },
+    auto: true,
+    default: '<random>',
+    required: false,
+    referenceable: true,
+    encrypted: true,
+    format: withoutPartialReference,
   }),
   storage: text({ one_of: ['cookie', 'kong'], default: 'cookie' }),
   audience: text({ default: 'default' }),

@@ -16,7 +16,8 @@ export const session = definePlugin({
     secret ? undefined : 'secret is missing, or is the placeholder of the schema',
   schema: {
     fields: {
-      ...{ ...forAllProtocols, ...notForConsumers },
+      ...forAllProtocols,
+      ...notForConsumers,
       config: record(sessionFields, { shorthand_fields: formerSessionFields, warn: warnOfCookies }),
     },
   },

@@ -154,7 +154,10 @@ const cookiesOf = memoize((config: SessionConfig): readonly SessionCookie[] => {
   const { secret, audience } = config
   if (!secret) throw new Error('the session plugin has no secret')
   const common = {
-    ...{ secret, audience, path: config.cookie_path, domain: config.cookie_domain },
+    secret,
+    audience,
+    path: config.cookie_path,
+    domain: config.cookie_domain,
     sameSite: config.cookie_same_site,
     isSecure: config.cookie_secure !== false,
     isHttpOnly: config.cookie_http_only !== false,
@@ -197,7 +200,9 @@ function setSessionHeaders(
   const ends = endsOf(ticket, { idling, rolling, absolute })
   const left = (end: number) => (Number.isFinite(end) ? String(end - now) : null)
   const values = {
-    ...{ id: ticket.id, audience, subject: username ?? custom_id ?? id },
+    id: ticket.id,
+    audience,
+    subject: username ?? custom_id ?? id,
     timeout: left(Math.min(ends.idling, ends.rolling, ends.absolute)),
     'idling-timeout': left(ends.idling),
     'rolling-timeout': left(ends.rolling),

@@ -21,9 +21,19 @@ import { host, port } from '../../plugin-kit/logging/receiver-fields.ts'
 import { recordMember } from '../../plugin-kit/logging/record-member.ts'
 
 const names = [
-  ...['kong_latency', 'latency', 'request_count', 'request_per_user', 'request_size', 'response_size'],
-  ...['status_count', 'status_count_per_user', 'unique_users', 'upstream_latency'],
-  ...['status_count_per_workspace', 'status_count_per_user_per_route', 'shdict_usage'],
+  'kong_latency',
+  'latency',
+  'request_count',
+  'request_per_user',
+  'request_size',
+  'response_size',
+  'status_count',
+  'status_count_per_user',
+  'unique_users',
+  'upstream_latency',
+  'status_count_per_workspace',
+  'status_count_per_user_per_route',
+  'shdict_usage',
 ] as const
 
 const counter = { stat_type: 'counter', sample_rate: 1 }
@@ -159,14 +169,19 @@ function taggedLine(record: LogRecord, metric: Metric, config: StatsdConfig): st
   const route = recordMember(record, 'route', 'name') ?? recordMember(record, 'route', 'id')
   const consumer = consumerOf(record, metric.consumer_identifier ?? config.consumer_identifier_default)
   const tags = {
-    ...{ service, route, workspace: workspaceOf(metric, config), consumer, node: nodeName() },
+    service,
+    route,
+    workspace: workspaceOf(metric, config),
+    consumer,
+    node: nodeName(),
     status: recordMember(record, 'response', 'status'),
   }
   const pairs = Object.entries(tags).flatMap(([name, value]) =>
     value == null ? [] : [[name, tagValue(value)]],
   )
   return taggedForms[config.tag_style ?? 'dogstatsd'](pairs, {
-    ...{ name: `${config.prefix ?? 'kong'}.${measured.stat}`, value: `:${measured.value}${lineEnd(metric)}` },
+    name: `${config.prefix ?? 'kong'}.${measured.stat}`,
+    value: `:${measured.value}${lineEnd(metric)}`,
   })
 }
 

@@ -9,9 +9,26 @@ import { SyslogSender } from './syslog-sender.ts'
 
 /** By name, the number in the priority of a message (RFC 5424, 6.2.1). */
 const facilities = {
-  ...{ auth: 4, authpriv: 10, cron: 9, daemon: 3, ftp: 11, kern: 0, lpr: 6, mail: 2, news: 7, syslog: 5 },
-  ...{ user: 1, uucp: 8, local0: 16, local1: 17, local2: 18, local3: 19, local4: 20, local5: 21 },
-  ...{ local6: 22, local7: 23 },
+  auth: 4,
+  authpriv: 10,
+  cron: 9,
+  daemon: 3,
+  ftp: 11,
+  kern: 0,
+  lpr: 6,
+  mail: 2,
+  news: 7,
+  syslog: 5,
+  user: 1,
+  uucp: 8,
+  local0: 16,
+  local1: 17,
+  local2: 18,
+  local3: 19,
+  local4: 20,
+  local5: 21,
+  local6: 22,
+  local7: 23,
 } as const
 
 type Facility = keyof typeof facilities

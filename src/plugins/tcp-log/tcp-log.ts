@@ -15,8 +15,11 @@ export const tcpLog = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        ...{ host: host(required), port: port(required), ...connectionTimeFields },
-        ...{ tls: flag(false), tls_sni: text() },
+        host: host(required),
+        port: port(required),
+        ...connectionTimeFields,
+        tls: flag(false),
+        tls_sni: text(),
         ...customFields,
       }),
     },
@@ -25,12 +28,10 @@ export const tcpLog = definePlugin({
     sendRecords(
       host,
       (config) => ({
-        ...{
-          host: receiverHost(config.host),
-          port: config.port,
-          lineEnd: '\n' as const,
-          ...connectionTimes(config),
-        },
+        host: receiverHost(config.host),
+        port: config.port,
+        lineEnd: '\n' as const,
+        ...connectionTimes(config),
         tls: config.tls ? { servername: config.tls_sni ?? undefined } : undefined,
       }),
       (options) =>

@@ -143,20 +143,42 @@ const hop = ['connection', 'proxy-connection', 'keep-alive', 'transfer-encoding'
 const setByGateway = ['host', 'x-real-ip', 'x-forwarded-for', 'x-forwarded-proto']
 /** Frameworks trust any of these: RFC 7239, Rack, gunicorn. */
 const claims = [
-  ...['forwarded', 'x-forwarded-port'],
-  ...['x-forwarded-ssl', 'x-forwarded-scheme', 'x-forwarded-protocol'],
+  'forwarded',
+  'x-forwarded-port',
+  'x-forwarded-ssl',
+  'x-forwarded-scheme',
+  'x-forwarded-protocol',
 ]
 const forwardedParts = ['x-forwarded-host', 'x-forwarded-path', 'x-forwarded-prefix']
 const notInTrailers = [
-  ...['content-length', 'content-encoding', 'content-type', 'content-range', 'host', 'trailer', 'expect'],
-  ...['authorization', 'proxy-authorization', 'cookie', 'set-cookie', 'cache-control', 'range'],
-  ...['x-real-ip', 'x-forwarded-for', 'x-forwarded-proto', ...forwardedParts],
+  'content-length',
+  'content-encoding',
+  'content-type',
+  'content-range',
+  'host',
+  'trailer',
+  'expect',
+  'authorization',
+  'proxy-authorization',
+  'cookie',
+  'set-cookie',
+  'cache-control',
+  'range',
+  'x-real-ip',
+  'x-forwarded-for',
+  'x-forwarded-proto',
+  ...forwardedParts,
   ...claims,
   minPositionHeader,
 ]
 const imitated = new Set([
-  ...['content-length', 'transfer-encoding', ...setByGateway],
-  ...['x-kong-request-id', ...forwardedParts, ...claims, minPositionHeader],
+  'content-length',
+  'transfer-encoding',
+  ...setByGateway,
+  'x-kong-request-id',
+  ...forwardedParts,
+  ...claims,
+  minPositionHeader,
 ])
 
 const lists: readonly (readonly [names: readonly string[], kind: number])[] = [

@@ -106,7 +106,9 @@ export class HttpInbound implements Inbound {
     this.#logThrottle = new LogThrottle(options.clock)
     this.#limits = { ...defaultLimits, ...options.limits }
     this.#replyContext = {
-      ...{ clock: this.#clock, writes: new WriteBatch(), date: new DateLine(this.#clock) },
+      clock: this.#clock,
+      writes: new WriteBatch(),
+      date: new DateLine(this.#clock),
       keepAlive: `Keep-Alive: timeout=${Math.floor(this.#limits.idleMs / 1000)}\r\n`,
       isDraining: () => this.#isDraining,
     }

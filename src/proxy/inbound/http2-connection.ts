@@ -182,9 +182,16 @@ export class Http2Connection {
     })
     const { remoteAddress = '', localPort = 0 } = this.#socket
     return {
-      ...{ method, target, httpVersion: http2Version, headers, body },
+      method,
+      target,
+      httpVersion: http2Version,
+      headers,
+      body,
       trailers: () => trailers,
-      ...{ remoteAddress, localPort, encrypted: 'encrypted' in this.#socket, connection: this.#socket },
+      remoteAddress,
+      localPort,
+      encrypted: 'encrypted' in this.#socket,
+      connection: this.#socket,
       upgrade: null,
       receivedAt: this.#deps.clock.now(),
     }

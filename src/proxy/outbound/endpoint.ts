@@ -40,8 +40,12 @@ export function avoidAddresses(endpoint: Endpoint, failed: readonly AttemptRecor
 
 export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoint): TcpNetConnectOpts {
   return {
-    ...{ host: target?.address ?? host, port, lookup, noDelay: true },
-    ...{ keepAlive: true, keepAliveInitialDelay: 30_000 },
+    host: target?.address ?? host,
+    port,
+    lookup,
+    noDelay: true,
+    keepAlive: true,
+    keepAliveInitialDelay: 30_000,
     // By default, node tries the next address after 250 ms, which is one round trip to distant upstreams.
     autoSelectFamilyAttemptTimeout: 1000,
   }

@@ -106,9 +106,13 @@ export class HttpOutbound implements Outbound {
     this.#tlsContext = options.tlsContext ?? new UpstreamTlsContext()
     this.#now = clock.monotonic()
     this.#context = {
-      ...{ timeouts, freshness: options.freshness },
+      timeouts,
+      freshness: options.freshness,
       http: {
-        ...{ clock, heldBytesMax, counters: new ProxyCounters(options.counters), writes: new WriteBatch() },
+        clock,
+        heldBytesMax,
+        counters: new ProxyCounters(options.counters),
+        writes: new WriteBatch(),
         // Closing idle connections frees descriptors for the whole process.
         onExhausted: () => this.#closeIdle(),
       },
@@ -116,7 +120,9 @@ export class HttpOutbound implements Outbound {
       balancing: {
         find: (service) => options.balancing?.find(service.host) ?? this.#srvHosts.find(service),
         lookUpRecords: (service, hasAddress) => this.#srvHosts.lookUp(service, hasAddress),
-        ...{ upstreams: new TargetUpstreams(), clock, random: systemRandom },
+        upstreams: new TargetUpstreams(),
+        clock,
+        random: systemRandom,
       },
       choosePool: (request) => this.#choosePool(request),
       tlsFault: (service) => this.#tlsContext.forService(service).fault,
@@ -191,7 +197,12 @@ export class HttpOutbound implements Outbound {
     const { counters } = http
     if (site !== undefined) this.#sites++
     const common = {
-      ...{ upstream, site, lookup: this.#resolver.lookup, tlsContext, counters, idleMs },
+      upstream,
+      site,
+      lookup: this.#resolver.lookup,
+      tlsContext,
+      counters,
+      idleMs,
       mayKeep: () =>
         !this.#isStopped &&
         (site === undefined || this.#sites <= sitesMax) &&

@@ -41,7 +41,9 @@ function targetUpstream(
   const service = upstream.service as ServiceConnection
   return {
     ...upstream,
-    ...{ target, host, port },
+    target,
+    host,
+    port,
     authority: isUsualPort && !given ? authority.replace(/:\d+$/, '') : authority,
     service: clientCertificate && !service.clientCertificate ? { ...service, clientCertificate } : service,
   }

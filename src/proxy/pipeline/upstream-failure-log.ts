@@ -43,7 +43,9 @@ export class UpstreamFailureLog {
     if (!isNew || now - state.loggedAt < everyMs) return
     const { reason } = error
     this.#logger.warn('an upstream fails', {
-      ...{ upstream: name, reason, error },
+      upstream: name,
+      reason,
+      error,
       ...(match && { [match.dialect.subject]: match.subject.id }),
       keptBack: state.failures - 1,
     })

@@ -13,7 +13,9 @@ export function certificatePair(certificate: Row): KeyPair | undefined {
   if (!pair) {
     const { cert, key, cert_alt, key_alt } = certificate
     pair = {
-      ...{ id: String(certificate.id), certificate: String(cert), key: String(key) },
+      id: String(certificate.id),
+      certificate: String(cert),
+      key: String(key),
       ...(cert_alt && key_alt && { alternative: { certificate: String(cert_alt), key: String(key_alt) } }),
     }
     pairs.set(certificate, pair)

@@ -45,11 +45,15 @@ export async function compareRoutes(
       ? [{ route: null, api, lacks: 'exactness', reason: 'its host or path is less exact' }]
       : []),
     ...nearMisses.map(({ route, unmet }) => ({
-      ...{ route: referenceTo(route), api: null, lacks: unmet },
+      route: referenceTo(route),
+      api: null,
+      lacks: unmet,
       reason: lackOf({ route, unmet }, request, api),
     })),
     ...losers.map((loser) => ({
-      ...{ route: referenceTo(loser.route), api: null, lacks: 'priority' },
+      route: referenceTo(loser.route),
+      api: null,
+      lacks: 'priority',
       reason: defeatOf(loser),
     })),
   ]

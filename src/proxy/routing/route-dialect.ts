@@ -85,7 +85,8 @@ export function routeDialect(product: string, ids: RequestIds): Dialect {
       const type = { 'Content-Type': 'text/plain; charset=utf-8' }
       const { body, headers } = text ? { body: plainMessage(text, id), headers: type } : statusPage(status)
       return {
-        ...{ status, body },
+        status,
+        body,
         headers: { ...headers, 'X-Kong-Response-Latency': '0', 'X-Kong-Request-Id': id },
       }
     },

@@ -87,7 +87,13 @@ export class RoutePlans {
     const chain = this.#chains.makeChain(selectPlugins(plugins, route, service), this.#tables.vaults)
     const unusable = candidate && findUnusable(candidate)
     return {
-      ...{ maker: this, revision: this.#tables.revision, sources, route, service, upstream, plugins },
+      maker: this,
+      revision: this.#tables.revision,
+      sources,
+      route,
+      service,
+      upstream,
+      plugins,
       chain: unusable ? { ...chain, unusable } : chain,
       takesAll: route !== null && (!route.protocols?.length || route.protocols.includes('http')),
       api: route ? apiOf(route, upstream) : {},

@@ -51,8 +51,14 @@ export function responseCacheRoutes(cache: ResponseCache): readonly Route[] {
         if (!found) refuse(nothingFound)
         const { status, headers, body, storedAtMs, ttlSeconds } = found
         send(ctx, 200, {
-          ...{ status, headers, body: body.toString(), body_len: body.length, req_body: '' },
-          ...{ timestamp: Math.floor(storedAtMs / 1000), ttl: ttlSeconds, version: 1 },
+          status,
+          headers,
+          body: body.toString(),
+          body_len: body.length,
+          req_body: '',
+          timestamp: Math.floor(storedAtMs / 1000),
+          ttl: ttlSeconds,
+          version: 1,
         })
       },
     },

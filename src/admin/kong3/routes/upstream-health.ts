@@ -127,7 +127,8 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly R
       const parent = { field: 'upstream', id: id as string }
       const target = await reader.find({ entity: targets, parent }, ctx.params.targets ?? '')
       const delivery = await targetHealth.mark({
-        ...{ upstream: id as string, target: (target ?? refuse(nothingFound)).target as string },
+        upstream: id as string,
+        target: (target ?? refuse(nothingFound)).target as string,
         ...(ctx.params.address && { address: ctx.params.address }),
         isHealthy: verdict === 'healthy',
       })

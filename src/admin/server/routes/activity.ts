@@ -83,7 +83,10 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
       members: {
         data: listOf(
           objectOf({
-            ...{ position: count, first: count, event: { type: 'object' }, writer: nullable('string') },
+            position: count,
+            first: count,
+            event: { type: 'object' },
+            writer: nullable('string'),
             nodes: { type: 'object', additionalProperties: count },
           }),
         ),
@@ -124,17 +127,19 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
       members: {
         data: listOf(
           objectOf({
-            ...{
-              at: time,
-              node: text,
-              id: nullable('string'),
-              method: text,
-              scheme: text,
-              host: text,
-              path: text,
-            },
-            ...{ route: nullable('object'), status: count, plugin: nullable('string') },
-            ...{ reason: nullable('string'), address: nullable('string'), consumer: nullable('object') },
+            at: time,
+            node: text,
+            id: nullable('string'),
+            method: text,
+            scheme: text,
+            host: text,
+            path: text,
+            route: nullable('object'),
+            status: count,
+            plugin: nullable('string'),
+            reason: nullable('string'),
+            address: nullable('string'),
+            consumer: nullable('object'),
           }),
         ),
       },
@@ -170,8 +175,14 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
         data: listOf(
           objectOf(
             {
-              ...{ id: text, target: text, address: nullable('string'), weight: count, open_requests: count },
-              ...{ since: time, unhealthy_on: listOf(text), outages: listOf({ type: 'object' }) },
+              id: text,
+              target: text,
+              address: nullable('string'),
+              weight: count,
+              open_requests: count,
+              since: time,
+              unhealthy_on: listOf(text),
+              outages: listOf({ type: 'object' }),
               recent: { ...objectOf(recent), description: 'the attempts of the last 5 minutes' },
             },
             { last_failure: objectOf({ at: time, node: text, by: text, failure: text, reason: text }) },

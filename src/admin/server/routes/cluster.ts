@@ -36,8 +36,11 @@ const memberSchema = { name: text, address: text, status: { ...text, enum: state
 const detailsSchema = {
   since: { ...count, description: 'start of the status, in milliseconds since 1970' },
   answers: booleanSchema,
-  ...{ version: nullable('string'), uptime_ms: nullable('integer') },
-  ...{ applied: nullable('integer'), lag: nullable('integer'), open_requests: nullable('integer') },
+  version: nullable('string'),
+  uptime_ms: nullable('integer'),
+  applied: nullable('integer'),
+  lag: nullable('integer'),
+  open_requests: nullable('integer'),
   requests: { ...nullable('integer'), description: 'in the last 5 minutes' },
   errors: { ...nullable('integer'), description: 'responses among them with a status from 500' },
   admin_url: { ...nullable('string'), description: 'null if other machines cannot reach it' },
@@ -98,7 +101,11 @@ function positionsRoute(cluster: ClusterView): Route {
     async handle(ctx) {
       const { head, digest, members } = await cluster.positions()
       const data = members.map(({ name, address, status, applied, lag, freshnessMs, propagationMs }) => ({
-        ...{ name, address, status, applied, lag },
+        name,
+        address,
+        status,
+        applied,
+        lag,
         freshness: freshnessMs,
         propagation: propagationMs,
       }))
