@@ -480,9 +480,11 @@ describe('request-transformer for a route', () => {
     expect(headers).include({ connection: 'keep-alive', 'x-a': '1' }).not.have.property('upgrade')
   })
 
-  it('adds no Content-Length to a GET that becomes a POST', async () => {
+  it('gives Content-Length: 0 to a GET that becomes a POST', async () => {
     await configure({ http_method: 'POST' })
-    expect((await send('/')).seen.headers).not.have.any.keys('content-length', 'transfer-encoding')
+    expect((await send('/')).seen.headers)
+      .to.include({ 'content-length': '0' })
+      .and.not.have.property('transfer-encoding')
   })
 
   it('changes the method, and copies a form into the query where a body has no meaning', async () => {

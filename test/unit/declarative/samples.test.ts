@@ -14,8 +14,6 @@ import { readSchemaDocument } from '../../support/schema-document.ts'
 
 /** What Kong takes and Troop does not. */
 const refused: Readonly<Record<string, RegExp>> = {
-  '11-regex-paths.yml':
-    /^11-regex-paths.yml:24: route regex-by-accident, paths\[1\]: invalid regex: '\/books\/c\+\+'[^\n]*$/,
   '21-plugins-key-written-twice.yml': /^21-plugins-key-written-twice.yml:28: plugins is already in line 19$/,
 }
 
