@@ -564,7 +564,7 @@ async function startUserProcess(dir: string) {
     import { systemClock } from './src/base/clock.ts'
     import { silentLogger as logger } from './src/base/logger.ts'
     import { systemRandom } from './src/base/random.ts'
-    import { defaultEmbeddedDir, EmbeddedPostgres } from './src/database/embedded.ts'
+    import { defaultEmbeddedDir, EmbeddedPostgres } from './src/database/embedded/embedded.ts'
     const options = { dir: process.argv[1], clock: systemClock, random: systemRandom, logger, ...${JSON.stringify(speed)} }
     await new EmbeddedPostgres(options).start()
     console.log('holds it')
