@@ -11,6 +11,11 @@ type Made<Type extends FieldType, Given> = { readonly type: Type } & Given
 
 export const required = { required: true } as const
 
+/** Gives a field its help: sentences that make sense without those of the fields beside it. */
+export function described<const Plain extends Field>(field: Plain, description: string): NoInfer<Plain> {
+  return { ...field, description }
+}
+
 export function text<const Given extends Attributes>(attributes = {} as Given): Made<'string', Given> {
   return { type: 'string', ...attributes }
 }
@@ -64,10 +69,22 @@ export function to(reference: string, attributes: Attributes = {}): Field {
 
 /** What all entities have. */
 export const identity: Fields = {
-  id: text({ auto: true, uuid: true }),
-  created_at: { type: 'integer', auto: true, timestamp: true },
-  updated_at: { type: 'integer', auto: true, timestamp: true },
-  tags: set(text({ required: true, format: tag })),
+  id: described(
+    text({ auto: true, uuid: true }),
+    'The UUID of the entity. Troop makes one if it is not set.',
+  ),
+  created_at: described(
+    { type: 'integer', auto: true, timestamp: true },
+    'When the entity was created, in seconds since 1970.',
+  ),
+  updated_at: described(
+    { type: 'integer', auto: true, timestamp: true },
+    'When the entity was last written, in seconds since 1970.',
+  ),
+  tags: described(
+    set(text({ required: true, format: tag })),
+    'Words by which lists and files can select the entity.',
+  ),
 }
 
 const { updated_at: _, ...unchanging } = identity
@@ -75,7 +92,10 @@ const { updated_at: _, ...unchanging } = identity
 /** What all entities have that belong to a consumer. */
 export const credential: Fields = {
   ...unchanging,
-  consumer: to('consumers', { ...required, on_delete: 'cascade' }),
+  consumer: described(
+    to('consumers', { ...required, on_delete: 'cascade' }),
+    'The consumer that this entity belongs to.',
+  ),
 }
 
 /** The secret with which a consumer signs. Nodes before 0.3.0 cannot read it from a vault (migrations/secret-references.ts). */
@@ -89,10 +109,19 @@ export const issued: Fields = untagged
 /** Common fields of OAuth codes and tokens. */
 export const grant: Fields = {
   ...issued,
-  credential: to('oauth2_credentials', { ...required, on_delete: 'cascade' }),
-  service: to('services', { default: null, on_delete: 'cascade' }),
-  authenticated_userid: text({ required: false }),
-  scope: text(),
+  credential: described(
+    to('oauth2_credentials', { ...required, on_delete: 'cascade' }),
+    'The application that the grant was issued to.',
+  ),
+  service: described(
+    to('services', { default: null, on_delete: 'cascade' }),
+    'The service that issued the grant. It is not set for grants of a plugin with `global_credentials`.',
+  ),
+  authenticated_userid: described(
+    text({ required: false }),
+    'The user for whom the application acts, as your login page has named them.',
+  ),
+  scope: described(text(), 'The scopes that were granted, with blanks between them.'),
 }
 
 export const httpProtocols = ['grpc', 'grpcs', 'http', 'https'] as const

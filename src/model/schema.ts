@@ -59,7 +59,7 @@ export type Format = (value: string) => Fault | undefined
 
 export interface Field extends Constraints {
   readonly type: FieldType
-  /** Only custom plugins have it here; see admin/help. */
+  /** The help that schema documents, OpenAPI, the page's forms and the manual show. Code stands in backticks. */
   readonly description?: string
   /** Of a field that is absent when a row is made; null is kept. */
   readonly default?: Json

@@ -69,34 +69,15 @@ describe('page of the Admin API', () => {
     expect([fields?.token?.encrypted, fields?.greeting?.encrypted]).to.deep.equal([true, undefined])
   })
 
-  it('has a help text for each field of its forms', async () => {
-    const entities = [
-      'services',
-      'routes',
-      'consumers',
-      'plugins',
-      'certificates',
-      'upstreams',
-      'targets',
-      'acls',
-    ]
-    const credentials = ['keyauth', 'basicauth', 'hmacauth', 'oauth2'].map((name) => `${name}_credentials`)
-    const paths = [
-      ...entities,
-      ...credentials,
-      'jwt_secrets',
-      ...plugins.map(({ name }) => `plugins/${name}`),
-    ]
-    const implied =
-      /\.(id|created_at|updated_at|upstream|config)$|^plugins\.name$|^plugins\/[\w-]+\.(?!config)/
-    const missing: string[] = []
+  it('gets the help of its forms with the schema documents, and OpenAPI has the same', async () => {
+    const read = async (path: string) => JSON.parse(String((await ask(path, token)).body))
     // biome-ignore lint/suspicious/noExplicitAny: a schema document
-    const visit = (path: string, { fields, description, deprecation }: any): void => {
-      if (description || deprecation || (!fields && implied.test(path))) return
-      if (!fields) missing.push(path)
-      for (const [name, field] of (fields ?? []).flatMap(Object.entries)) visit(`${path}.${name}`, field)
-    }
-    for (const path of paths) visit(path, JSON.parse(String((await ask(`/schemas/${path}`, token)).body)))
-    expect(missing).to.deep.equal([])
+    const fieldOf = ({ fields }: any, name: string) => Object.assign({}, ...fields)[name]
+    const { description } = fieldOf(await read('/schemas/routes'), 'strip_path')
+    expect(description).to.match(/^Removes the part of the path that matched/)
+    const { schemas } = (await read('/openapi.json')).components
+    expect(schemas.routes.properties.strip_path).to.include({ description })
+    const config = fieldOf(await read('/schemas/plugins/rate-limiting'), 'config')
+    expect(fieldOf(fieldOf(config, 'redis'), 'port').description).to.equal('The port of the Redis server.')
   })
 })

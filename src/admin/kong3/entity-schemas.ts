@@ -38,6 +38,7 @@ function fieldSchemas(fields: Fields): Readonly<Record<string, Schema>> {
 
 function fieldSchema({
   type,
+  description,
   required,
   one_of,
   between,
@@ -50,6 +51,7 @@ function fieldSchema({
     ...(fields && recordSchema(fields)),
     ...(reference !== undefined && objectOf({ id: text })),
     type: required ? types[type] : [types[type], 'null'],
+    ...(description !== undefined && { description }),
     ...(one_of && { enum: required ? one_of : [...one_of, null] }),
     ...(between && { minimum: between[0], maximum: between[1] }),
     ...(elements && { items: fieldSchema(elements) }),

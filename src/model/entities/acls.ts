@@ -1,4 +1,4 @@
-import { credential, required, text } from '../fields.ts'
+import { credential, described, required, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
 /** Groups that consumers are in. */
@@ -7,5 +7,11 @@ export const acls: Entity = {
   keyWithin: 'group',
   uniqueTogether: [['consumer', 'group']],
   lookups: ['consumer'],
-  fields: { ...credential, group: text(required) },
+  fields: {
+    ...credential,
+    group: described(
+      text(required),
+      'The name of the group, as `allow` and `deny` of the acl plugin have it.',
+    ),
+  },
 }

@@ -7,7 +7,7 @@ import {
   isOldPassword,
   isPassword,
 } from '../../tables/password-hash.ts'
-import { credential, required, text } from '../fields.ts'
+import { credential, described, required, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
 /** User names and passwords by which the basic-auth plugin knows consumers. */
@@ -31,7 +31,10 @@ export const basicauthCredentials: Entity = {
   },
   fields: {
     ...credential,
-    username: text({ ...required, unique: true }),
-    password: text({ ...required, encrypted: true }),
+    username: described(text({ ...required, unique: true }), 'The name that the client logs in with.'),
+    password: described(
+      text({ ...required, encrypted: true }),
+      'The password that the client logs in with. Troop stores only its hash.',
+    ),
   },
 }

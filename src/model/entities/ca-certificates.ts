@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { whyTlsRefuses } from '../../base/certificate.ts'
 import { Fault } from '../fault.ts'
-import { identity, required, text } from '../fields.ts'
+import { described, identity, required, text } from '../fields.ts'
 import { certificate } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
@@ -11,8 +11,14 @@ export const caCertificates: Entity = {
   whole: true,
   fields: {
     ...identity,
-    cert: text({ ...required, format: certificate, warn: warnOfRefusal }),
-    cert_digest: text({ unique: true }),
+    cert: described(
+      text({ ...required, format: certificate, warn: warnOfRefusal }),
+      'The certificate of the authority in PEM. It must be a single certificate that has not expired.',
+    ),
+    cert_digest: described(
+      text({ unique: true }),
+      'The SHA-256 of the certificate in hex. Troop computes it.',
+    ),
   },
   entity_checks: [
     {

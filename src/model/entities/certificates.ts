@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { whyTlsRefuses } from '../../base/certificate.ts'
 import type { Json, Row } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
-import { identity, list, required, sni, text } from '../fields.ts'
+import { described, identity, list, required, sni, text } from '../fields.ts'
 import { certificate, isVaultReference, privateKey } from '../formats.ts'
 import type { Entity, EntityCheck } from '../schema.ts'
 
@@ -16,11 +16,23 @@ export const certificates: Entity = {
   whole: true,
   fields: {
     ...identity,
-    cert: { ...cert, ...required },
-    key: { ...key, ...required },
-    cert_alt: { ...cert, ...optional },
-    key_alt: { ...key, ...optional },
-    snis: list(sni, { ...optional, transient: true, check: findRepeated }),
+    cert: described(
+      { ...cert, ...required },
+      'The certificate in PEM, followed by its intermediate certificates, or a reference such as `{vault://env/name}`.',
+    ),
+    key: described(
+      { ...key, ...required },
+      'The private key of `cert` in PEM, or a reference such as `{vault://env/name}`.',
+    ),
+    cert_alt: described(
+      { ...cert, ...optional },
+      'A second certificate with another type of key, such as ECDSA beside RSA.',
+    ),
+    key_alt: described({ ...key, ...optional }, 'The private key of `cert_alt`.'),
+    snis: described(
+      list(sni, { ...optional, transient: true, check: findRepeated }),
+      'The server names for which clients get this certificate. `*` stands for names at one end.',
+    ),
   },
   entity_checks: [
     { mutually_required: ['cert_alt', 'key_alt'] },

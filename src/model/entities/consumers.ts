@@ -1,4 +1,4 @@
-import { identity, text } from '../fields.ts'
+import { described, identity, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
 /** Who sends requests: people and programs that credentials belong to. */
@@ -8,8 +8,14 @@ export const consumers: Entity = {
   lookups: ['id', 'username'],
   fields: {
     ...identity,
-    username: text({ unique: true }),
-    custom_id: text({ unique: true }),
+    username: described(
+      text({ unique: true }),
+      'The name of the consumer, which services get as `X-Consumer-Username`. A consumer needs this or `custom_id`.',
+    ),
+    custom_id: described(
+      text({ unique: true }),
+      'The id of the consumer in your own systems, which services get as `X-Consumer-Custom-ID`.',
+    ),
   },
   entity_checks: [{ at_least_one_of: ['custom_id', 'username'] }],
 }

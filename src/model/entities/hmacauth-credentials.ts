@@ -1,4 +1,4 @@
-import { credential, required, sharedSecret, text } from '../fields.ts'
+import { credential, described, required, sharedSecret, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
 /** Secrets by which the hmac-auth plugin checks the signatures of consumers. */
@@ -10,7 +10,13 @@ export const hmacauthCredentials: Entity = {
   lookups: ['username', 'id'],
   fields: {
     ...credential,
-    username: text({ ...required, unique: true }),
-    secret: sharedSecret,
+    username: described(
+      text({ ...required, unique: true }),
+      'The name by which signatures refer to this credential.',
+    ),
+    secret: described(
+      sharedSecret,
+      'The secret that the client signs with, or a reference such as `{vault://env/name}`. It is random if not set.',
+    ),
   },
 }

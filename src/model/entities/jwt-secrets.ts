@@ -1,4 +1,4 @@
-import { credential, sharedSecret, text, when } from '../fields.ts'
+import { credential, described, sharedSecret, text, when } from '../fields.ts'
 import { publicKey } from '../formats.ts'
 import { LuaPattern } from '../lua-pattern.ts'
 import type { Entity } from '../schema.ts'
@@ -31,10 +31,19 @@ export const jwtSecrets: Entity = {
   lookups: ['key', 'id'],
   fields: {
     ...credential,
-    key: text({ auto: true, required: false, unique: true }),
-    secret: sharedSecret,
-    rsa_public_key: text(),
-    algorithm: text({ default: 'HS256', one_of: algorithms }),
+    key: described(
+      text({ auto: true, required: false, unique: true }),
+      'The value by which tokens refer to this credential, usually in the claim `iss`. It is random if not set.',
+    ),
+    secret: described(
+      sharedSecret,
+      'The secret for the HS algorithms, or a reference such as `{vault://env/name}`. It is random if not set.',
+    ),
+    rsa_public_key: described(text(), 'The public key in PEM, for all algorithms but the HS ones.'),
+    algorithm: described(
+      text({ default: 'HS256', one_of: algorithms }),
+      'The algorithm that tokens must be signed with.',
+    ),
   },
   entity_checks: [
     when(

@@ -1,4 +1,4 @@
-import { identity, text } from '../fields.ts'
+import { described, identity, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
 /** Groups of keys. */
@@ -6,5 +6,11 @@ export const keySets: Entity = {
   name: 'key_sets',
   key: 'name',
   paths: { all: 'key-sets', owned: 'key-sets' },
-  fields: { ...identity, name: text({ unique: true, required: false }) },
+  fields: {
+    ...identity,
+    name: described(
+      text({ unique: true, required: false }),
+      'A name that addresses the set in place of its id.',
+    ),
+  },
 }

@@ -1,4 +1,4 @@
-import { credential, text } from '../fields.ts'
+import { credential, described, text } from '../fields.ts'
 import { literalSecret } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
@@ -10,5 +10,11 @@ export const keyauthCredentials: Entity = {
   expires: true,
   secrets: ['key'],
   lookups: ['key', 'id'],
-  fields: { ...credential, key: text({ auto: true, required: false, unique: true, format: literalSecret }) },
+  fields: {
+    ...credential,
+    key: described(
+      text({ auto: true, required: false, unique: true, format: literalSecret }),
+      'The API key, which clients send as `apikey` unless the plugin has other `key_names`. It is random if not set.',
+    ),
+  },
 }

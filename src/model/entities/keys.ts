@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto'
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
-import { identity, record, required, text, to } from '../fields.ts'
+import { described, identity, record, required, text, to } from '../fields.ts'
 import { isVaultReference } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
@@ -15,14 +15,26 @@ export const keys: Entity = {
   secrets: ['pem'],
   fields: {
     ...identity,
-    set: to('key_sets', { ...optional, on_delete: 'cascade' }),
-    name: text({ ...optional, unique: true }),
-    kid: text({ ...required, unique: false }),
-    jwk: text({ referenceable: true, encrypted: true, format: faultOfJwk }),
+    set: described(
+      to('key_sets', { ...optional, on_delete: 'cascade' }),
+      'The key set that the key belongs to.',
+    ),
+    name: described(text({ ...optional, unique: true }), 'A name that addresses the key in place of its id.'),
+    kid: described(
+      text({ ...required, unique: false }),
+      'The identifier of the key within its set. With `jwk`, it must equal the `kid` there.',
+    ),
+    jwk: described(
+      text({ referenceable: true, encrypted: true, format: faultOfJwk }),
+      'The key as the text of a JSON Web Key. A key needs either this or `pem`.',
+    ),
     pem: record(
       {
-        private_key: text({ ...optional, referenceable: true, encrypted: true }),
-        public_key: text({ ...optional, referenceable: true }),
+        private_key: described(
+          text({ ...optional, referenceable: true, encrypted: true }),
+          'The private key in PEM.',
+        ),
+        public_key: described(text({ ...optional, referenceable: true }), 'The public key in PEM.'),
       },
       {
         ...optional,

@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../base/json.ts'
 import { hashSecret, isSecret, isSecretHash } from '../../tables/secret-hash.ts'
 import { Fault, RecordFaults } from '../fault.ts'
-import { credential, flag, list, required, text } from '../fields.ts'
+import { credential, described, flag, list, required, text } from '../fields.ts'
 import { redirectUri } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
@@ -22,12 +22,27 @@ export const oauth2Credentials: Entity = {
   },
   fields: {
     ...credential,
-    name: text(required),
-    client_id: text({ auto: true, required: false, unique: true }),
-    client_secret: text({ auto: true, required: false, encrypted: true }),
-    hash_secret: flag(false),
-    client_type: text({ ...required, default: 'confidential', one_of: ['confidential', 'public'] }),
-    redirect_uris: list(text({ format: redirectUri }), { required: false }),
+    name: described(text(required), 'The name of the application, for people.'),
+    client_id: described(
+      text({ auto: true, required: false, unique: true }),
+      'The public identifier of the application. It is random if not set.',
+    ),
+    client_secret: described(
+      text({ auto: true, required: false, encrypted: true }),
+      'The password of the application. It is random if not set.',
+    ),
+    hash_secret: described(
+      flag(false),
+      'Stores only a hash of `client_secret`, which a confidential application then has to be given.',
+    ),
+    client_type: described(
+      text({ ...required, default: 'confidential', one_of: ['confidential', 'public'] }),
+      'A `public` application, such as one in a browser, cannot keep a secret and sends none.',
+    ),
+    redirect_uris: described(
+      list(text({ format: redirectUri }), { required: false }),
+      'The URIs to which users may be sent after they have agreed. The first is the default.',
+    ),
   },
   checkOthers: async (given) => checkSecret(given),
 }

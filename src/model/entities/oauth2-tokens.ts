@@ -1,4 +1,4 @@
-import { grant, required, text } from '../fields.ts'
+import { described, grant, required, text } from '../fields.ts'
 import { literalSecret } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
@@ -12,10 +12,22 @@ export const oauth2Tokens: Entity = {
   lookups: ['access_token'],
   fields: {
     ...grant,
-    token_type: text({ ...required, default: 'bearer', one_of: ['bearer'] }),
-    // Of the access token, from its creation on. The row expires later, with the refresh token.
-    expires_in: { type: 'integer', ...required },
-    access_token: text({ auto: true, required: false, unique: true, format: literalSecret }),
-    refresh_token: text({ required: false, unique: true, format: literalSecret }),
+    token_type: described(
+      text({ ...required, default: 'bearer', one_of: ['bearer'] }),
+      'How clients present the token.',
+    ),
+    // The row expires later, with the refresh token.
+    expires_in: described(
+      { type: 'integer', ...required },
+      'Seconds from its creation for which the access token is valid. With 0 it never expires.',
+    ),
+    access_token: described(
+      text({ auto: true, required: false, unique: true, format: literalSecret }),
+      'The token that clients send with their requests. It is random if not set.',
+    ),
+    refresh_token: described(
+      text({ required: false, unique: true, format: literalSecret }),
+      'The token that the application can exchange for a new access token.',
+    ),
   },
 }

@@ -1,6 +1,6 @@
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { Fault, RecordFaults } from '../fault.ts'
-import { flag, httpProtocols, identity, protocols, required, set, text, to } from '../fields.ts'
+import { described, flag, httpProtocols, identity, protocols, required, set, text, to } from '../fields.ts'
 import { name } from '../formats.ts'
 import type { References } from '../references.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
@@ -19,14 +19,26 @@ const subject = { default: null, on_delete: 'cascade' } as const
 
 const fields: Fields = {
   ...identity,
-  name: text(required),
-  instance_name: text({ unique: true, format: name }),
-  route: to('routes', subject),
-  service: to('services', subject),
-  consumer: to('consumers', subject),
-  config: { type: 'record', abstract: true },
-  protocols: set(text({ one_of: protocols }), { ...required, default: httpProtocols }),
-  enabled: flag(true),
+  name: described(text(required), 'The plugin that is configured, such as `key-auth`.'),
+  instance_name: described(
+    text({ unique: true, format: name }),
+    'A name that addresses this configuration in place of its id.',
+  ),
+  route: described(to('routes', subject), 'Limits the configuration to the requests of this route.'),
+  service: described(to('services', subject), 'Limits the configuration to the requests of this service.'),
+  consumer: described(
+    to('consumers', subject),
+    'Limits the configuration to the requests of this consumer. Without a route, a service or a consumer, it is for all requests.',
+  ),
+  config: described(
+    { type: 'record', abstract: true },
+    'The settings of the plugin. Each plugin has its own fields.',
+  ),
+  protocols: described(
+    set(text({ one_of: protocols }), { ...required, default: httpProtocols }),
+    'Limits the configuration to requests with these protocols.',
+  ),
+  enabled: described(flag(true), 'Whether the configuration applies to requests.'),
 }
 
 /** Configured plugins. Each is for all requests, or for those of a route, a service, a consumer or several of these. */

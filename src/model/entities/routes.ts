@@ -1,6 +1,7 @@
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
 import {
+  described,
   flag,
   headers,
   identity,
@@ -24,7 +25,10 @@ const withServerName = ['grpcs', 'https', 'tls', 'tls_passthrough']
 
 const addresses = set({
   type: 'record',
-  fields: { ip: text({ format: ipRange }), port: integer(0, 65_535) },
+  fields: {
+    ip: described(text({ format: ipRange }), 'An IP address or a range in CIDR notation.'),
+    port: described(integer(0, 65_535), 'A port number.'),
+  },
   entity_checks: [{ at_least_one_of: ['ip', 'port'] }],
 })
 
@@ -53,44 +57,89 @@ const paths = list(
 
 const fields: Fields = {
   ...identity,
-  name: text({ unique: true, format: name }),
-  protocols: set(text({ one_of: protocols }), {
-    ...required,
-    len_min: 1,
-    default: ['http', 'https'],
-    mutually_exclusive_subsets: [
-      ['http', 'https'],
-      ['tcp', 'tls', 'udp'],
-      ['tls_passthrough'],
-      ['grpc', 'grpcs'],
-    ],
-    warn: warnOfStreams,
-  }),
-  methods: set(text({ match: new LuaPattern('^%u+$') })),
-  hosts: wildcardHosts,
-  paths,
-  headers: headers(
-    text({
-      match_none: [{ pattern: new LuaPattern('^[Hh][Oo][Ss][Tt]$'), fault: new Fault('host-header') }],
-      format: headerName,
-    }),
+  name: described(
+    text({ unique: true, format: name }),
+    'A name that addresses the route in place of its id. It may have letters, digits and `.-_~`.',
   ),
-  snis: set(sni),
-  sources: addresses,
-  destinations: addresses,
-  https_redirect_status_code: {
-    type: 'integer',
-    ...required,
-    default: 426,
-    one_of: [426, 301, 302, 307, 308],
-  },
-  regex_priority: { type: 'integer', default: 0 },
-  strip_path: flag(true),
-  path_handling: text({ default: 'v0', one_of: ['v0', 'v1'] }),
-  preserve_host: flag(false),
-  request_buffering: flag(true),
-  response_buffering: flag(true),
-  service: to('services'),
+  protocols: described(
+    set(text({ one_of: protocols }), {
+      ...required,
+      len_min: 1,
+      default: ['http', 'https'],
+      mutually_exclusive_subsets: [
+        ['http', 'https'],
+        ['tcp', 'tls', 'udp'],
+        ['tls_passthrough'],
+        ['grpc', 'grpcs'],
+      ],
+      warn: warnOfStreams,
+    }),
+    'The protocols that clients may speak. Routes for `tcp`, `tls`, `tls_passthrough` and `udp` are stored, but not served.',
+  ),
+  methods: described(
+    set(text({ match: new LuaPattern('^%u+$') })),
+    'The methods that match. Any method matches if none is set.',
+  ),
+  hosts: described(
+    wildcardHosts,
+    'The hosts that match, where `*` stands for one or more names at one end. Any host matches if none is set.',
+  ),
+  paths: described(
+    paths,
+    'Beginnings of the paths that match, or regular expressions after `~`. Any path matches if none is set.',
+  ),
+  headers: described(
+    headers(
+      text({
+        match_none: [{ pattern: new LuaPattern('^[Hh][Oo][Ss][Tt]$'), fault: new Fault('host-header') }],
+        format: headerName,
+      }),
+    ),
+    'Headers that a request must have, each with one of its values.',
+  ),
+  snis: described(set(sni), 'The server names that match, as TLS clients ask for them.'),
+  sources: described(
+    addresses,
+    'The addresses of clients that match. This is only for `tcp`, `tls` and `udp`, which are not served.',
+  ),
+  destinations: described(
+    addresses,
+    'The addresses of the gateway that match. This is only for `tcp`, `tls` and `udp`, which are not served.',
+  ),
+  https_redirect_status_code: described(
+    {
+      type: 'integer',
+      ...required,
+      default: 426,
+      one_of: [426, 301, 302, 307, 308],
+    },
+    'The status that a request over plain HTTP gets if the route takes HTTPS alone.',
+  ),
+  regex_priority: described(
+    { type: 'integer', default: 0 },
+    'If the regular expressions of two routes match, the route with the higher number wins.',
+  ),
+  strip_path: described(
+    flag(true),
+    'Removes the part of the path that matched: with the path `/orders`, the service gets `/orders/7` as `/7`.',
+  ),
+  path_handling: described(
+    text({ default: 'v0', one_of: ['v0', 'v1'] }),
+    'Has no effect: a slash always joins the path of the service and that of the request.',
+  ),
+  preserve_host: described(
+    flag(false),
+    "Sends the client's `Host` to the service, in place of the service's own.",
+  ),
+  request_buffering: described(
+    flag(true),
+    'Reads a body that comes without a length ahead, up to `proxy.held_body_max`, so that the service gets its length.',
+  ),
+  response_buffering: described(flag(true), 'Has no effect: responses are passed on as they arrive.'),
+  service: described(
+    to('services'),
+    'The service that gets the requests. Without one, a plugin has to respond.',
+  ),
 }
 
 const entityChecks: readonly EntityCheck[] = [

@@ -1,5 +1,6 @@
 import type { JsonObject } from '../../base/json.ts'
 import {
+  described,
   flag,
   identity,
   integer,
@@ -23,20 +24,44 @@ export const services: Entity = {
   key: 'name',
   fields: {
     ...identity,
-    name: text({ unique: true, format: name }),
-    protocol: text({ ...required, default: 'http', one_of: protocols }),
-    host: text({ ...required, format: host }),
-    port: integer(0, 65_535, { ...required, default: 80 }),
-    path: upstreamPath(),
-    retries: integer(0, 32_767, { default: 5 }),
-    connect_timeout: milliseconds,
-    write_timeout: milliseconds,
-    read_timeout: milliseconds,
-    enabled: flag(true),
-    client_certificate: to('certificates'),
-    ca_certificates: list(text({ uuid: true })),
-    tls_verify: { type: 'boolean' },
-    tls_verify_depth: integer(0, 64, { default: null }),
+    name: described(
+      text({ unique: true, format: name }),
+      'A name that addresses the service in place of its id. It may have letters, digits and `.-_~`.',
+    ),
+    protocol: described(
+      text({ ...required, default: 'http', one_of: protocols }),
+      'The protocol in which Troop speaks to the service.',
+    ),
+    host: described(
+      text({ ...required, format: host }),
+      'The name or address of the server, or the name of an upstream with several servers.',
+    ),
+    port: described(
+      integer(0, 65_535, { ...required, default: 80 }),
+      'The port of the server. The targets of an upstream have their own ports.',
+    ),
+    path: described(upstreamPath(), 'A path that is put before the path of each request.'),
+    retries: described(
+      integer(0, 32_767, { default: 5 }),
+      'How many further attempts follow a failure, if the request may be repeated.',
+    ),
+    connect_timeout: described(milliseconds, 'Milliseconds to wait for a connection to the service.'),
+    write_timeout: described(milliseconds, 'Milliseconds for which sending a request may stall.'),
+    read_timeout: described(milliseconds, 'Milliseconds for which the response may stall.'),
+    enabled: described(flag(true), 'Whether the routes of the service take requests.'),
+    client_certificate: described(to('certificates'), 'The certificate that Troop presents to the service.'),
+    ca_certificates: described(
+      list(text({ uuid: true })),
+      "The ids of the authorities that may have issued the service's certificate. If not set, those of the node count.",
+    ),
+    tls_verify: described(
+      { type: 'boolean' },
+      "Whether Troop verifies the service's certificate. If not set, the setting `proxy.upstream_verify` decides.",
+    ),
+    tls_verify_depth: described(
+      integer(0, 64, { default: null }),
+      "How many certificates may stand between the service's certificate and the authority.",
+    ),
   },
   entity_checks: [
     when('protocol', { one_of: ['tcp', 'tls', 'udp', 'grpc', 'grpcs'] }, 'path', { eq: null }),

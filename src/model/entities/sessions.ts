@@ -1,4 +1,4 @@
-import { issued, required, text } from '../fields.ts'
+import { described, issued, required, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
 /** Sessions that the session plugin stores, by the id in the caller's cookie. */
@@ -11,8 +11,11 @@ export const sessions: Entity = {
   lookups: ['session_id'],
   fields: {
     ...issued,
-    session_id: text({ ...required, unique: true }),
-    expires: { type: 'integer' },
-    data: text(),
+    session_id: described(
+      text({ ...required, unique: true }),
+      'The id that the cookies of the session carry.',
+    ),
+    expires: described({ type: 'integer' }, 'When the session ends, in seconds since 1970.'),
+    data: described(text(), 'What the session plugin knows of the caller.'),
   },
 }

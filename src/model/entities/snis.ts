@@ -1,4 +1,4 @@
-import { identity, required, text, to } from '../fields.ts'
+import { described, identity, required, text, to } from '../fields.ts'
 import { serverName } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
@@ -9,7 +9,10 @@ export const snis: Entity = {
   key: 'name',
   fields: {
     ...identity,
-    name: text({ ...required, unique: true, unique_across_ws: true, format: serverName }),
-    certificate: to('certificates', required),
+    name: described(
+      text({ ...required, unique: true, unique_across_ws: true, format: serverName }),
+      'The server name that TLS clients ask for. `*` stands for names at one end.',
+    ),
+    certificate: described(to('certificates', required), 'The certificate that clients get for this name.'),
   },
 }

@@ -1,5 +1,5 @@
 import { Fault } from '../fault.ts'
-import { identity, integer, required, text, to } from '../fields.ts'
+import { described, identity, integer, required, text, to } from '../fields.ts'
 import { target } from '../formats.ts'
 import { parseHost } from '../host.ts'
 import type { Entity } from '../schema.ts'
@@ -18,11 +18,20 @@ export const targets: Entity = {
   uniqueTogether: [['upstream', 'target']],
   fields: {
     ...identity,
-    created_at: time,
-    updated_at: time,
-    upstream: to('upstreams', { ...required, on_delete: 'cascade' }),
-    target: text({ ...required, format: target }),
-    weight: integer(0, 65_535, { default: 100, nullFault: new Fault('required') }),
+    created_at: described(time, 'When the target was created, in seconds since 1970, with a fraction.'),
+    updated_at: described(time, 'When the target was last written, in seconds since 1970, with a fraction.'),
+    upstream: described(
+      to('upstreams', { ...required, on_delete: 'cascade' }),
+      'The upstream that the target belongs to.',
+    ),
+    target: described(
+      text({ ...required, format: target }),
+      'The server, as `host:port`. Without a port, 8000 is added.',
+    ),
+    weight: described(
+      integer(0, 65_535, { default: 100, nullFault: new Fault('required') }),
+      "The target's share of the requests, relative to the weights of the others. With 0 it gets none.",
+    ),
   },
   normalize: (row) => ({ ...row, target: formatTarget(row.target as string) }),
 }

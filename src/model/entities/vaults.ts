@@ -1,26 +1,44 @@
 import type { Json } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
-import { identity, record, required, text } from '../fields.ts'
+import { described, identity, record, required, text } from '../fields.ts'
 import { LuaPattern } from '../lua-pattern.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
 
 const fields: Fields = {
   ...identity,
-  prefix: text({
-    ...required,
-    unique: true,
-    unique_across_ws: true,
-    match: new LuaPattern('^[a-z][a-z%d-]-[a-z%d]+$'),
-    not_one_of: ['env'],
-  }),
-  name: text(required),
-  description: text(),
-  config: { type: 'record', abstract: true },
+  prefix: described(
+    text({
+      ...required,
+      unique: true,
+      unique_across_ws: true,
+      match: new LuaPattern('^[a-z][a-z%d-]-[a-z%d]+$'),
+      not_one_of: ['env'],
+    }),
+    'The name by which references address the vault: `{vault://<prefix>/<name>}`.',
+  ),
+  name: described(text(required), 'The kind of vault. Troop has `env`, which reads environment variables.'),
+  description: described(text(), 'A note for people.'),
+  config: described(
+    { type: 'record', abstract: true },
+    'The settings of the kind of vault. `env` has `prefix`, which is put before the name of each variable.',
+  ),
 }
 
 /** What each kind of vault has as its `config`, by its name. */
 export const vaultTypes: ReadonlyMap<Json, Shape> = new Map([
-  ['env', { fields: { config: record({ prefix: text({ match: new LuaPattern('^[%a_-][%a%d_-]*$') }) }) } }],
+  [
+    'env',
+    {
+      fields: {
+        config: record({
+          prefix: described(
+            text({ match: new LuaPattern('^[%a_-][%a%d_-]*$') }),
+            'Text that is put before the name of each environment variable.',
+          ),
+        }),
+      },
+    },
+  ],
 ])
 
 /** Where values come from that are not stored: `{vault://<prefix>/<name>}`. */

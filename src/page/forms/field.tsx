@@ -233,8 +233,7 @@ function Help({ field, hasHint }: { readonly field: FormField; readonly hasHint:
   const notation = notationOf(field)
   const usual = notation === 'json' ? '' : formatValue(field, field.default ?? null).replaceAll('\n', ', ')
   const sentences = [
-    field.description &&
-      `${capitalized(field.description).replace(/^Ms /, 'Milliseconds ').replace(/\.$/, '')}.`,
+    field.description && `${capitalized(field.description).replace(/\.$/, '')}.`,
     hasHint && field.elements?.type !== 'integer' && hints[notation],
     usual && usual.length < 40 && `Default: ${{ true: 'yes', false: 'no' }[usual] ?? usual}.`,
   ]

@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { flag, text } from '../../model/fields.ts'
+import { described, flag, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, type PluginHost, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import type { Table } from '../../tables/define.ts'
@@ -13,10 +13,21 @@ import { PerRequest } from '../per-request.ts'
 import { identifyConsumer, setIdentityHeader } from './identity.ts'
 
 export const authenticationFields = {
-  anonymous: text(),
-  hide_credentials: flag(false),
-  realm: text({ required: false }),
+  anonymous: described(
+    text(),
+    'The id or username of a consumer. Requests without valid credentials pass as this consumer, and are not refused.',
+  ),
+  hide_credentials: described(
+    flag(false),
+    'Removes the credentials from the request, so that neither the service nor logs get them.',
+  ),
+  realm: described(text({ required: false }), 'The realm in the header `WWW-Authenticate` of refusals.'),
 }
+
+export const runOnPreflight = described(
+  flag(true),
+  'Demands credentials for `OPTIONS` requests, too. Otherwise these pass unchecked.',
+)
 
 interface AuthenticationConfig {
   /** Id or username of the consumer for requests without a right credential, which are refused otherwise. */

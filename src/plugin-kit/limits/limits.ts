@@ -3,6 +3,7 @@ import { type Period, periods } from '../../base/calendar.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
+import { described, flag, text } from '../../model/fields.ts'
 import type { Limits } from '../../plugin-api/plugin.ts'
 import type { TableFields } from '../../tables/define.ts'
 
@@ -10,17 +11,34 @@ export const limitFields: TableFields = Object.fromEntries(
   periods.map((period) => [period, { type: 'number', help: 'amount allowed in a window of this length' }]),
 )
 
-const limit = { type: 'number', gt: 0 } as const
+function limitPer(period: Period) {
+  return described(
+    { type: 'number', gt: 0 },
+    `The limit for each ${period} of the calendar (UTC). At least one period needs a limit.`,
+  )
+}
 
 /** The same fields for routes. */
 export const periodFields = {
-  second: limit,
-  minute: limit,
-  hour: limit,
-  day: limit,
-  month: limit,
-  year: limit,
+  second: limitPer('second'),
+  minute: limitPer('minute'),
+  hour: limitPer('hour'),
+  day: limitPer('day'),
+  month: limitPer('month'),
+  year: limitPer('year'),
 } as const
+
+export const policyField = described(
+  text({ default: 'local', one_of: ['local', 'cluster', 'redis'] }),
+  'Where the counts are: in the memory of each node (`local`), in Postgres (`cluster`), or in Redis.',
+)
+
+export const faultTolerant = described(
+  flag(true),
+  'Lets requests that cannot be counted pass, without headers about limits. Otherwise they get 500.',
+)
+
+export const hideClientHeaders = described(flag(false), 'Sends clients no headers about their limits.')
 
 /** Reads the limits of a configuration, or of a part of one. */
 export const limitsOf = memoize((config: JsonObject): Limits => {

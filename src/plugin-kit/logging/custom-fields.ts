@@ -3,16 +3,19 @@
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
-import { text } from '../../model/fields.ts'
+import { described, text } from '../../model/fields.ts'
 import type { LogRecord } from '../../plugin-api/plugin.ts'
 import { recordMember } from './record-member.ts'
 
 export const customFields = {
-  custom_fields_by_lua: {
-    type: 'map',
-    keys: text({ len_min: 1 }),
-    values: text({ len_min: 1, format: checkLua }),
-  },
+  custom_fields_by_lua: described(
+    {
+      type: 'map',
+      keys: text({ len_min: 1 }),
+      values: text({ len_min: 1, format: checkLua }),
+    },
+    'Changes members of the record, by name. Each value is `return` with a constant, with `nil` to remove the member, or with a getter such as `kong.request.get_header("name")`.',
+  ),
 } as const
 
 interface WithCustomFields {

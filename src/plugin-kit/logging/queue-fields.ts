@@ -1,5 +1,5 @@
 // The field `queue` of plugins that send records, and the names that its members had before Kong 3.3.
-import { integer, number, record } from '../../model/fields.ts'
+import { described, integer, number, record } from '../../model/fields.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { positive } from './receiver-fields.ts'
 import type { QueuePolicy } from './record-queue.ts'
@@ -16,14 +16,38 @@ const usual = {
 
 export const queueFields = {
   queue: record({
-    max_batch_size: integer(1, 1_000_000, { default: usual.max_batch_size }),
-    max_coalescing_delay: number(0, 3600, { default: usual.max_coalescing_delay }),
-    max_entries: integer(1, 1_000_000, { default: usual.max_entries }),
-    max_bytes: { type: 'integer', check: positive },
-    max_retry_time: { type: 'number', default: usual.max_retry_time },
-    initial_retry_delay: number(0.001, 1_000_000, { default: usual.initial_retry_delay }),
-    max_retry_delay: number(0.001, 1_000_000, { default: usual.max_retry_delay }),
-    concurrency_limit: { type: 'integer', default: usual.concurrency_limit, one_of: [-1, 1] },
+    max_batch_size: described(
+      integer(1, 1_000_000, { default: usual.max_batch_size }),
+      'How many records are sent at once.',
+    ),
+    max_coalescing_delay: described(
+      number(0, 3600, { default: usual.max_coalescing_delay }),
+      'Seconds to wait for a batch to fill before it is sent.',
+    ),
+    max_entries: described(
+      integer(1, 1_000_000, { default: usual.max_entries }),
+      'How many records may wait. Beyond that, the oldest are dropped.',
+    ),
+    max_bytes: described(
+      { type: 'integer', check: positive },
+      'How many bytes of records may wait. If not set, the limit is 16 MB.',
+    ),
+    max_retry_time: described(
+      { type: 'number', default: usual.max_retry_time },
+      'Seconds after which records that could not be sent are dropped.',
+    ),
+    initial_retry_delay: described(
+      number(0.001, 1_000_000, { default: usual.initial_retry_delay }),
+      'Seconds before the first retry. Each further retry waits twice as long.',
+    ),
+    max_retry_delay: described(
+      number(0.001, 1_000_000, { default: usual.max_retry_delay }),
+      'The longest wait between two retries, in seconds.',
+    ),
+    concurrency_limit: described(
+      { type: 'integer', default: usual.concurrency_limit, one_of: [-1, 1] },
+      'With 1, batches are sent one after another. With -1, each record is sent at once, by itself.',
+    ),
   }),
   queue_size: { type: 'integer', deprecation: { old_default: 1, removal_in_version: '4.0' } },
   flush_timeout: { type: 'number', deprecation: { old_default: 2, removal_in_version: '4.0' } },

@@ -1,7 +1,7 @@
 // Fields of plugins for routes that send records to a server.
 import { parseHost } from '../../base/address.ts'
 import { Fault } from '../../model/fault.ts'
-import { integer, text } from '../../model/fields.ts'
+import { described, integer, text } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
 import { connectionFields, timeoutField } from './record-queues.ts'
 
@@ -19,11 +19,17 @@ export function port<const Given extends object>(attributes: Given) {
   return integer(0, 65_535, { check: positive, ...attributes })
 }
 
-export const timeout = { type: 'number', default: timeoutField.default, check: positive } as const
+export const timeout = described(
+  { type: 'number', default: timeoutField.default, check: positive },
+  'Milliseconds to wait for the server.',
+)
 
 export const connectionTimeFields = {
   timeout,
-  keepalive: { type: 'number', default: connectionFields.keepalive.default },
+  keepalive: described(
+    { type: 'number', default: connectionFields.keepalive.default },
+    'Milliseconds for which an idle connection to the server stays open.',
+  ),
 } as const
 
 export function positive(value: number): Fault | undefined {

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import type { Clock } from '../../base/clock.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
-import { text } from '../../model/fields.ts'
+import { described, text } from '../../model/fields.ts'
 import type { TableField, TableFields } from '../../tables/define.ts'
 
 /** The index is the number of the severity. */
@@ -24,10 +24,10 @@ export const severityFields = {
 export function severityTexts<const Given extends object>(attributes: Given) {
   const severity = text({ default: 'info', one_of: severities.toReversed(), ...attributes })
   return {
-    log_level: severity,
-    successful_severity: severity,
-    client_errors_severity: severity,
-    server_errors_severity: severity,
+    log_level: described(severity, 'The least urgent severity that is sent.'),
+    successful_severity: described(severity, 'The severity of requests with a status below 400.'),
+    client_errors_severity: described(severity, 'The severity of requests with a status from 400 to 499.'),
+    server_errors_severity: described(severity, 'The severity of requests with a status of 500 or more.'),
   }
 }
 

@@ -1,6 +1,6 @@
 // Allows or refuses callers by their groups.
 import type { Lookup } from '../../catalog/catalog.ts'
-import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
+import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
@@ -17,10 +17,22 @@ export const acl = definePlugin({
       ...forHttp,
       ...notForConsumers,
       config: record({
-        allow: list(text()),
-        deny: list(text()),
-        hide_groups_header: flag(false),
-        always_use_authenticated_groups: flag(false),
+        allow: described(
+          list(text()),
+          'The groups that may pass. All other callers are refused. Set either this or `deny`.',
+        ),
+        deny: described(
+          list(text()),
+          'The groups that are refused. All other callers pass. Set either this or `allow`.',
+        ),
+        hide_groups_header: described(
+          flag(false),
+          "Keeps the header with the caller's groups from the service.",
+        ),
+        always_use_authenticated_groups: described(
+          flag(false),
+          'Uses the groups that an authentication plugin reports, even for a consumer. No shipped plugin reports any.',
+        ),
       }),
     },
     entity_checks: [{ only_one_of: lists }, { at_least_one_of: lists }],

@@ -1,6 +1,6 @@
 // Authenticates a consumer by user name and password.
 
-import { notForConsumers, record, required, text } from '../../model/fields.ts'
+import { described, notForConsumers, record, required, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
@@ -19,7 +19,13 @@ export const basicAuth = definePlugin({
     fields: {
       ...forHttp,
       ...notForConsumers,
-      config: record({ ...authenticationFields, realm: text({ ...required, default: 'service' }) }),
+      config: record({
+        ...authenticationFields,
+        realm: described(
+          text({ ...required, default: 'service' }),
+          'The realm in the header `WWW-Authenticate` of refusals. Browsers may show it when they ask for the password.',
+        ),
+      }),
     },
   },
   open(host) {

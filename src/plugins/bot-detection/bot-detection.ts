@@ -1,7 +1,7 @@
 // Refuses known bots, client libraries and configured clients by their `User-Agent`.
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { list, notForConsumers, record, text } from '../../model/fields.ts'
+import { described, list, notForConsumers, record, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { compilePattern } from '../../plugin-kit/pattern.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
@@ -16,7 +16,20 @@ export const botDetection = definePlugin({
   priority: 2500,
   foresees: true,
   schema: {
-    fields: { ...forHttp, ...notForConsumers, config: record({ allow: patterns, deny: patterns }) },
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        allow: described(
+          patterns,
+          'Regular expressions for the `User-Agent` of clients that pass, even if they are known bots or match `deny`.',
+        ),
+        deny: described(
+          patterns,
+          'Regular expressions for the `User-Agent` of clients that are refused, besides the known bots.',
+        ),
+      }),
+    },
   },
   checkStored: (config) => faultOfPreparation(() => mayPass(config)),
   phases: {

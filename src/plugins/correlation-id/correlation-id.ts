@@ -1,7 +1,7 @@
 // Adds a unique ID to each request for tracing it across services.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import { flag, record, required, text } from '../../model/fields.ts'
+import { described, flag, record, required, text } from '../../model/fields.ts'
 import {
   definePlugin,
   type PluginHost,
@@ -23,13 +23,19 @@ export const correlationId = definePlugin({
     fields: {
       ...forHttp,
       config: record({
-        header_name: text({ default: usualName, format: fieldName }),
-        generator: text({
-          ...required,
-          default: 'uuid#counter',
-          one_of: ['uuid', 'uuid#counter', 'tracker'],
-        }),
-        echo_downstream: flag(false),
+        header_name: described(
+          text({ default: usualName, format: fieldName }),
+          'The header that holds the ID.',
+        ),
+        generator: described(
+          text({
+            ...required,
+            default: 'uuid#counter',
+            one_of: ['uuid', 'uuid#counter', 'tracker'],
+          }),
+          'How IDs are made. `uuid` is a UUID per request. `uuid#counter` is a UUID per worker thread and a request number. `tracker` has address, port, process, connection, request and time.',
+        ),
+        echo_downstream: described(flag(false), 'Sends the ID to the client as well.'),
       }),
     },
   },

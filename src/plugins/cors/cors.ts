@@ -1,6 +1,6 @@
 // Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
 import { memoize } from '../../base/memoize.ts'
-import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
+import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
 import { definePlugin, type PluginHeaders, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { isFieldName } from '../../plugin-kit/header-field.ts'
@@ -20,14 +20,32 @@ export const cors = definePlugin({
       ...forHttp,
       ...notForConsumers,
       config: record({
-        origins: list(text({ format: faultOfOrigin, warn: warnOfOrigin })),
-        headers: list(text({ format: fieldNames })),
-        exposed_headers: list(text({ format: fieldNames })),
-        methods: list(text({ one_of: methods }), { default: methods }),
-        max_age: { type: 'number' },
-        credentials: flag(false),
-        private_network: flag(false),
-        preflight_continue: flag(false),
+        origins: described(
+          list(text({ format: faultOfOrigin, warn: warnOfOrigin })),
+          'The origins that may call: `*`, origins such as `https://app.example.com` and `https://*.example.com`, or regular expressions. An expression with `:` is for the whole origin, one without for the host. If not set, any origin may call.',
+        ),
+        headers: described(
+          list(text({ format: fieldNames })),
+          'The request headers that pages may set. If not set, they may set any.',
+        ),
+        exposed_headers: described(
+          list(text({ format: fieldNames })),
+          'The response headers that pages may read besides the safelisted ones.',
+        ),
+        methods: described(
+          list(text({ one_of: methods }), { default: methods }),
+          'The methods that pages may use.',
+        ),
+        max_age: described(
+          { type: 'number' },
+          'Seconds for which a browser may cache the response to a preflight request.',
+        ),
+        credentials: described(flag(false), 'Lets pages send cookies and other credentials.'),
+        private_network: described(flag(false), 'Lets public pages call a service in a private network.'),
+        preflight_continue: described(
+          flag(false),
+          'Passes preflight requests on to the service, which then has to answer them.',
+        ),
       }),
     },
   },

@@ -1,6 +1,6 @@
 // Sends metrics of each request to a Datadog agent: the statsd protocol with tags.
 import type { Random } from '../../base/random.ts'
-import { list, number, record, required, text } from '../../model/fields.ts'
+import { described, list, number, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
@@ -34,36 +34,57 @@ const usualMetrics = [
 const metric = {
   type: 'record',
   fields: {
-    name: text({
-      ...required,
-      one_of: [
-        'kong_latency',
-        'latency',
-        'request_count',
-        'request_size',
-        'response_size',
-        'upstream_latency',
-      ],
-    }),
-    stat_type: text({
-      ...required,
-      one_of: ['counter', 'gauge', 'histogram', 'meter', 'set', 'timer', 'distribution'],
-    }),
-    sample_rate: number(0, 1),
-    tags: list(text({ match: new LuaPattern('^.*[^:]$') })),
-    consumer_identifier: text({ one_of: consumerIdentifiers }),
+    name: described(
+      text({
+        ...required,
+        one_of: [
+          'kong_latency',
+          'latency',
+          'request_count',
+          'request_size',
+          'response_size',
+          'upstream_latency',
+        ],
+      }),
+      'What is measured.',
+    ),
+    stat_type: described(
+      text({
+        ...required,
+        one_of: ['counter', 'gauge', 'histogram', 'meter', 'set', 'timer', 'distribution'],
+      }),
+      'The type of the metric in Datadog.',
+    ),
+    sample_rate: described(
+      number(0, 1),
+      'The share of requests that are reported. Counters and gauges need it.',
+    ),
+    tags: described(
+      list(text({ match: new LuaPattern('^.*[^:]$') })),
+      'Further tags of the metric, such as `app:kong`.',
+    ),
+    consumer_identifier: described(
+      text({ one_of: consumerIdentifiers }),
+      'The field that names consumers in their tag. If not set, it is `custom_id`.',
+    ),
   },
   entity_checks: [needsRate],
 } as const
 
 const fields = {
-  host: host({ default: 'localhost', referenceable: true }),
-  port: port({ default: 8125 }),
-  prefix: text({ default: 'kong' }),
-  metrics: list(metric, { ...required, default: usualMetrics }),
-  service_name_tag: text({ default: 'name' }),
-  status_tag: text({ default: 'status' }),
-  consumer_tag: text({ default: 'consumer' }),
+  host: described(
+    host({ default: 'localhost', referenceable: true }),
+    'The name or address of the Datadog agent.',
+  ),
+  port: described(port({ default: 8125 }), 'The UDP port of the Datadog agent.'),
+  prefix: described(text({ default: 'kong' }), 'The first part of the name of each metric.'),
+  metrics: described(
+    list(metric, { ...required, default: usualMetrics }),
+    'The metrics that are sent, each with a `name` and a `stat_type`. Counters and gauges need a `sample_rate`.',
+  ),
+  service_name_tag: described(text({ default: 'name' }), 'The name of the tag that holds the service.'),
+  status_tag: described(text({ default: 'status' }), 'The name of the tag that holds the status.'),
+  consumer_tag: described(text({ default: 'consumer' }), 'The name of the tag that holds the consumer.'),
   ...queueFields,
 } as const
 

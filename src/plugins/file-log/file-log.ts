@@ -2,7 +2,7 @@
 import { isAbsolute } from 'node:path'
 import type { Json } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { flag, record, required, text } from '../../model/fields.ts'
+import { described, flag, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
@@ -17,13 +17,19 @@ export const fileLog = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        path: text({
-          ...required,
-          match: new LuaPattern('^[^*&%%\\`]+$'),
-          fault: new Fault('plugin', 'not a valid filename'),
-          check: refuseRelative,
-        }),
-        reopen: flag(false),
+        path: described(
+          text({
+            ...required,
+            match: new LuaPattern('^[^*&%%\\`]+$'),
+            fault: new Fault('plugin', 'not a valid filename'),
+            check: refuseRelative,
+          }),
+          'The absolute path of the file, or `/dev/stdout`. The directory must exist on each node.',
+        ),
+        reopen: described(
+          flag(false),
+          'Begins a new file at once after the old one was renamed, not within a second.',
+        ),
         ...customFields,
       }),
     },

@@ -2,7 +2,7 @@
 import { isAbsolute } from 'node:path'
 import { memoize } from '../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
-import { record, text } from '../../model/fields.ts'
+import { described, record, text } from '../../model/fields.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { isOriginDecided } from '../../plugin-kit/origin-decision.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
@@ -20,9 +20,18 @@ export const grpcWeb = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        proto: text({ required: false }),
-        pass_stripped_path: { type: 'boolean', required: false },
-        allow_origin_header: text({ required: false, default: '*' }),
+        proto: described(
+          text({ required: false }),
+          'The absolute path of the `.proto` file that defines the service. Calls with JSON need it.',
+        ),
+        pass_stripped_path: described(
+          { type: 'boolean', required: false },
+          'Sends the path without the part that the route strips. Otherwise the service gets the whole path of the client.',
+        ),
+        allow_origin_header: described(
+          text({ required: false, default: '*' }),
+          'The value of `Access-Control-Allow-Origin` in responses, unless the cors plugin runs too.',
+        ),
       }),
     },
   },

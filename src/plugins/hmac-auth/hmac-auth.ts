@@ -1,7 +1,7 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
 import { hash } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
-import { flag, list, notForConsumers, record, text } from '../../model/fields.ts'
+import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
@@ -22,10 +22,22 @@ export const hmacAuth = definePlugin({
       ...notForConsumers,
       config: record({
         ...authenticationFields,
-        clock_skew: { type: 'number', default: usualSkewSeconds, gt: 0 },
-        enforce_headers: list(text(), { default: [] }),
-        algorithms: list(text({ one_of: algorithmNames }), { default: algorithmNames }),
-        validate_request_body: flag(false),
+        clock_skew: described(
+          { type: 'number', default: usualSkewSeconds, gt: 0 },
+          "Seconds by which `X-Date` or `Date` may differ from the node's clock.",
+        ),
+        enforce_headers: described(
+          list(text(), { default: [] }),
+          'The names that each signature must cover, such as `date` and `request-line`.',
+        ),
+        algorithms: described(
+          list(text({ one_of: algorithmNames }), { default: algorithmNames }),
+          'The algorithms that clients may sign with.',
+        ),
+        validate_request_body: described(
+          flag(false),
+          'Demands a header `Digest` with the SHA-256 of the body. The body is then buffered.',
+        ),
       }),
     },
   },

@@ -1,7 +1,7 @@
 // Sends the records of requests to an HTTP server, one at a time or in lists.
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { record, required, text } from '../../model/fields.ts'
+import { described, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
@@ -24,22 +24,34 @@ export const httpLog = definePlugin({
       ...forAllProtocols,
       config: record(
         {
-          http_endpoint: text({ ...required, encrypted: true, referenceable: true, format: httpUrl }),
-          method: text({ default: 'POST', one_of: ['POST', 'PUT', 'PATCH'] }),
-          content_type: text({ default: types[0], one_of: types }),
+          http_endpoint: described(
+            text({ ...required, encrypted: true, referenceable: true, format: httpUrl }),
+            'The URL that gets the records. It may have a user name and a password.',
+          ),
+          method: described(
+            text({ default: 'POST', one_of: ['POST', 'PUT', 'PATCH'] }),
+            'The method of the requests that carry the records.',
+          ),
+          content_type: described(
+            text({ default: types[0], one_of: types }),
+            'The `Content-Type` of the requests that carry the records.',
+          ),
           ...connectionTimeFields,
-          headers: {
-            type: 'map',
-            keys: text({
-              match_none: [
-                refusal('^[Hh][Oo][Ss][Tt]$', 'Host'),
-                refusal('^[Cc][Oo][Nn][Tt][Ee][Nn][Tt]%-[Ll][Ee][nn][Gg][Tt][Hh]$', 'Content-Length'),
-                refusal('^[Cc][Oo][Nn][Tt][Ee][Nn][Tt]%-[Tt][Yy][Pp][Ee]$', 'Content-Type'),
-              ],
-              format: fieldName,
-            }),
-            values: text({ referenceable: true, format: fieldValue }),
-          },
+          headers: described(
+            {
+              type: 'map',
+              keys: text({
+                match_none: [
+                  refusal('^[Hh][Oo][Ss][Tt]$', 'Host'),
+                  refusal('^[Cc][Oo][Nn][Tt][Ee][Nn][Tt]%-[Ll][Ee][nn][Gg][Tt][Hh]$', 'Content-Length'),
+                  refusal('^[Cc][Oo][Nn][Tt][Ee][Nn][Tt]%-[Tt][Yy][Pp][Ee]$', 'Content-Type'),
+                ],
+                format: fieldName,
+              }),
+              values: text({ referenceable: true, format: fieldValue }),
+            },
+            'Further headers of the requests that carry the records.',
+          ),
           ...queueFields,
           ...customFields,
         },

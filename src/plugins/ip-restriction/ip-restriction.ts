@@ -4,7 +4,7 @@ import { AddressList } from '../../base/address-list.ts'
 import type { Json } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
-import { list, record, text } from '../../model/fields.ts'
+import { described, list, record, text } from '../../model/fields.ts'
 import { ipRange } from '../../model/formats.ts'
 import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
@@ -20,10 +20,19 @@ export const ipRestriction = definePlugin({
     fields: {
       protocols: { ...forAllProtocols.protocols, default: ['http', 'https', 'tcp', 'tls', 'grpc', 'grpcs'] },
       config: record({
-        allow: ranges,
-        deny: ranges,
-        status: { type: 'number', required: false, check: errorStatus },
-        message: text({ required: false }),
+        allow: described(
+          ranges,
+          'The addresses and CIDR ranges that may pass. If this is set, all others are refused.',
+        ),
+        deny: described(ranges, 'The addresses and CIDR ranges that are refused, even if `allow` has them.'),
+        status: described(
+          { type: 'number', required: false, check: errorStatus },
+          'The status of refusals, from 400 to 599. If not set, it is 403.',
+        ),
+        message: described(
+          text({ required: false }),
+          "The text of refusals. If not set, it names the client's address.",
+        ),
       }),
     },
     entity_checks: [{ at_least_one_of: ['config.allow', 'config.deny'] }],

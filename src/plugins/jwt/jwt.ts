@@ -2,10 +2,15 @@
 import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
-import { flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
+import { described, flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { type AccessTools, andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
-import { Authenticator, authenticationFields, Denial } from '../../plugin-kit/auth/authenticator.ts'
+import {
+  Authenticator,
+  authenticationFields,
+  Denial,
+  runOnPreflight,
+} from '../../plugin-kit/auth/authenticator.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { algorithmNames, unusable } from './algorithms.ts'
@@ -30,14 +35,32 @@ export const jwt = definePlugin({
       config: record({
         anonymous,
         realm,
-        uri_param_names: set(text(), { default: ['jwt'] }),
-        cookie_names: set(text(), { default: [] }),
-        header_names: set(text(), { default: ['authorization'] }),
-        key_claim_name: text({ default: 'iss' }),
-        secret_is_base64: flag(false),
-        claims_to_verify: set(text({ one_of: ['exp', 'nbf'] })),
-        run_on_preflight: flag(true),
-        maximum_expiration: number(0, yearSeconds, { default: 0 }),
+        uri_param_names: described(
+          set(text(), { default: ['jwt'] }),
+          'The query parameters that can hold the token.',
+        ),
+        cookie_names: described(set(text(), { default: [] }), 'The cookies that can hold the token.'),
+        header_names: described(
+          set(text(), { default: ['authorization'] }),
+          'The headers that can hold the token, after `Bearer`.',
+        ),
+        key_claim_name: described(
+          text({ default: 'iss' }),
+          "The claim that holds the `key` of the credential. Troop also looks for it in the token's header.",
+        ),
+        secret_is_base64: described(
+          flag(false),
+          'Decodes the secrets of credentials from base64 before they are used.',
+        ),
+        claims_to_verify: described(
+          set(text({ one_of: ['exp', 'nbf'] })),
+          'The times that a token must have, and that are checked: its end `exp` and its beginning `nbf`.',
+        ),
+        run_on_preflight: runOnPreflight,
+        maximum_expiration: described(
+          number(0, yearSeconds, { default: 0 }),
+          'Refuses tokens that are valid for more than this many seconds from now. It needs `exp` in `claims_to_verify`. 0 sets no limit.',
+        ),
       }),
     },
     entity_checks: [

@@ -2,10 +2,15 @@
 
 import { memoize } from '../../base/memoize.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
-import { flag, header, list, notForConsumers, record, required } from '../../model/fields.ts'
+import { described, flag, header, list, notForConsumers, record, required } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
-import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
+import {
+  Authenticator,
+  authenticationFields,
+  runOnPreflight,
+  unauthorized,
+} from '../../plugin-kit/auth/authenticator.ts'
 import { bodyReader, type NamedValues } from '../../plugin-kit/editing/named-values.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
@@ -22,11 +27,17 @@ export const keyAuth = definePlugin({
       ...notForConsumers,
       config: record({
         ...authenticationFields,
-        key_names: list(header, { ...required, default: ['apikey'] }),
-        key_in_header: flag(true),
-        key_in_query: flag(true),
-        key_in_body: flag(false),
-        run_on_preflight: flag(true),
+        key_names: described(
+          list(header, { ...required, default: ['apikey'] }),
+          'The names of the headers, query parameters and body fields that can hold the key. The first key that is found decides.',
+        ),
+        key_in_header: described(flag(true), 'Looks for the key in the headers.'),
+        key_in_query: described(flag(true), 'Looks for the key in the query string.'),
+        key_in_body: described(
+          flag(false),
+          'Looks for the key in a form or JSON body, which is then buffered.',
+        ),
+        run_on_preflight: runOnPreflight,
       }),
     },
   },

@@ -2,7 +2,16 @@
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
-import { flag, integer, notForConsumers, record, required, text, when } from '../../model/fields.ts'
+import {
+  described,
+  flag,
+  integer,
+  notForConsumers,
+  record,
+  required,
+  text,
+  when,
+} from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
 import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
@@ -26,16 +35,34 @@ export const ldapAuth = definePlugin({
       config: record(
         {
           ...authenticationFields,
-          ldap_host: host(required),
-          ldap_port: integer(0, 65_535, { ...required, default: 389 }),
-          ldaps: flag(false),
-          start_tls: flag(false),
-          verify_ldap_host: flag(false),
-          base_dn: text({ ...required, format: like(isName, 'a name like ou=people,dc=example,dc=com') }),
-          attribute: text({ ...required, format: like(isAttributeType, 'one word like uid') }),
-          cache_ttl: { type: 'number', ...required, default: 60 },
+          ldap_host: described(host(required), 'The name or address of the LDAP server.'),
+          ldap_port: described(
+            integer(0, 65_535, { ...required, default: 389 }),
+            'The port of the LDAP server. Servers for `ldaps` usually have 636.',
+          ),
+          ldaps: described(flag(false), 'Connects with TLS from the first byte.'),
+          start_tls: described(
+            flag(false),
+            'Connects to the ordinary port, and then switches to TLS. It excludes `ldaps`.',
+          ),
+          verify_ldap_host: described(flag(false), 'Verifies the certificate of the LDAP server.'),
+          base_dn: described(
+            text({ ...required, format: like(isName, 'a name like ou=people,dc=example,dc=com') }),
+            'The entry below which the users are, such as `ou=people,dc=example,dc=com`.',
+          ),
+          attribute: described(
+            text({ ...required, format: like(isAttributeType, 'one word like uid') }),
+            "The attribute that holds a user's name, such as `uid`.",
+          ),
+          cache_ttl: described(
+            { type: 'number', ...required, default: 60 },
+            'Seconds for which a right password is not checked again.',
+          ),
           ...connectionTimeFields,
-          header_type: text({ default: usualType, format: like(isFieldName, 'one word like basic') }),
+          header_type: described(
+            text({ default: usualType, format: like(isFieldName, 'one word like basic') }),
+            'The first word in `Authorization`. Browsers and curl send `basic`.',
+          ),
         },
         {
           entity_checks: [

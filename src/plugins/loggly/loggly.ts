@@ -1,7 +1,7 @@
 // Sends the record of each request to Loggly, as a syslog message with the customer token.
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { record, required, set, text } from '../../model/fields.ts'
+import { described, record, required, set, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
@@ -19,10 +19,13 @@ export const loggly = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        host: host({ default: server.host }),
-        port: port({ default: server.port }),
-        key: text({ ...required, encrypted: true, referenceable: true, format: checkKey }),
-        tags: set(text(), { default: ['kong'] }),
+        host: described(host({ default: server.host }), "The name or address of Loggly's server."),
+        port: described(port({ default: server.port }), "The UDP port of Loggly's server."),
+        key: described(
+          text({ ...required, encrypted: true, referenceable: true, format: checkKey }),
+          'Your customer token at Loggly.',
+        ),
+        tags: described(set(text(), { default: ['kong'] }), 'The tags that the records have in Loggly.'),
         ...severityTexts({}),
         timeout,
         ...customFields,

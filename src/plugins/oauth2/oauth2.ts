@@ -3,7 +3,17 @@
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
 import { Fault } from '../../model/fault.ts'
-import { flag, list, notForConsumers, number, record, required, text, when } from '../../model/fields.ts'
+import {
+  described,
+  flag,
+  list,
+  notForConsumers,
+  number,
+  record,
+  required,
+  text,
+  when,
+} from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { Authenticator, authenticationFields, Denial } from '../../plugin-kit/auth/authenticator.ts'
@@ -43,20 +53,62 @@ export const oauth2 = definePlugin({
       config: record(
         {
           ...authenticationFields,
-          scopes: list(text()),
-          mandatory_scope: flag(false),
-          provision_key: text({ ...required, auto: true, unique: true, encrypted: true }),
-          token_expiration: { type: 'number', ...required, default: 7200 },
-          enable_authorization_code: flag(false),
-          enable_implicit_grant: flag(false),
-          enable_client_credentials: flag(false),
-          enable_password_grant: flag(false),
-          accept_http_if_already_terminated: flag(false),
-          global_credentials: flag(false),
-          auth_header_name: text({ default: 'authorization', format: fieldName }),
-          refresh_token_ttl: number(0, 100_000_000, { ...required, default: 1_209_600 }),
-          reuse_refresh_token: flag(false),
-          pkce: text({ required: false, default: 'lax', one_of: ['none', 'lax', 'strict'] }),
+          scopes: described(
+            list(text()),
+            'The scopes that applications can ask for. If not set, the scopes of requests are ignored.',
+          ),
+          mandatory_scope: described(
+            flag(false),
+            'Refuses applications that ask for no scope. It needs `scopes`.',
+          ),
+          provision_key: described(
+            text({ ...required, auto: true, unique: true, encrypted: true }),
+            'The secret by which your login page proves that it may act for users. It is random if not set.',
+          ),
+          token_expiration: described(
+            { type: 'number', ...required, default: 7200 },
+            'Seconds for which an access token is valid. With 0, tokens never expire.',
+          ),
+          enable_authorization_code: described(
+            flag(false),
+            'Allows the grant in which an application exchanges a code for a token. At least one of the four grants must be allowed.',
+          ),
+          enable_implicit_grant: described(
+            flag(false),
+            'Allows the grant in which the redirect URI carries the token itself.',
+          ),
+          enable_client_credentials: described(
+            flag(false),
+            'Allows the grant in which an application gets a token for itself.',
+          ),
+          enable_password_grant: described(
+            flag(false),
+            'Allows the grant in which your backend gets a token for a user whose password it has checked.',
+          ),
+          accept_http_if_already_terminated: described(
+            flag(false),
+            'Lets the endpoints accept plain HTTP from a trusted load balancer that sends `X-Forwarded-Proto: https`.',
+          ),
+          global_credentials: described(
+            flag(false),
+            'Issues tokens that are bound to no service, and accepts the tokens of all services.',
+          ),
+          auth_header_name: described(
+            text({ default: 'authorization', format: fieldName }),
+            'The header that holds the access token.',
+          ),
+          refresh_token_ttl: described(
+            number(0, 100_000_000, { ...required, default: 1_209_600 }),
+            'Seconds for which a refresh token is valid. With 0, refresh tokens never expire.',
+          ),
+          reuse_refresh_token: described(
+            flag(false),
+            'Keeps a refresh token valid after it was used. Otherwise a new one replaces it.',
+          ),
+          pkce: described(
+            text({ required: false, default: 'lax', one_of: ['none', 'lax', 'strict'] }),
+            'Which applications need a `code_challenge`: public ones with `lax`, all with `strict`, and none with `none`.',
+          ),
         },
         {
           entity_checks: [when('mandatory_scope', { eq: true }, 'scopes', required)],

@@ -1,5 +1,5 @@
 // Counts requests by service, route and consumer, for `GET /metrics` of the Admin API.
-import { record } from '../../model/fields.ts'
+import { described, record } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
 import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
 import { recordMember } from '../../plugin-kit/logging/record-member.ts'
@@ -15,13 +15,15 @@ export const prometheus = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        per_consumer: off,
-        status_code_metrics: off,
-        latency_metrics: off,
-        bandwidth_metrics: off,
-        /** The health of targets is always shown. */
-        upstream_health_metrics: off,
-        ai_metrics: off,
+        per_consumer: described(off, "Labels the counts of requests and bytes with the consumer's username."),
+        status_code_metrics: described(off, 'Counts requests by their status.'),
+        latency_metrics: described(
+          off,
+          'Measures the time that requests spend in the gateway, in the service and in all.',
+        ),
+        bandwidth_metrics: described(off, 'Counts the bytes of requests and responses.'),
+        upstream_health_metrics: described(off, 'Has no effect: the health of targets is always shown.'),
+        ai_metrics: described(off, 'Has no effect: Troop has no AI plugins.'),
       }),
     },
   },

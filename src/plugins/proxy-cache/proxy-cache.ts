@@ -2,7 +2,7 @@
 import type { JsonObject } from '../../base/json.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { Fault } from '../../model/fault.ts'
-import { flag, integer, list, record, required, text } from '../../model/fields.ts'
+import { described, flag, integer, list, record, required, text } from '../../model/fields.ts'
 import {
   andThen,
   definePlugin,
@@ -35,22 +35,66 @@ export const proxyCache = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        strategy: text({ ...required, one_of: ['memory'] }),
-        response_code: list(integer(100, 900), { ...required, default: [200, 301, 404], len_min: 1 }),
-        request_method: list(text({ one_of: methods }), { ...required, default: ['GET', 'HEAD'] }),
-        content_type: list(text(), { ...required, default: ['text/plain', 'application/json'] }),
-        cache_ttl: { type: 'integer', default: usualTtl, gt: 0 },
-        storage_ttl: { type: 'integer' },
-        cache_control: flag(false),
-        ignore_uri_case: { type: 'boolean', required: false, default: false },
-        vary_query_params: list(text()),
-        vary_headers: list(text({ format: fieldName })),
+        strategy: described(
+          text({ ...required, one_of: ['memory'] }),
+          'Where responses are kept. Each node has them in its own memory.',
+        ),
+        response_code: described(
+          list(integer(100, 900), { ...required, default: [200, 301, 404], len_min: 1 }),
+          'The statuses of the responses that are cached.',
+        ),
+        request_method: described(
+          list(text({ one_of: methods }), { ...required, default: ['GET', 'HEAD'] }),
+          'The methods of the requests whose responses are cached.',
+        ),
+        content_type: described(
+          list(text(), { ...required, default: ['text/plain', 'application/json'] }),
+          'The values of `Content-Type` of the responses that are cached.',
+        ),
+        cache_ttl: described(
+          { type: 'integer', default: usualTtl, gt: 0 },
+          'Seconds for which a response is fresh.',
+        ),
+        storage_ttl: described(
+          { type: 'integer' },
+          'Seconds after which a response is dropped, even if it is fresh or a client accepts stale ones.',
+        ),
+        cache_control: described(
+          flag(false),
+          'Obeys the `Cache-Control` of clients, and takes the time for which a response is fresh from its `Cache-Control`, `Expires` and `Age`.',
+        ),
+        ignore_uri_case: described(
+          { type: 'boolean', required: false, default: false },
+          'Lets paths that differ only in the case of letters share a response.',
+        ),
+        vary_query_params: described(
+          list(text()),
+          'The query parameters that tell responses apart. All do if the list is empty or not set.',
+        ),
+        vary_headers: described(
+          list(text({ format: fieldName })),
+          'Further request headers that tell responses apart.',
+        ),
         response_headers: record({
-          age: { type: 'boolean', default: true },
-          'X-Cache-Status': { type: 'boolean', default: true },
-          'X-Cache-Key': { type: 'boolean', default: true },
+          age: described(
+            { type: 'boolean', default: true },
+            'Sends the header `Age` with responses from the cache.',
+          ),
+          'X-Cache-Status': described(
+            { type: 'boolean', default: true },
+            'Sends the header `X-Cache-Status`, which tells whether the cache had the response.',
+          ),
+          'X-Cache-Key': described(
+            { type: 'boolean', default: true },
+            'Sends the header `X-Cache-Key`, by which the Admin API addresses a stored response.',
+          ),
         }),
-        memory: record({ dictionary_name: text({ ...required, default: memoryName }) }),
+        memory: record({
+          dictionary_name: described(
+            text({ ...required, default: memoryName }),
+            'Has no effect, and takes no other value: a node has one cache.',
+          ),
+        }),
       }),
     },
     entity_checks: [{ custom_entity_check: { field_sources: ['config'] }, check: checkMemory }],

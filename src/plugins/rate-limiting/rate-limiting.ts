@@ -3,11 +3,18 @@ import { hash } from 'node:crypto'
 import { type Period, windowEndsAt } from '../../base/calendar.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { flag, record, required, text, when } from '../../model/fields.ts'
+import { described, record, required, text, when } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import { definePlugin, type PluginHeaders, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { addressOr } from '../../plugin-kit/limits/limit-key.ts'
-import { limitsOf, orderFault, periodFields } from '../../plugin-kit/limits/limits.ts'
+import {
+  faultTolerant,
+  hideClientHeaders,
+  limitsOf,
+  orderFault,
+  periodFields,
+  policyField,
+} from '../../plugin-kit/limits/limits.ts'
 import { type PolicyConfig, PolicyCounters } from '../../plugin-kit/limits/policy-counters.ts'
 import { formerRedisFields, redis, redisChecks } from '../../plugin-kit/limits/redis-fields.ts'
 import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
@@ -27,23 +34,34 @@ export const rateLimiting = definePlugin({
       config: record(
         {
           ...periodFields,
-          limit_by: text({
-            default: 'consumer',
-            one_of: ['consumer', 'credential', 'ip', 'service', 'header', 'path'],
-          }),
-          header_name: text({ format: fieldName }),
-          path: text({ starts_with: '/', match_none: [{ pattern: new LuaPattern('//') }] }),
-          policy: text({
-            default: 'local',
-            len_min: 0,
-            one_of: ['local', 'cluster', 'redis'],
-          }),
-          fault_tolerant: flag(true),
+          limit_by: described(
+            text({
+              default: 'consumer',
+              one_of: ['consumer', 'credential', 'ip', 'service', 'header', 'path'],
+            }),
+            "What has a count of its own. If a request lacks it, the client's address is counted.",
+          ),
+          header_name: described(
+            text({ format: fieldName }),
+            'The header whose values are counted apart if `limit_by` is `header`.',
+          ),
+          path: described(
+            text({ starts_with: '/', match_none: [{ pattern: new LuaPattern('//') }] }),
+            'The path whose requests share one count if `limit_by` is `path`.',
+          ),
+          policy: { ...policyField, len_min: 0 },
+          fault_tolerant: faultTolerant,
           redis,
-          hide_client_headers: flag(false),
-          error_code: { type: 'number', default: usualCode, gt: 0, check: checkStatus },
-          error_message: text({ default: usualMessage }),
-          sync_rate: { type: 'number', ...required, default: -1 },
+          hide_client_headers: hideClientHeaders,
+          error_code: described(
+            { type: 'number', default: usualCode, gt: 0, check: checkStatus },
+            'The status of refusals.',
+          ),
+          error_message: described(text({ default: usualMessage }), 'The text of refusals.'),
+          sync_rate: described(
+            { type: 'number', ...required, default: -1 },
+            'Seconds between writes to Redis, during which a node lets requests pass by the count that it knows. With 0 or less, each request is counted there before it passes.',
+          ),
         },
         { shorthand_fields: formerRedisFields, check: (config: JsonObject) => orderFault(config, 'The') },
       ),

@@ -2,7 +2,7 @@
 
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
-import { record, required, text } from '../../model/fields.ts'
+import { described, record, required, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { forHttp, responseStatus } from '../../plugin-kit/schema-fields.ts'
@@ -18,9 +18,18 @@ export const redirect = definePlugin({
     fields: {
       ...forHttp,
       config: record({
-        status_code: responseStatus(301),
-        location: text({ ...required, format: url, redact: maskUrl }),
-        keep_incoming_path: { type: 'boolean', default: false },
+        status_code: described(
+          responseStatus(301),
+          'The status of the response. Values below 200 are refused.',
+        ),
+        location: described(
+          text({ ...required, format: url, redact: maskUrl }),
+          'The `http` or `https` URL that clients are sent to.',
+        ),
+        keep_incoming_path: described(
+          { type: 'boolean', default: false },
+          'Takes path and query from the request, and only the origin from `location`.',
+        ),
       }),
     },
   },

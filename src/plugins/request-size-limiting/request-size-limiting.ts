@@ -1,5 +1,5 @@
 // Refuses requests with a body above a limit.
-import { flag, record, required, text } from '../../model/fields.ts'
+import { described, flag, record, required, text } from '../../model/fields.ts'
 import { definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 
@@ -15,13 +15,22 @@ export const requestSizeLimiting = definePlugin({
     fields: {
       ...forHttp,
       config: record({
-        allowed_payload_size: { type: 'integer', default: usualSize },
-        size_unit: text({
-          ...required,
-          default: 'megabytes',
-          one_of: ['megabytes', 'kilobytes', 'bytes'],
-        }),
-        require_content_length: flag(false),
+        allowed_payload_size: described(
+          { type: 'integer', default: usualSize },
+          'The size of the largest body that passes, in `size_unit`.',
+        ),
+        size_unit: described(
+          text({
+            ...required,
+            default: 'megabytes',
+            one_of: ['megabytes', 'kilobytes', 'bytes'],
+          }),
+          'The unit of `allowed_payload_size`. A kilobyte has 1,024 bytes, and a megabyte 1,048,576.',
+        ),
+        require_content_length: described(
+          flag(false),
+          'Refuses requests that have neither `Content-Length` nor `Transfer-Encoding`, even those without a body.',
+        ),
       }),
     },
   },

@@ -3,7 +3,7 @@
 import type { JsonObject } from '../../base/json.ts'
 import { statusPage } from '../../base/status-page.ts'
 import { Fault } from '../../model/fault.ts'
-import { flag, record, text } from '../../model/fields.ts'
+import { described, flag, record, text } from '../../model/fields.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
 import { fieldName, forHttp, responseStatus } from '../../plugin-kit/schema-fields.ts'
@@ -20,12 +20,24 @@ export const requestTermination = definePlugin({
       ...forHttp,
       config: record(
         {
-          status_code: responseStatus(503),
-          message: text(),
-          content_type: text(),
-          body: text(),
-          echo: flag(false),
-          trigger: text({ format: fieldName }),
+          status_code: described(
+            responseStatus(503),
+            'The status of the response. Values below 200 are refused.',
+          ),
+          message: described(
+            text(),
+            'The text that the response has as `message` in a JSON body. It excludes `body`.',
+          ),
+          content_type: described(text(), 'The `Content-Type` of `body`.'),
+          body: described(text(), 'The whole body of the response. It excludes `message` and `echo`.'),
+          echo: described(
+            flag(false),
+            'Responds with a description of the request and its route, for debugging.',
+          ),
+          trigger: described(
+            text({ format: fieldName }),
+            'The name of a header or query parameter. If it is set, requests that have neither pass on to the service.',
+          ),
         },
         { check: checkBody },
       ),

@@ -3,7 +3,7 @@ import { describeError } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
-import { record, text } from '../../model/fields.ts'
+import { described, record, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Format } from '../../model/schema.ts'
 import { andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
@@ -24,7 +24,16 @@ import { requestTables } from './request-tables.ts'
 import { encodeForUri, parseTemplate, type Template, warnOfTemplate } from './template.ts'
 
 const template = { format: faultOfTemplate, warn: warnOfTemplate }
-const values = { headers: headerPairs(template), querystring: pairs(template), body: pairs(template) }
+
+/** @param action  ends a sentence that begins with "Headers" */
+function values(action: string) {
+  const help = (subject: string) => `${subject} ${action}, each as \`name:value\`.`
+  return {
+    headers: described(headerPairs(template), help('Headers')),
+    querystring: described(pairs(template), help('Query parameters')),
+    body: described(pairs(template), help('Fields of a form or JSON body')),
+  }
+}
 
 export const requestTransformer = definePlugin({
   name: 'request-transformer',
@@ -34,12 +43,29 @@ export const requestTransformer = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        http_method: text({ match: new LuaPattern('^%u+$'), format: method }),
-        remove: record({ headers: headerNames, querystring: names, body: names }),
-        rename: record({ headers: headerRenames, querystring: pairs(), body: pairs() }),
-        replace: record({ uri: text({ format: path, warn: warnOfTemplate, redact: maskUrl }), ...values }),
-        add: record(values),
-        append: record(values),
+        http_method: described(
+          text({ match: new LuaPattern('^%u+$'), format: method }),
+          'The method that the service gets, in capitals.',
+        ),
+        remove: record({
+          headers: described(headerNames, 'The names of the headers to remove.'),
+          querystring: described(names, 'The names of the query parameters to remove.'),
+          body: described(names, 'The names of the fields to remove from a form or JSON body.'),
+        }),
+        rename: record({
+          headers: described(headerRenames, 'Headers to rename, each as `old:new`.'),
+          querystring: described(pairs(), 'Query parameters to rename, each as `old:new`.'),
+          body: described(pairs(), 'Fields of a form or JSON body to rename, each as `old:new`.'),
+        }),
+        replace: record({
+          uri: described(
+            text({ format: path, warn: warnOfTemplate, redact: maskUrl }),
+            'The path that the service gets. It can be a template, such as `/v2/$(uri_captures.id)`.',
+          ),
+          ...values('to replace if they exist'),
+        }),
+        add: record(values('to add if they are missing')),
+        append: record(values('to add beside any values that they have')),
       }),
     },
   },

@@ -1,11 +1,17 @@
 // Limits what responses use up per calendar period, e.g. messages or minutes of video, as the upstream reports it.
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { flag, record, required, text } from '../../model/fields.ts'
+import { described, flag, record, required, text } from '../../model/fields.ts'
 import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { isFieldName } from '../../plugin-kit/header-field.ts'
 import { addressOr } from '../../plugin-kit/limits/limit-key.ts'
-import { orderFault, periodFields } from '../../plugin-kit/limits/limits.ts'
+import {
+  faultTolerant,
+  hideClientHeaders,
+  orderFault,
+  periodFields,
+  policyField,
+} from '../../plugin-kit/limits/limits.ts'
 import { PolicyCounters } from '../../plugin-kit/limits/policy-counters.ts'
 import { formerRedisFields, redis, redisChecks } from '../../plugin-kit/limits/redis-fields.ts'
 import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
@@ -21,21 +27,35 @@ export const responseRatelimiting = definePlugin({
       ...forHttp,
       config: record(
         {
-          header_name: text({ default: 'x-kong-limit', format: fieldName }),
-          limit_by: text({ default: 'consumer', one_of: ['consumer', 'credential', 'ip'] }),
-          policy: text({ default: 'local', one_of: ['local', 'cluster', 'redis'] }),
-          fault_tolerant: flag(true),
+          header_name: described(
+            text({ default: 'x-kong-limit', format: fieldName }),
+            'The response header in which the service reports what was used, such as `video=3`.',
+          ),
+          limit_by: described(
+            text({ default: 'consumer', one_of: ['consumer', 'credential', 'ip'] }),
+            "What has a count of its own. If a request lacks it, the client's address is counted.",
+          ),
+          policy: policyField,
+          fault_tolerant: faultTolerant,
           redis,
-          block_on_first_violation: flag(false),
-          hide_client_headers: flag(false),
-          limits: {
-            type: 'map',
-            ...required,
-            len_min: 1,
-            keys: text(),
-            values: record(periodFields, { entity_checks: [{ at_least_one_of: Object.keys(periodFields) }] }),
-            check: checkLimits,
-          },
+          block_on_first_violation: described(
+            flag(false),
+            'Refuses requests before they reach the service as soon as one of the limits is used up.',
+          ),
+          hide_client_headers: hideClientHeaders,
+          limits: described(
+            {
+              type: 'map',
+              ...required,
+              len_min: 1,
+              keys: text(),
+              values: record(periodFields, {
+                entity_checks: [{ at_least_one_of: Object.keys(periodFields) }],
+              }),
+              check: checkLimits,
+            },
+            'The limits by the name of what is used, such as `{video: {minute: 5, day: 20}}`.',
+          ),
         },
         { shorthand_fields: formerRedisFields },
       ),

@@ -2,7 +2,7 @@
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
-import { list, record, required, text } from '../../model/fields.ts'
+import { described, list, record, required, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import {
@@ -20,14 +20,21 @@ import { transformResponses } from './response-edits.ts'
 
 const types = ['boolean', 'number', 'string'] as const
 
-const values = record(
-  {
-    headers: headerPairs(),
-    json: memberPairs,
-    json_types: list(text({ one_of: types }), { ...required, default: [] }),
-  },
-  { check: checkNumbers },
-)
+/** @param action  ends a sentence that begins with "Headers" */
+function values(action: string) {
+  const help = (subject: string) => `${subject} ${action}, each as \`name:value\`.`
+  return record(
+    {
+      headers: described(headerPairs(), help('Headers')),
+      json: described(memberPairs, help('Members of a JSON body')),
+      json_types: described(
+        list(text({ one_of: types }), { ...required, default: [] }),
+        'The type of each value in `json`, in the same order. A value without a type is a string.',
+      ),
+    },
+    { check: checkNumbers },
+  )
+}
 
 export const responseTransformer = definePlugin({
   name: 'response-transformer',
@@ -37,11 +44,17 @@ export const responseTransformer = definePlugin({
     fields: {
       ...forHttp,
       config: record({
-        remove: record({ headers: headerNames, json: names }),
-        rename: record({ headers: headerRenames, json: memberRenames }),
-        replace: values,
-        add: values,
-        append: values,
+        remove: record({
+          headers: described(headerNames, 'The names of the headers to remove.'),
+          json: described(names, 'The names of the members to remove from a JSON body.'),
+        }),
+        rename: record({
+          headers: described(headerRenames, 'Headers to rename, each as `old:new`.'),
+          json: described(memberRenames, 'Members of a JSON body to rename, each as `old:new`.'),
+        }),
+        replace: values('to replace if they exist'),
+        add: values('to add if they are missing'),
+        append: values('to add beside any values that they have'),
       }),
     },
   },

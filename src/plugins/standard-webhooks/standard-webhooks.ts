@@ -2,7 +2,7 @@
 import { createSecretKey } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
-import { notForConsumers, record, required, text } from '../../model/fields.ts'
+import { described, notForConsumers, record, required, text } from '../../model/fields.ts'
 import { withoutPartialReference } from '../../model/formats.ts'
 import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { hmacVerifier } from '../../plugin-kit/auth/mac.ts'
@@ -21,8 +21,14 @@ export const standardWebhooks = definePlugin({
       ...forHttp,
       ...notForConsumers,
       config: record({
-        secret_v1: text({ ...required, referenceable: true, encrypted: true, format: checkSecret }),
-        tolerance_second: { type: 'integer', ...required, default: 300, gt: -1 },
+        secret_v1: described(
+          text({ ...required, referenceable: true, encrypted: true, format: checkSecret }),
+          'The secret of the sender, as text, or in base64 with or without `whsec_` before it. `whsec_` alone is refused.',
+        ),
+        tolerance_second: described(
+          { type: 'integer', ...required, default: 300, gt: -1 },
+          "Seconds by which `webhook-timestamp` may differ from the node's clock.",
+        ),
       }),
     },
   },

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import type { Json } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
-import { list, number, required, text } from '../../model/fields.ts'
+import { described, list, number, required, text } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
@@ -63,33 +63,72 @@ const workspaceIdentifiers = ['workspace_id', 'workspace_name'] as const
 const metric = {
   type: 'record',
   fields: {
-    name: text({ ...required, one_of: names }),
-    stat_type: text({ ...required, one_of: ['counter', 'gauge', 'histogram', 'meter', 'set', 'timer'] }),
-    sample_rate: { type: 'number', gt: 0 },
-    consumer_identifier: text({ one_of: consumerIdentifiers }),
-    service_identifier: text({ one_of: serviceIdentifiers }),
-    workspace_identifier: text({ one_of: workspaceIdentifiers }),
+    name: described(text({ ...required, one_of: names }), 'What is measured.'),
+    stat_type: described(
+      text({ ...required, one_of: ['counter', 'gauge', 'histogram', 'meter', 'set', 'timer'] }),
+      'The type of the metric in statsd.',
+    ),
+    sample_rate: described(
+      { type: 'number', gt: 0 },
+      'The share of requests that are reported. Counters and gauges need it.',
+    ),
+    consumer_identifier: described(
+      text({ one_of: consumerIdentifiers }),
+      'Replaces `consumer_identifier_default` for this metric.',
+    ),
+    service_identifier: described(
+      text({ one_of: serviceIdentifiers }),
+      'Replaces `service_identifier_default` for this metric.',
+    ),
+    workspace_identifier: described(
+      text({ one_of: workspaceIdentifiers }),
+      'Replaces `workspace_identifier_default` for this metric.',
+    ),
   },
   entity_checks: [needsRate],
 } as const
 
 export const statsdFields = {
-  host: host({ default: 'localhost' }),
-  port: port({ default: 8125 }),
-  prefix: text({ default: 'kong' }),
-  metrics: list(metric, { default: usualMetrics }),
-  allow_status_codes: list(text({ match: new LuaPattern('^[0-9]+-[0-9]+$') })),
-  udp_packet_size: number(0, 65_507, { default: 0 }),
-  use_tcp: { type: 'boolean', default: false },
-  hostname_in_prefix: { type: 'boolean', default: false },
-  consumer_identifier_default: text({ ...required, default: 'custom_id', one_of: consumerIdentifiers }),
-  service_identifier_default: text({
-    ...required,
-    default: 'service_name_or_host',
-    one_of: serviceIdentifiers,
-  }),
-  workspace_identifier_default: text({ ...required, default: 'workspace_id', one_of: workspaceIdentifiers }),
-  tag_style: text({ required: false, one_of: ['dogstatsd', 'influxdb', 'librato', 'signalfx'] }),
+  host: described(host({ default: 'localhost' }), 'The name or address of the statsd server.'),
+  port: described(port({ default: 8125 }), 'The port of the statsd server.'),
+  prefix: described(text({ default: 'kong' }), 'The first part of the name of each metric.'),
+  metrics: described(
+    list(metric, { default: usualMetrics }),
+    'The metrics that are sent, each with a `name` and a `stat_type`. Counters and gauges need a `sample_rate`.',
+  ),
+  allow_status_codes: described(
+    list(text({ match: new LuaPattern('^[0-9]+-[0-9]+$') })),
+    'Ranges of statuses, such as `200-299`. If this is set, requests with other statuses are left out.',
+  ),
+  udp_packet_size: described(
+    number(0, 65_507, { default: 0 }),
+    'The size of the largest datagram in bytes. 0 stands for 1,432.',
+  ),
+  use_tcp: described({ type: 'boolean', default: false }, 'Sends the metrics over TCP in place of UDP.'),
+  hostname_in_prefix: described(
+    { type: 'boolean', default: false },
+    'Adds `node.<host name>` to the prefix. It has no effect with `tag_style`.',
+  ),
+  consumer_identifier_default: described(
+    text({ ...required, default: 'custom_id', one_of: consumerIdentifiers }),
+    'The field by which metrics name consumers.',
+  ),
+  service_identifier_default: described(
+    text({
+      ...required,
+      default: 'service_name_or_host',
+      one_of: serviceIdentifiers,
+    }),
+    'The field by which metrics name services.',
+  ),
+  workspace_identifier_default: described(
+    text({ ...required, default: 'workspace_id', one_of: workspaceIdentifiers }),
+    'Whether metrics name the workspace by id or by name. Troop has only one, which is called `default`.',
+  ),
+  tag_style: described(
+    text({ required: false, one_of: ['dogstatsd', 'influxdb', 'librato', 'signalfx'] }),
+    'Sends service, route, consumer and status as tags of this format, and not as parts of the names.',
+  ),
   ...queueFields,
 } as const
 

@@ -1,5 +1,5 @@
 // Sends the record of each request to the syslog of the machine.
-import { record, required, text } from '../../model/fields.ts'
+import { described, record, required, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
@@ -41,7 +41,10 @@ export const syslog = definePlugin({
       ...forAllProtocols,
       config: record({
         ...severityTexts(required),
-        facility: text({ ...required, default: 'user', one_of: Object.keys(facilities) as Facility[] }),
+        facility: described(
+          text({ ...required, default: 'user', one_of: Object.keys(facilities) as Facility[] }),
+          'The syslog facility of the messages.',
+        ),
         ...customFields,
       }),
     },

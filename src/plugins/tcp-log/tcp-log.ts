@@ -1,5 +1,5 @@
 // Sends the record of each request over TCP, one JSON object per line.
-import { flag, record, required, text } from '../../model/fields.ts'
+import { described, flag, record, required, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { connectionTimeFields, host, port } from '../../plugin-kit/logging/receiver-fields.ts'
@@ -15,11 +15,11 @@ export const tcpLog = definePlugin({
     fields: {
       ...forAllProtocols,
       config: record({
-        host: host(required),
-        port: port(required),
+        host: described(host(required), 'The name or address of the server that gets the records.'),
+        port: described(port(required), 'The TCP port of the server.'),
         ...connectionTimeFields,
-        tls: flag(false),
-        tls_sni: text(),
+        tls: described(flag(false), 'Connects to the server with TLS.'),
+        tls_sni: described(text(), 'The server name that Troop asks for over TLS, if it is not `host`.'),
         ...customFields,
       }),
     },

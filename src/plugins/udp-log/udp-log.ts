@@ -1,5 +1,5 @@
 // Sends the record of each request as a UDP datagram with one JSON object.
-import { record, required } from '../../model/fields.ts'
+import { described, record, required } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
@@ -13,7 +13,12 @@ export const udpLog = definePlugin({
   schema: {
     fields: {
       ...forAllProtocols,
-      config: record({ host: host(required), port: port(required), timeout, ...customFields }),
+      config: record({
+        host: described(host(required), 'The name or address of the server that gets the records.'),
+        port: described(port(required), 'The UDP port of the server.'),
+        timeout,
+        ...customFields,
+      }),
     },
   },
   open: (host) =>

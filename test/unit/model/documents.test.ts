@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { schemaDocument } from '../../../src/model/document.ts'
+import { vaultTypes } from '../../../src/model/entities/vaults.ts'
 import { Fault } from '../../../src/model/fault.ts'
 import { record, text, when } from '../../../src/model/fields.ts'
 import { LuaPattern } from '../../../src/model/lua-pattern.ts'
@@ -11,6 +12,7 @@ import { GatewayModel } from '../../../src/model/model.ts'
 import { pluginTypeOf } from '../../../src/plugin-api/plugin-type.ts'
 import { gatewayPlugins } from '../../../src/plugins/plugins.ts'
 import { requireContract } from '../../support/contract-folder.ts'
+import { leavesOf } from '../../support/field-table.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { readSchemaDocument } from '../../support/schema-document.ts'
 
@@ -49,7 +51,20 @@ describe('schema documents', () => {
     })
   })
 
-  it("equal Kong's, apart from the order of fields", function () {
+  it('have whole sentences of help for each field of the entities and of the shipped plugins', () => {
+    const plugins = gatewayPlugins.map(pluginTypeOf)
+    const { entities } = new GatewayModel({ plugins, clock: new ManualClock(), random: systemRandom })
+    const fields = [
+      ...[...entities.values()].flatMap(({ name, fields }) => leavesOf(fields, `${name}.`)),
+      ...[...vaultTypes].flatMap(([name, { fields }]) => leavesOf(fields, `${name}.`)),
+      ...plugins.flatMap(({ name, fields }) => leavesOf(fields.config?.fields ?? {}, `${name}.config.`)),
+    ]
+    const without = fields.filter(([, { description = '' }]) => !/^[A-Z].*\.$/.test(description))
+    expect(fields).to.not.be.empty
+    expect(without.map(([path]) => path)).to.deep.equal([])
+  })
+
+  it("equal Kong's, apart from help and the order of fields", function () {
     const folder = requireContract(this, 'v3/schemas')
     const read = (path: string) => JSON.parse(readFileSync(join(folder, path), 'utf8')) as JsonObject
     const plugins = readdirSync(join(folder, 'plugins')).map((file) => ({
@@ -58,16 +73,16 @@ describe('schema documents', () => {
     }))
     const model = new GatewayModel({ plugins, clock: new ManualClock(), random: systemRandom })
     for (const name of model.entities.keys())
-      expect(sortFields(model.entityDocument(name) ?? null), name).to.deep.equal(
-        sortFields(withOwnReferences(name, read(`${name}.json`))),
+      expect(comparable(model.entityDocument(name) ?? null), name).to.deep.equal(
+        comparable(withOwnReferences(name, read(`${name}.json`))),
       )
     for (const { name } of plugins)
-      expect(sortFields(model.pluginDocument(name) ?? null), name).to.deep.equal(
-        sortFields(read(`plugins/${name}.json`)),
+      expect(comparable(model.pluginDocument(name) ?? null), name).to.deep.equal(
+        comparable(read(`plugins/${name}.json`)),
       )
     for (const plugin of gatewayPlugins.filter(({ schema }) => schema))
-      expect(sortFields(schemaDocument(pluginTypeOf(plugin))), plugin.name).to.deep.equal(
-        sortFields(read(`plugins/${plugin.name}.json`)),
+      expect(comparable(schemaDocument(pluginTypeOf(plugin))), plugin.name).to.deep.equal(
+        comparable(read(`plugins/${plugin.name}.json`)),
       )
   })
 
@@ -75,19 +90,22 @@ describe('schema documents', () => {
     it(`of ${plugin.name} equals Kong's`, function () {
       const folder = requireContract(this, 'v3/schemas/plugins')
       const document = JSON.parse(readFileSync(join(folder, `${plugin.name}.json`), 'utf8')) as JsonObject
-      expect(sortFields(schemaDocument(pluginTypeOf(plugin)))).to.deep.equal(sortFields(document))
+      expect(comparable(schemaDocument(pluginTypeOf(plugin)))).to.deep.equal(comparable(document))
     })
 })
 
-function sortFields(value: Json, name = ''): Json {
+/** Troop has its own order of fields, and its own help. */
+function comparable(value: Json, name = ''): Json {
   if (Array.isArray(value)) {
-    const members = value.map((member) => sortFields(member))
+    const members = value.map((member) => comparable(member))
     const nameOf = (field: Json) => Object.keys(field as JsonObject)[0] as string
     return /fields$/.test(name) ? members.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1)) : members
   }
   if (typeof value !== 'object' || value === null) return value
   return Object.fromEntries(
-    Object.entries(value).map(([member, inner]) => [member, sortFields(inner, member)]),
+    Object.entries(value)
+      .filter(([member, inner]) => member !== 'description' || typeof inner !== 'string')
+      .map(([member, inner]) => [member, comparable(inner, member)]),
   )
 }
 

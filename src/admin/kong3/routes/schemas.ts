@@ -4,9 +4,6 @@ import type { JsonObject } from '../../../base/json.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import { send } from '../../server/reply.ts'
 import { jsonResponse, pathParameter, type Route } from '../../server/route.ts'
-import { commonHelp, entityHelp } from '../help/entity-help.ts'
-import { findHelp, withHelp } from '../help/help.ts'
-import { pluginHelp, sharedHelp } from '../help/plugin-help.ts'
 import { readInput } from '../input.ts'
 import { refuse, requireValid } from '../refusal.ts'
 
@@ -32,26 +29,11 @@ export function schemaRoutes(model: GatewayModel): readonly Route[] {
         send(ctx, 200, { message: 'schema validation successful' })
       },
     },
-    documentRoute('/schemas/plugins/:name', 'plugin', (name) => describePlugin(model, name)),
+    documentRoute('/schemas/plugins/:name', 'plugin', (name) => model.pluginDocument(name)),
     documentRoute('/schemas/vaults/:name', 'vault', (name) => model.vaultDocument(name)),
-    documentRoute('/schemas/:name', 'entity', (name) => describeEntity(model, name)),
+    documentRoute('/schemas/:name', 'entity', (name) => model.entityDocument(name)),
     documentRoute('/plugins/schema/:name', 'plugin', (name) => configOf(model.pluginDocument(name))),
   ]
-}
-
-function describeEntity(model: GatewayModel, name: string): JsonObject | undefined {
-  const document = model.entityDocument(name)
-  return document && withHelp(document, (path) => findHelp(path, [entityHelp[name] ?? {}, commonHelp]))
-}
-
-/** Custom plugins have their own texts. */
-function describePlugin(model: GatewayModel, name: string): JsonObject | undefined {
-  const document = model.pluginDocument(name)
-  const own = pluginHelp[name]
-  if (!document || !own) return document
-  return withHelp(document, (path) =>
-    path.startsWith('config.') ? findHelp(path.slice('config.'.length), [own, sharedHelp]) : undefined,
-  )
 }
 
 function documentRoute(path: string, kind: string, find: (name: string) => JsonObject | undefined): Route {
