@@ -15,7 +15,7 @@ const rounds = 25
 
 /** Claims the path that it is sent, says whether it won, and gives it up when told `release`. */
 const claimant = `
-  import { PidLockFile } from './src/base/pid-lock-file.ts'
+  import { PidLockFile } from './src/base/os/pid-lock-file.ts'
   import { systemRandom } from './src/base/random.ts'
   let claim
   process.on('message', async (message) => {
