@@ -177,9 +177,7 @@ describe('APIs that become services and routes', () => {
     expect(await askAll(true), 'beside the routes').to.deep.equal(before)
     for (const name of new Set(requests.map(([name]) => name)))
       expect((await node.ask('DELETE', `/apis/${name}`)).status).to.equal(204)
-    expect(applied.stderr).to.contain('without the directory, requests get 500, not 503')
-    const after = before.map((answer) => (answer[0] === 'ldap-auth' ? answer.with(1, 500) : answer))
-    expect(await askAll(false), 'without the APIs').to.deep.equal(after)
+    expect(await askAll(false), 'without the APIs').to.deep.equal(before)
   })
 
   it('lose no request when they are deleted', async () => {

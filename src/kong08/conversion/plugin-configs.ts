@@ -85,12 +85,7 @@ const conversions: Readonly<Record<string, PluginConversion>> = {
   'basic-auth': authentication,
   'hmac-auth': authentication,
   jwt: authentication,
-  'ldap-auth': {
-    notes: () => [
-      refusal,
-      { message: 'without the directory, requests get 500, not 503', hint: 'Change alerts and retries.' },
-    ],
-  },
+  'ldap-auth': authentication,
   oauth2: {
     notes: () => [
       refusal,
