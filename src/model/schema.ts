@@ -155,6 +155,8 @@ export interface Shape {
 export interface Entity extends Shape {
   /** As documents, references and error texts call it. */
   readonly name: string
+  /** What the entity is for, in a sentence or two. OpenAPI and docs/entities.md show it. */
+  readonly description?: string
   /** The unique field that addresses a row besides its id. */
   readonly key?: string
   /** In place of `key` where the path names the row that they belong to. */

@@ -8,6 +8,7 @@ import { hostileAnswers } from '../integration/hostile/hostile-answers.ts'
 import type { HostileClass, HostileRequest } from '../integration/hostile/hostile-request.ts'
 import { hostileRequests } from '../integration/hostile/hostile-requests.ts'
 import { contractLines, deviations } from './contract-lines.ts'
+import { entitiesPage } from './entity-tables.ts'
 import { fillBlock } from './generated-block.ts'
 import { pluginPages, pluginsPage, priorityTable } from './plugin-tables.ts'
 import { readSources, root, type Source } from './sources.ts'
@@ -19,6 +20,7 @@ export interface GeneratedPage {
 
 export const generatedPages: readonly GeneratedPage[] = [
   { path: 'docs/configuration.md', make: configurationPage },
+  { path: 'docs/entities.md', make: entitiesPage },
   { path: 'docs/kong-0.8.md', make: kong08Page },
   { path: 'docs/metrics.md', make: metricsPage },
   ...pluginPages,

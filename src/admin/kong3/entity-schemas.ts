@@ -16,10 +16,10 @@ const types: Readonly<Record<FieldType, string>> = {
 }
 
 export function entitySchemas(entities: Iterable<Entity>): Readonly<Record<string, Schema>> {
-  const schemas = [...entities].map(({ name, fields }) => {
+  const schemas = [...entities].map(({ name, description, fields }) => {
     const list = { data: { type: 'array', items: schemaRef(name) }, next: { type: ['string', 'null'] } }
     return {
-      [name]: recordSchema(fields),
+      [name]: { ...recordSchema(fields), description },
       [`${name}-list`]: objectOf(list, { offset: text }),
       [`${name}-body`]: objectOf({}, fieldSchemas(fields)),
     }

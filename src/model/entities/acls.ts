@@ -1,9 +1,10 @@
 import { credential, described, required, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-/** Groups that consumers are in. */
 export const acls: Entity = {
   name: 'acls',
+  description:
+    'An entry puts a consumer into a group. The acl plugin allows or refuses callers by their groups.',
   keyWithin: 'group',
   uniqueTogether: [['consumer', 'group']],
   lookups: ['consumer'],

@@ -10,9 +10,9 @@ import {
 import { credential, described, required, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-/** User names and passwords by which the basic-auth plugin knows consumers. */
 export const basicauthCredentials: Entity = {
   name: 'basicauth_credentials',
+  description: 'A user name and a password, by which the basic-auth plugin knows a consumer.',
   key: 'username',
   paths: { all: 'basic-auths', owned: 'basic-auth' },
   lookups: ['username', 'id'],

@@ -5,9 +5,10 @@ import { described, identity, required, text } from '../fields.ts'
 import { certificate } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
-/** Authorities that services can trust. */
 export const caCertificates: Entity = {
   name: 'ca_certificates',
+  description:
+    'The certificate of an authority. A service names the authorities that may have issued its own certificate.',
   whole: true,
   fields: {
     ...identity,

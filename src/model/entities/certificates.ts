@@ -10,9 +10,10 @@ const cert = text({ referenceable: true, format: certificate, warn: warnOfRefusa
 const key = text({ referenceable: true, encrypted: true, format: privateKey })
 const optional = { required: false } as const
 
-/** Certificates with their keys, and a second pair of another key type for clients that lack the first. */
 export const certificates: Entity = {
   name: 'certificates',
+  description:
+    'A certificate with its private key. Troop presents it to clients that ask for one of its server names, or to a service that demands one.',
   whole: true,
   fields: {
     ...identity,

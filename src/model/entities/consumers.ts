@@ -1,9 +1,10 @@
 import { described, identity, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-/** Who sends requests: people and programs that credentials belong to. */
 export const consumers: Entity = {
   name: 'consumers',
+  description:
+    'A consumer is a person or a program that sends requests. Credentials, groups and plugin configurations can belong to it.',
   key: 'username',
   lookups: ['id', 'username'],
   fields: {

@@ -1,9 +1,9 @@
 import { credential, described, required, sharedSecret, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-/** Secrets by which the hmac-auth plugin checks the signatures of consumers. */
 export const hmacauthCredentials: Entity = {
   name: 'hmacauth_credentials',
+  description: 'A name and a secret, by which the hmac-auth plugin checks the signatures of a consumer.',
   key: 'username',
   paths: { all: 'hmac-auths', owned: 'hmac-auth' },
   secrets: ['secret'],

@@ -22,9 +22,9 @@ const algorithms = [
 /** Kong accepts credentials for ES256 and the like without a key, and then no token of theirs. */
 const needKey = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'EdDSA']
 
-/** Keys by which the jwt plugin verifies the tokens of consumers. */
 export const jwtSecrets: Entity = {
   name: 'jwt_secrets',
+  description: 'A secret or a public key, by which the jwt plugin verifies the tokens of a consumer.',
   key: 'key',
   paths: { all: 'jwts', owned: 'jwt' },
   secrets: ['secret'],

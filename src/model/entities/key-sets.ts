@@ -1,9 +1,9 @@
 import { described, identity, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-/** Groups of keys. */
 export const keySets: Entity = {
   name: 'key_sets',
+  description: 'A key set is a named group of keys. Deleting it deletes its keys.',
   key: 'name',
   paths: { all: 'key-sets', owned: 'key-sets' },
   fields: {

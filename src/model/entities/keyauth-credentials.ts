@@ -2,9 +2,9 @@ import { credential, described, text } from '../fields.ts'
 import { literalSecret } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
-/** Keys by which the key-auth plugin knows consumers. */
 export const keyauthCredentials: Entity = {
   name: 'keyauth_credentials',
+  description: 'An API key, by which the key-auth plugin knows a consumer.',
   key: 'key',
   paths: { all: 'key-auths', owned: 'key-auth' },
   expires: true,

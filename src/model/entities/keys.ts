@@ -7,9 +7,10 @@ import type { Entity } from '../schema.ts'
 
 const optional = { required: false } as const
 
-/** Keys for plugins that sign or encrypt. */
 export const keys: Entity = {
   name: 'keys',
+  description:
+    'A cryptographic key, as a JSON Web Key or in PEM. No shipped plugin uses keys: Troop stores them for your own.',
   key: 'name',
   uniqueTogether: [['set', 'kid']],
   secrets: ['pem'],

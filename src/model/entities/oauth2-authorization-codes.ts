@@ -1,10 +1,12 @@
 import { described, grant, text, to } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-/** Codes that the oauth2 plugin exchanges for a token, once. No node caches them, so they create no events. */
 export const oauth2AuthorizationCodes: Entity = {
   name: 'oauth2_authorization_codes',
+  description:
+    'A code that the oauth2 plugin has issued, and that an application can exchange for a token once.',
   isIssued: true,
+  // No node caches codes, so they create no events.
   isLogged: false,
   expires: true,
   secrets: ['code'],
@@ -12,7 +14,7 @@ export const oauth2AuthorizationCodes: Entity = {
     ...grant,
     plugin: described(
       to('plugins', { default: null, on_delete: 'cascade' }),
-      'Has no effect. Kong notes here which plugin has issued the code.',
+      'Has no effect: Troop leaves it empty.',
     ),
     code: described(
       text({ auto: true, required: false, unique: true }),

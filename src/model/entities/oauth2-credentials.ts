@@ -5,9 +5,9 @@ import { credential, described, flag, list, required, text } from '../fields.ts'
 import { redirectUri } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
-/** Applications of consumers that get tokens from the oauth2 plugin. */
 export const oauth2Credentials: Entity = {
   name: 'oauth2_credentials',
+  description: 'An application of a consumer, which can get tokens from the oauth2 plugin.',
   key: 'client_id',
   paths: { all: 'oauth2', owned: 'oauth2' },
   // Tokens refer to the id.

@@ -2,9 +2,10 @@ import { described, grant, required, text } from '../fields.ts'
 import { literalSecret } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
-/** Access tokens that applications got from the oauth2 plugin, usually with a refresh token. */
 export const oauth2Tokens: Entity = {
   name: 'oauth2_tokens',
+  description:
+    'An access token that an application got from the oauth2 plugin, usually with a refresh token. Deleting it revokes both.',
   key: 'access_token',
   isIssued: true,
   expires: true,

@@ -41,7 +41,6 @@ const fields: Fields = {
   enabled: described(flag(true), 'Whether the configuration applies to requests.'),
 }
 
-/** Configured plugins. Each is for all requests, or for those of a route, a service, a consumer or several of these. */
 export function pluginsOf(types: readonly PluginType[]): Entity {
   const shapes = new Map<Json, Shape>(types.map((type) => [type.name, shapeOf(type)]))
   const normalizers = new Map<Json | undefined, PluginType['normalize']>(
@@ -55,6 +54,8 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
   }
   return {
     name: 'plugins',
+    description:
+      'A configuration switches a plugin on for all requests, or for those of a route, a service, a consumer or several of these.',
     key: 'instance_name',
     // The client hears of the first group that is taken.
     uniqueTogether: [['name', 'route', 'service', 'consumer']],

@@ -205,9 +205,10 @@ const groups: readonly { readonly protocols: readonly string[]; readonly shape: 
   ),
 ]
 
-/** Which requests go to which service. */
 export const routes: Entity = {
   name: 'routes',
+  description:
+    'A route says which requests go to a service. It needs at least one condition, such as `paths` or `hosts`, and takes the requests that meet all of its conditions.',
   whole: true,
   key: 'name',
   fields,

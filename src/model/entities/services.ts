@@ -17,9 +17,10 @@ import type { Entity } from '../schema.ts'
 
 const milliseconds = integer(1, 2_147_483_646, { default: 60_000 })
 
-/** Upstreams that requests are proxied to. */
 export const services: Entity = {
   name: 'services',
+  description:
+    'A service is an application that Troop passes requests to. When you write one, `url` can stand for `protocol`, `host`, `port` and `path` together.',
   whole: true,
   key: 'name',
   fields: {

@@ -1,9 +1,10 @@
 import { described, issued, required, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-/** Sessions that the session plugin stores, by the id in the caller's cookie. */
 export const sessions: Entity = {
   name: 'sessions',
+  description:
+    'A session that the session plugin keeps if its `storage` is `kong`. Deleting it ends the session on all nodes.',
   key: 'session_id',
   isIssued: true,
   expires: true,

@@ -2,9 +2,9 @@ import { described, identity, required, text, to } from '../fields.ts'
 import { serverName } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
-/** Server names, each with the certificate that is presented for it. */
 export const snis: Entity = {
   name: 'snis',
+  description: 'A server name, with the certificate that TLS clients get when they ask for it.',
   whole: true,
   key: 'name',
   fields: {

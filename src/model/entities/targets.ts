@@ -9,9 +9,9 @@ const defaultPort = 8000
 /** With fractions: the newest of several targets is the one that counts. */
 const time = { type: 'number', auto: true, timestamp: true } as const
 
-/** The addresses of an upstream. */
 export const targets: Entity = {
   name: 'targets',
+  description: 'A target is one of the servers of an upstream.',
   key: 'target',
   whole: true,
   isPart: true,

@@ -107,9 +107,10 @@ const passiveChecks = withDefault({
   }),
 })
 
-/** Names that services can have as their host, with targets to balance between. */
 export const upstreams: Entity = {
   name: 'upstreams',
+  description:
+    'An upstream is a name for several servers, its targets. Troop balances the requests of each service with this `host` between them, and can check their health.',
   whole: true,
   key: 'name',
   fields: {

@@ -41,9 +41,10 @@ export const vaultTypes: ReadonlyMap<Json, Shape> = new Map([
   ],
 ])
 
-/** Where values come from that are not stored: `{vault://<prefix>/<name>}`. */
 export const vaults: Entity = {
   name: 'vaults',
+  description:
+    'A vault is a source of secrets that Troop does not store. Fields refer to its values as `{vault://<prefix>/<name>}`.',
   whole: true,
   key: 'prefix',
   fields,

@@ -38,7 +38,7 @@ export const ldapAuth = definePlugin({
           ldap_host: described(host(required), 'The name or address of the LDAP server.'),
           ldap_port: described(
             integer(0, 65_535, { ...required, default: 389 }),
-            'The port of the LDAP server. Servers for `ldaps` usually have 636.',
+            'The port of the LDAP server. With 636 and 3269, Troop connects with TLS even without `ldaps`.',
           ),
           ldaps: described(flag(false), 'Connects with TLS from the first byte.'),
           start_tls: described(

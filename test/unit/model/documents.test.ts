@@ -51,7 +51,7 @@ describe('schema documents', () => {
     })
   })
 
-  it('have whole sentences of help for each field of the entities and of the shipped plugins', () => {
+  it('have whole sentences of help for each entity, and for each field of entities and shipped plugins', () => {
     const plugins = gatewayPlugins.map(pluginTypeOf)
     const { entities } = new GatewayModel({ plugins, clock: new ManualClock(), random: systemRandom })
     const fields = [
@@ -61,6 +61,7 @@ describe('schema documents', () => {
     ]
     const without = fields.filter(([, { description = '' }]) => !/^[A-Z].*\.$/.test(description))
     expect(fields).to.not.be.empty
+    expect([...entities.values()].filter(({ description }) => !description)).to.deep.equal([])
     expect(without.map(([path]) => path)).to.deep.equal([])
   })
 
