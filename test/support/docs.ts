@@ -30,32 +30,6 @@ export const generatedPages: readonly GeneratedPage[] = [
   { path: 'test/integration/hostile/README.md', make: hostilePage },
 ]
 
-/** Metrics whose name needs more than itself. `/metrics` explains all of them. */
-const explainedMetrics: readonly string[] = [
-  'troop_responses_total',
-  'troop_proxy_latency_seconds',
-  'troop_upstream_latency_seconds',
-  'troop_request_duration_seconds',
-  'troop_upstream_failures_total',
-  'troop_refused_total',
-  'kong_upstream_target_health',
-  'troop_cache_misses_total',
-  'troop_cache_absences_total',
-  'troop_cache_fills_refused_total',
-  'troop_filter_in_use',
-  'troop_log_lag_events',
-  'troop_freshness_age_seconds',
-  'troop_propagation_seconds',
-  'troop_log_loads_total',
-  'troop_acknowledgements_missed_total',
-  'troop_cluster_strangers',
-  'troop_cluster_renewals_total',
-  'troop_datastore_waiting',
-  'troop_workers_hanging',
-  'troop_worker_hangs_total',
-  'troop_event_loop_delay_seconds',
-]
-
 if (import.meta.main) {
   for (const { path, make } of generatedPages) writeFileSync(join(root, path), make())
 }
@@ -163,21 +137,17 @@ function describeValues(setting: Setting): string {
 
 function metricsPage(): string {
   const groups = familyGroups.map(({ title, families }) => {
-    const [explained = [], others = []] = [true, false].map((wanted) =>
-      families.filter(({ name }) => explainedMetrics.includes(name) === wanted),
-    )
-    const rows = explained.map(
+    const rows = families.map(
       (family) =>
-        `| ${familyName(family)}${family.type === 'histogram' ? ' (histogram)' : ''} | ${family.help} |`,
+        `| ${familyName(family)}${family.type === 'histogram' ? ' (histogram)' : ''} | ${cell(family.help)} |`,
     )
-    const rest = others.length === 0 ? '' : `\nAlso ${others.map(familyName).join(', ')}.\n`
-    return `## ${title}\n\n| Metric | Meaning |\n|---|---|\n${rows.join('\n')}\n${rest}`
+    return `## ${title}\n\n| Metric | Meaning |\n|---|---|\n${rows.join('\n')}\n`
   })
   return `# Metrics
 
 <!-- Made from src/node/metrics/metric-families.ts by "npm run docs". -->
 
-\`GET /metrics\` of the Admin API returns these in the Prometheus text format, with the meaning of each. It needs neither Postgres nor other
+\`GET /metrics\` of the Admin API returns these metrics of one node in the Prometheus text format. It needs neither Postgres nor other
 nodes. [Operating](operating.md#metrics) has a scrape configuration and alert rules.
 
 | Label | Values |
