@@ -152,21 +152,21 @@ export const settings = {
     default: '60s',
     minimum: '1ms',
     reload: true,
-    help: 'Time to connect to an upstream. Longer keeps more requests open while one is down.',
+    help: 'Time to connect to the upstream of an API of Kong 0.8; services have their own `connect_timeout`. Longer keeps more requests open while one is down.',
   },
   'proxy.send_timeout': {
     type: 'duration',
     default: '60s',
     minimum: '1ms',
     reload: true,
-    help: 'Time an upstream may go without accepting more of a request.',
+    help: 'Time the upstream of an API may go without accepting more of a request; services have their own `write_timeout`.',
   },
   'proxy.read_timeout': {
     type: 'duration',
     default: '60s',
     minimum: '1ms',
     reload: true,
-    help: 'Time an upstream may go without sending more of a response; for a WebSocket, time without data in either direction.',
+    help: 'Time the upstream of an API may go without sending more of a response; for a WebSocket, time without data in either direction. Services have their own `read_timeout`.',
   },
   'proxy.upstream_verify': {
     type: 'boolean',
@@ -240,7 +240,7 @@ export const settings = {
     default: 500,
     unit: 'bytes per second',
     minimum: 0,
-    help: 'Minimum average rate at which a client reads a response. `0` as above.',
+    help: 'Minimum average rate at which a client reads a response. With `0`, one byte per `proxy.download_grace` is enough.',
   },
   'proxy.request_line_max': {
     type: 'number',
@@ -254,20 +254,20 @@ export const settings = {
     default: 16_384,
     unit: 'bytes',
     minimum: 256,
-    help: 'Length of a header line. Longer ones get 431.',
+    help: 'Length of a header line. Longer ones get 400, or 431 while the gateway has no routes.',
   },
   'proxy.head_lines_max': {
     type: 'number',
     default: 256,
     minimum: 16,
-    help: 'Number of header lines. More get 431.',
+    help: 'Number of header lines. More are refused as for `proxy.head_line_max`.',
   },
   'proxy.head_max': {
     type: 'number',
     default: 32_768,
     unit: 'bytes',
     minimum: 1024,
-    help: 'Length of all header lines together. More gets 431.',
+    help: 'Length of all header lines together. More is refused as for `proxy.head_line_max`.',
   },
   'proxy.connections_max': {
     type: 'number',
@@ -299,7 +299,7 @@ export const settings = {
     unit: 'bytes',
     minimum: 0,
     reload: true,
-    help: 'Largest body buffered for a plugin, or for an upstream that speaks HTTP/1.0. Larger requests get 413, larger responses 502.',
+    help: 'Largest body that is [buffered](proxying.md#are-bodies-buffered), for a plugin or to learn its length. If a plugin needs a larger one, a request gets 413 and a response becomes 502.',
   },
 
   admin_listen: {
@@ -310,17 +310,17 @@ export const settings = {
   admin_ssl_listen: {
     type: 'address',
     defaultText: 'no HTTPS',
-    help: 'Additional HTTPS address of this API, with the certificate of `admin_api_ssl_cert_path`.',
+    help: 'Additional HTTPS address of the Admin API for services and routes, with the certificate of `admin_api_ssl_cert_path`.',
   },
   admin_api_listen: {
     type: 'address',
     defaultText: '127.0.0.1:8001, or none if `admin_listen` has this port',
-    help: 'Address of the Admin API for APIs of Kong 0.8. The same rule applies.',
+    help: 'Address of the Admin API for APIs of Kong 0.8. Like `admin_listen`, it needs a token if other machines can reach it.',
   },
   admin_api_ssl_listen: {
     type: 'address',
     defaultText: 'no HTTPS',
-    help: 'Additional HTTPS address of that API. The same rule applies.',
+    help: 'Additional HTTPS address of the Admin API for APIs of Kong 0.8. It needs a token if other machines can reach it.',
   },
   admin_api_ssl_cert_path: {
     type: 'file',
