@@ -58,7 +58,7 @@ export interface DataPlaneOptions {
 const version = '1.2.3'
 /** Identifiers that plugins can count at once. */
 const countedMax = 1000
-/** Plugin that collects log records of the APIs for which it is configured. */
+/** Plugin that collects log records of the routes and APIs for which it is configured. */
 export const recorderName = 'recorder'
 
 export class DataPlane {

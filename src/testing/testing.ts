@@ -1,25 +1,23 @@
 // A bench for plugin tests, in this process. Requests pass through a real gateway and Admin API, over sockets; only the
-// datastore
-// is replaced by memory.
+// datastore is replaced by memory.
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { EventStreams } from '../admin/server/event-streams.ts'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
 import { http } from '../base/http.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import { systemRandom } from '../base/random.ts'
-import { createKong08Admin } from '../kong08/admin/admin.ts'
-import { coreEntities } from '../kong08/entities/entities.ts'
 import { kong08Plugins } from '../kong08/plugins/plugins.ts'
+import { entitiesOf } from '../node/host/plugins.ts'
 import { makeSelfSigned } from '../node/host/self-signed.ts'
 import { byEntity, rowWriter } from '../node/workers/row-writer.ts'
 import type { KeyPair, LogRecord, Plugin } from '../plugin-api/plugin.ts'
 import { joinPlugins } from '../plugins/plugins.ts'
 import { BenchClock } from './bench-clock.ts'
+import { type BenchModel, kong08Model, routeModel } from './bench-models.ts'
 import { captureLines, type Line, shownLine } from './captured-lines.ts'
-import { DataPlane, recorderName } from './data-plane.ts'
+import { DataPlane } from './data-plane.ts'
 import { MemoryStore } from './memory-store.ts'
 import { standaloneAdminOptions } from './standalone-admin.ts'
 import { Upstream } from './upstream.ts'
@@ -29,6 +27,11 @@ export type { BenchClock, Line, Upstream }
 export interface BenchOptions {
   /** Plugins to test, in addition to the shipped ones. */
   readonly plugins?: readonly Plugin[]
+  /**
+   * True gives the bench Kong 3's Admin API, with a service and a route named `bench`. Default: false, which gives it the
+   * Admin API of Kong 0.8, with an API of that name. Either takes every path that nothing else matches.
+   */
+  readonly routes?: boolean
   /** Proxies whose forwarding headers are trusted. Default: none. */
   readonly trustedIps?: readonly string[]
   /** Largest body buffered for plugins. Default: as a node. */
@@ -47,9 +50,6 @@ export interface AdminAnswer {
   // biome-ignore lint/suspicious/noExplicitAny: whoever asks knows what for
   readonly body: any
 }
-
-/** This API exists from the start and matches every path that no other API matches. */
-const apiName = 'bench'
 
 /**
  * Starts a gateway with these plugins and an upstream that echoes requests.
@@ -74,13 +74,15 @@ export class Bench {
   /** Log lines of gateway and plugins. */
   readonly lines: Line[] = []
   readonly #plugins: readonly Plugin[]
+  readonly #model: BenchModel
   readonly #store: MemoryStore
   readonly #plane: DataPlane
   readonly #admin: Server
   readonly #resources = new CleanupStack()
 
   /** Use {startBench}. */
-  constructor({ plugins = [], print = toStandardError, tls = false, ...options }: BenchOptions) {
+  constructor({ plugins = [], print = toStandardError, tls = false, routes, ...options }: BenchOptions) {
+    this.#model = routes ? routeModel : kong08Model
     const logger = captureLines((line) => {
       this.lines.push(line)
       if (line.level === 'error') print(shownLine(line))
@@ -89,7 +91,7 @@ export class Bench {
       kong08Plugins,
       plugins.map((plugin) => ({ name: plugin?.name, plugin })),
     )
-    const entities = [...coreEntities, ...this.#plugins.flatMap(({ entities }) => entities)]
+    const entities = entitiesOf(this.#plugins)
     this.#store = new MemoryStore({
       entities,
       clock: this.clock,
@@ -120,9 +122,7 @@ export class Bench {
       logger,
       clock: this.clock,
     }
-    this.#admin = http.createServer(
-      createKong08Admin({ ...admin, streams: new EventStreams(admin) }).callback(),
-    )
+    this.#admin = http.createServer(this.#model.createAdmin(admin).callback())
   }
 
   /** Called by {startBench}. */
@@ -136,7 +136,7 @@ export class Bench {
     })
     this.#admin.listen(0, '127.0.0.1')
     await once(this.#admin, 'listening')
-    await this.#made('/apis', { name: apiName, request_path: '/', upstream_url: this.upstream.url })
+    for (const [path, body] of this.#model.firstRows(this.upstream.url)) await this.#made(path, body)
   }
 
   /** e.g. `http://127.0.0.1:41234` */
@@ -167,19 +167,17 @@ export class Bench {
   }
 
   /**
-   * Configures a plugin for the default API, or for one consumer on it, and replaces the previous configuration.
+   * Configures a plugin for the route or API `bench`, or for one consumer on it, and replaces the previous configuration.
    * @throws {Error} with the error of the Admin API
    */
   async configure(plugin: string, config: JsonObject = {}, consumer?: Row): Promise<Row> {
-    const consumerId = consumer?.id ?? null
-    const all = (await this.admin('GET', `/apis/${apiName}/plugins?size=1000`)).body.data as Row[]
-    const before = all.find((row) => row.name === plugin && (row.consumer_id ?? null) === consumerId)
-    if (before) await this.admin('DELETE', `/apis/${apiName}/plugins/${before.id}`)
-    return this.#made(`/apis/${apiName}/plugins`, {
-      name: plugin,
-      config,
-      ...(consumerId !== null && { consumer_id: consumerId }),
-    })
+    const { pluginsPath, consumerOf, forConsumer } = this.#model
+    const consumerId = (consumer?.id ?? null) as string | null
+    const all = (await this.admin('GET', `${pluginsPath}?size=1000`)).body.data as Row[]
+    const before = all.find((row) => row.name === plugin && consumerOf(row) === consumerId)
+    if (before) await this.admin('DELETE', `${pluginsPath}/${before.id}`)
+    const scope = consumerId === null ? {} : forConsumer(consumerId)
+    return this.#made(pluginsPath, { name: plugin, config, ...scope })
   }
 
   /** Creates a consumer. @throws {Error} as `configure` */
@@ -199,8 +197,7 @@ export class Bench {
 
   /**
    * Makes lookups fail as if Postgres were unreachable and nothing cached, until the returned function is called.
-   * Writes through
-   * the Admin API still work.
+   * Writes through the Admin API still work.
    */
   forget(): () => void {
     return this.#plane.catalog.away()
@@ -225,9 +222,7 @@ export class Bench {
     const { catalog } = this.#plane
     if (next) catalog.put(entity, next)
     else catalog.remove(entity, ({ id }) => id === old?.id)
-    if (entity !== 'apis') return
-    if (!old && next) catalog.put('plugins', recording(next))
-    if (!next) catalog.remove('plugins', ({ api_id }) => api_id === old?.id)
+    this.#model.record(catalog, entity, old, next)
   }
 }
 
@@ -244,12 +239,6 @@ function toStandardError(text: string): void {
 }
 
 const jsonHeaders = { 'content-type': 'application/json' }
-
-/** Configures the recorder for every API, invisible to the Admin API. */
-function recording({ id }: Row): Row {
-  const config = { name: recorderName, config: {}, enabled: true }
-  return { id: `${id} ${recorderName}`, api_id: id as string, consumer_id: null, created_at: 0, ...config }
-}
 
 function parsed(text: string): unknown {
   try {

@@ -208,3 +208,93 @@ describe('test bench for plugins', () => {
     expect((await fetch(url).catch((error) => error)).cause.code).to.equal('ECONNREFUSED')
   })
 })
+
+describe('test bench with routes', () => {
+  const greeter = definePlugin({
+    name: 'greeter',
+    priority: 500,
+    config: { word: { type: 'string', default: 'hello' } },
+    phases: {
+      access({ headers, route, service, consumer }, { word }) {
+        headers.set('X-Greeting', `${word} ${consumer?.username ?? 'you'} on ${service?.name}/${route?.name}`)
+        return undefined
+      },
+    },
+  })
+
+  let bench: Bench
+  beforeEach(async () => {
+    bench = await startBench({ plugins: [greeter], routes: true })
+  })
+  afterEach(() => bench.stop())
+
+  async function greetingAt(path: string, headers = {}): Promise<string | undefined> {
+    expect((await bench.fetch(path, { headers })).status).to.equal(200)
+    return bench.upstream.seen.at(-1)?.headers['x-greeting']
+  }
+
+  async function giveKey(username: string) {
+    const consumer = await bench.consumer(username)
+    await bench.admin('POST', `/consumers/${username}/key-auth`, { key: username })
+    return consumer
+  }
+
+  it('shows a plugin the route and the service, and leaves the path as it is', async () => {
+    await bench.configure('greeter')
+    expect(await greetingAt('/a/b?c=d')).to.equal('hello you on bench/bench')
+    expect(bench.upstream.seen.at(-1)?.url).to.equal('/a/b?c=d')
+  })
+
+  it("refuses a configuration in the words of Kong 3's Admin API", async () => {
+    const error = await bench.configure('greeter', { wrod: 'x' }).catch((error) => error)
+    expect(error.message).to.match(
+      /^POST \/routes\/bench\/plugins failed with status 400: .*wrod.*unknown field/,
+    )
+  })
+
+  it("replaces a configuration, and keeps a consumer's apart from the route's", async () => {
+    const bob = await giveKey('bob')
+    await giveKey('eve')
+    await bench.configure('key-auth')
+    for (const word of ['first', 'moin']) await bench.configure('greeter', { word }, bob)
+    for (const word of ['first', 'salut']) await bench.configure('greeter', { word })
+    expect(await greetingAt('/', { apikey: 'bob' })).to.equal('moin bob on bench/bench')
+    expect(await greetingAt('/', { apikey: 'eve' })).to.equal('salut eve on bench/bench')
+  })
+
+  it('forgets the credentials of a deleted consumer', async () => {
+    await giveKey('bob')
+    await bench.configure('key-auth')
+    await greetingAt('/', { apikey: 'bob' })
+    await bench.admin('DELETE', '/consumers/bob')
+    expect((await bench.fetch('/', { headers: { apikey: 'bob' } })).status).to.equal(401)
+  })
+
+  it('can simulate an unreachable datastore', async () => {
+    await giveKey('bob')
+    await bench.configure('key-auth')
+    const remember = bench.forget()
+    expect((await bench.fetch('/', { headers: { apikey: 'bob' } })).status).to.equal(503)
+    remember()
+    expect((await bench.fetch('/', { headers: { apikey: 'bob' } })).status).to.equal(200)
+  })
+
+  it('follows the routes that a test adds and removes, and records their requests', async () => {
+    await bench.admin('POST', '/plugins', { name: 'greeter' })
+    await bench.admin('POST', '/services/bench/routes', { name: 'other', paths: ['/other'] })
+    expect(await greetingAt('/other')).to.equal('hello you on bench/other')
+    expect((await bench.record(1)).route).to.include({ name: 'other' })
+    await bench.admin('DELETE', '/routes/other')
+    expect(await greetingAt('/other')).to.equal('hello you on bench/bench')
+    expect((await bench.record(2)).route).to.include({ name: 'bench' })
+    expect((await bench.admin('GET', '/plugins')).body.data).to.have.length(1)
+  })
+
+  it('runs the shipped plugins for routes by the clock of the test', async () => {
+    bench.clock.set('2026-11-26T12:00:00Z')
+    await bench.configure('rate-limiting', { minute: 1 })
+    expect([(await bench.fetch('/')).status, (await bench.fetch('/')).status]).to.deep.equal([200, 429])
+    bench.clock.advance(60_000)
+    expect((await bench.fetch('/')).status).to.equal(200)
+  })
+})

@@ -88,19 +88,33 @@ export class AdminApis {
 function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
   const { config, plugins, name } = all
   const listens = api.flatMap((setting) => config[setting] ?? [])
-  const routeConfigurations = configurationFields(routePlugins(plugins))
   const createApp: AdminSetup['createApp'] = (streams) =>
     api[0] === 'admin_api_listen'
-      ? createKong08Admin({ ...all, listens, streams, otherConfigurations: [routeConfigurations] })
-      : createGatewayAdmin({
+      ? createKong08Admin({
           ...all,
           listens,
           streams,
+          otherConfigurations: [configurationFields(routePlugins(plugins))],
+        })
+      : createGatewayAdmin({
+          ...all,
+          ...gatewayPluginOptions(plugins),
+          listens,
+          streams,
           nodeId: nodeIdOf(name),
-          plugins: pluginTypes(plugins),
-          redaction: new Redaction(entitiesOf(plugins), new PluginShapes(plugins), routeConfigurations),
         })
   return { ...all, createApp }
+}
+
+/** Returns the options of Kong 3's Admin API that follow from the loaded plugins. The test bench uses them, too. */
+export function gatewayPluginOptions(
+  plugins: readonly Plugin[],
+): Pick<GatewayAdminOptions, 'plugins' | 'redaction'> {
+  const routeConfigurations = configurationFields(routePlugins(plugins))
+  return {
+    plugins: pluginTypes(plugins),
+    redaction: new Redaction(entitiesOf(plugins), new PluginShapes(plugins), routeConfigurations),
+  }
 }
 
 /** Events show the configurations of routes' plugins as `explain` does; of an unknown plugin, only the names. */

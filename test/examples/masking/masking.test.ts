@@ -5,7 +5,7 @@ import { type Bench, startBench } from 'troop/testing'
 import masking from './masking.ts'
 
 async function benchWithMasking(print?: (text: string) => void): Promise<Bench> {
-  const bench = await startBench({ plugins: [masking], ...(print && { print }) })
+  const bench = await startBench({ plugins: [masking], routes: true, ...(print && { print }) })
   await bench.configure('masking', { words: ['secret', 'größe'] })
   return bench
 }
