@@ -32,12 +32,14 @@ export {
   type Where,
   type Writer,
 } from './plugin-api/plugin.ts'
+export { type CredentialColumns, createCredentialTable } from './plugin-kit/auth/credential-table.ts'
 export { identifyOwner } from './plugin-kit/auth/identity.ts'
 export { type CounterTable, counterTable } from './plugin-kit/limits/counter-table.ts'
 export { queryValues } from './plugin-kit/query.ts'
 export {
   commonFields,
   consumerField,
+  credentialFields,
   defineEntity,
   type Lookup,
   type Table as Entity,

@@ -9,10 +9,10 @@ import { normalizePath } from '../model/formats.ts'
 import { chooseShape, type GatewayModel } from '../model/model.ts'
 import { isPlaceholder } from '../model/row.ts'
 import type { Entity, Field, Fields } from '../model/schema.ts'
+import { configuredKinds } from '../model/stored.ts'
 import { describeOutside, type Entry, foreignFields, labelOf, type Outside } from './entry.ts'
 import { NotInFile } from './errors.ts'
 import type { Header } from './header.ts'
-import { kinds } from './matching.ts'
 import { type Member, membersOf, placeOf, textOf } from './places.ts'
 import type { Report } from './report.ts'
 import { keepTexts } from './texts.ts'
@@ -78,7 +78,7 @@ export class Completion {
   #listsIn({ name }: Entity): string[] {
     const refers = ({ fields }: Entity) => Object.values(fields).some(({ reference }) => reference === name)
     const names = [...this.#model.entities.values()].filter(refers).map((entity) => entity.name)
-    return names.filter((kind) => kinds.includes(kind))
+    return names.filter((kind) => configuredKinds(this.#model.entities).includes(kind))
   }
 
   /** Replaces references by entries, and in the fields by an id. */

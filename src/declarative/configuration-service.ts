@@ -2,7 +2,7 @@
 // list of changes stays JSON text.
 
 import type { JsonObject } from '../base/json.ts'
-import { configuredTables } from '../model/stored.ts'
+import { tableOf } from '../model/stored.ts'
 import type {
   ConfigurationReport,
   ConfigurationRequest,
@@ -49,11 +49,12 @@ export interface ServiceOptions extends ConfigurationOptions {
 
 /** Returns a function that runs requests in this thread, or in a process of their own if they are large. */
 export function createRun(options: ServiceOptions) {
-  const { store, runApart } = options
+  const { store, model, runApart } = options
+  const tables = [...model.entities.values()].filter(({ isIssued }) => !isIssued).map(tableOf)
   const service = serviceOf(new GatewayConfiguration(options))
   const isLarge = async (characters: number) => {
     if (characters > charactersMax) return true
-    const counts = await Promise.all(Object.values(configuredTables).map((table) => store.count(table)))
+    const counts = await Promise.all(tables.map((table) => store.count(table)))
     return counts.reduce((sum, count) => sum + count, 0) > rowsMax
   }
   /** @param characters  see `charactersOf` */
@@ -74,7 +75,7 @@ export function serviceOf(configuration: GatewayConfiguration): ConfigurationSer
     apply: async (...args) => resultOf(await configuration.apply(...args)),
     export: (tags, format) => configuration.export(tags, format),
     exportApis: () => configuration.exportApis(),
-    errorFields: async (...args) => errorFields(...args),
+    errorFields: async (...args) => errorFields(configuration.kinds, ...args),
   }
 }
 

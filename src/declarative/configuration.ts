@@ -6,7 +6,8 @@ import type { Random } from '../base/random.ts'
 import type { Position } from '../base/stamp.ts'
 import { isStorable } from '../base/text.ts'
 import type { ModelContext } from '../model/model.ts'
-import { configuredTables, tableOf } from '../model/stored.ts'
+import type { Entity } from '../model/schema.ts'
+import { configuredKinds, tableOf } from '../model/stored.ts'
 import type {
   ConfigurationReport,
   ConfigurationRequest,
@@ -68,9 +69,12 @@ interface MadePlan extends Plan {
 }
 
 export class GatewayConfiguration {
+  /** The entities that files can have. */
+  readonly kinds: readonly string[]
   readonly #options: ConfigurationOptions
 
   constructor(options: ConfigurationOptions) {
+    this.kinds = configuredKinds(options.model.entities)
     this.#options = options
   }
 
@@ -98,7 +102,7 @@ export class GatewayConfiguration {
     if (Array.isArray(made)) return { report: refusal(made) }
     const writes = writesOf(made)
     const changes = writes.map(({ kind, before, after }): RowChange => {
-      return { entity: tableOf(kind), before, after }
+      return { entity: this.#tableOf(kind), before, after }
     })
     const since = request.planned_at ?? made.position
     const { store, apis } = this.#options
@@ -193,15 +197,18 @@ export class GatewayConfiguration {
 
   /** All rows of the model, from one snapshot. */
   async #read(): Promise<{ readonly stored: Stored; readonly position: Position }> {
-    const stored: Stored = new Map(Object.keys(configuredTables).map((kind) => [kind, []]))
-    const lists = new Map(
-      Object.entries(configuredTables).map(([kind, { name }]) => [name, stored.get(kind)]),
-    )
-    const tables = Object.values(configuredTables).map((table): Table => ({ ...table, whole: true }))
+    const { kinds } = this
+    const stored: Stored = new Map(kinds.map((kind) => [kind, []]))
+    const lists = new Map(kinds.map((kind) => [this.#tableOf(kind).name, stored.get(kind)]))
+    const tables = kinds.map((kind): Table => ({ ...this.#tableOf(kind), whole: true }))
     const { stamp } = await this.#options.store.scan(tables, ({ name }, rows) => {
       lists.get(name)?.push(...rows)
     })
     return { stored, position: stamp.position }
+  }
+
+  #tableOf(kind: string): Table {
+    return tableOf(this.#options.model.entities.get(kind) as Entity)
   }
 
   #report(plan: MadePlan): ConfigurationReport {
@@ -249,7 +256,7 @@ export class GatewayConfiguration {
     const { table } = (error.cause as { cause?: { table?: string } }).cause ?? {}
     const entry = writes.find(
       ({ kind, after }) =>
-        tableOf(kind).name === table &&
+        this.#tableOf(kind).name === table &&
         Object.entries(values).every(([name, value]) => (after?.[name] ?? null) === value),
     )?.entry
     const [field, ...others] = Object.keys(values)

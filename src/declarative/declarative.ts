@@ -2,6 +2,7 @@
 import { nextTurn } from '../base/event-loop.ts'
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import type { GatewayModel } from '../model/model.ts'
+import { configuredKinds } from '../model/stored.ts'
 import { Completion } from './completion.ts'
 import { findDuplicates } from './duplicates.ts'
 import { EntryCollector, otherKinds } from './entries.ts'
@@ -9,7 +10,6 @@ import type { Entry, Omission } from './entry.ts'
 import { checkEqualRoutes } from './equal-routes.ts'
 import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
 import { headerFields, readHeader } from './header.ts'
-import { kinds } from './matching.ts'
 import { refuseOmissions } from './omissions.ts'
 import { checkPathPatterns } from './path-patterns.ts'
 import { type Environment, Placeholders } from './placeholders.ts'
@@ -46,7 +46,7 @@ export async function readGateway(
 ): Promise<GatewayFiles> {
   const report = new Report()
   const placeholders = new Placeholders(environment, fillsAll)
-  const allKinds = [...kinds, ...otherKinds]
+  const allKinds = [...configuredKinds(model.entities), ...otherKinds]
   const roots = files.flatMap((file) => readRoot(file, allKinds, placeholders, report))
 
   const collector = new EntryCollector(model, report)

@@ -7,7 +7,6 @@ import type { GatewayModel } from '../model/model.ts'
 import type { Entity } from '../model/schema.ts'
 import type { Entry, Omission } from './entry.ts'
 import type { Header } from './header.ts'
-import { kinds } from './matching.ts'
 import { type Member, mapOf, membersOf, merge } from './places.ts'
 import type { Report } from './report.ts'
 import { entitiesMax } from './values.ts'
@@ -40,7 +39,7 @@ export class EntryCollector {
 
   constructor(model: GatewayModel, report: Report) {
     this.#report = report
-    this.#entities = new Map([...model.entities].filter(([kind]) => kinds.includes(kind)))
+    this.#entities = new Map([...model.entities].filter(([, { isIssued }]) => !isIssued))
     this.#children = childrenOf(this.#entities)
   }
 

@@ -57,6 +57,11 @@ export function labelOf({ entity, fields, references }: Labelled): string {
   return `${subject} ${entity.name === 'plugins' ? 'on' : 'of'} ${parents.join(' and ')}`
 }
 
+/** Whether each row belongs to one consumer. Files have such rows within that consumer. */
+export function isCredential({ fields }: Entity): boolean {
+  return fields.consumer?.required === true
+}
+
 /** Returns the fields for which the gateway generates a key or a secret. */
 export const randomFields = memoize(({ fields }: Entity) =>
   Object.keys(fields).filter((name) => fields[name]?.auto && !fields[name].timestamp && !fields[name].uuid),

@@ -3,7 +3,6 @@
 import { isObject, type Json, type JsonObject, setMember } from '../base/json.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
 import { FileInvalid } from './errors.ts'
-import { kinds } from './matching.ts'
 import { Placeholders } from './placeholders.ts'
 import { membersOf, placeOf } from './places.ts'
 import { Report } from './report.ts'
@@ -23,16 +22,24 @@ type Located = Position & { readonly error: ReportedError }
 /** No field lies that deep, but the name of an unknown one can have any number of dots. */
 const stepsMax = 50
 
+/** The names of the lists that hold entities. */
+type Kinds = readonly string[]
+
 /**
  * Returns the members of Kong's response that hold the errors.
  * @param isFlat  whether errors of entities go to `flattened_errors` instead of `fields`
  */
-export function errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): JsonObject {
+export function errorFields(
+  kinds: Kinds,
+  text: string,
+  errors: readonly ReportedError[],
+  isFlat: boolean,
+): JsonObject {
   const root = rootOf(text)
-  const located = locate(root, errors)
+  const located = locate(kinds, root, errors)
   if (!isFlat) return { fields: nest(root, located) }
   const byEntity = Map.groupBy(located, ({ entity }) => entity)
-  const flattened = [...byEntity].flatMap(([entity, own]) => (entity ? [flatten(entity, own)] : []))
+  const flattened = [...byEntity].flatMap(([entity, own]) => (entity ? [flatten(kinds, entity, own)] : []))
   return { fields: nest(root, byEntity.get(undefined) ?? []), flattened_errors: flattened }
 }
 
@@ -46,12 +53,12 @@ function rootOf(text: string): Json {
 }
 
 /** The column counts too, since programs send JSON in one line. */
-function locate(root: Json, errors: readonly ReportedError[]): Located[] {
+function locate(kinds: Kinds, root: Json, errors: readonly ReportedError[]): Located[] {
   const keyOf = ({ line, column }: Pick<ReportedError, 'line' | 'column'>) => `${line}:${column}`
   const positions = new Map<string, Position | undefined>(errors.map((error) => [keyOf(error), undefined]))
   const visit = (container: Json, outer: Position): void => {
     for (const [name, member] of membersOf(container)) {
-      const position = positionIn(outer, name, member.value)
+      const position = positionIn(kinds, outer, name, member.value)
       const key = keyOf(placeOf(member))
       // An anchor can stand outside of the entities that use it.
       if (positions.has(key) && !positions.get(key)?.entity) positions.set(key, position)
@@ -65,7 +72,12 @@ function locate(root: Json, errors: readonly ReportedError[]): Located[] {
   })
 }
 
-function positionIn({ path: outer, entity }: Position, name: string | number, value: Json): Position {
+function positionIn(
+  kinds: Kinds,
+  { path: outer, entity }: Position,
+  name: string | number,
+  value: Json,
+): Position {
   const path = [...outer, name]
   const isListed = outer.length === (entity?.path.length ?? 0) + 1 && kinds.includes(String(outer.at(-1)))
   return { path, entity: isListed && typeof name === 'number' && isObject(value) ? { path, value } : entity }
@@ -90,7 +102,11 @@ function stepsTo([name, ...others]: readonly string[], value: Json): Path {
   return [step, ...stepsTo(others, members.get(step)?.value ?? null)]
 }
 
-function flatten({ path, value }: NonNullable<Position['entity']>, located: readonly Located[]): JsonObject {
+function flatten(
+  kinds: Kinds,
+  { path, value }: NonNullable<Position['entity']>,
+  located: readonly Located[],
+): JsonObject {
   const holdsEntities = (name: string, list: Json) =>
     kinds.includes(name) && Array.isArray(list) && list.some(isObject)
   const { name, id, tags } = value

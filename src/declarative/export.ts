@@ -4,8 +4,10 @@ import { Document, visit } from 'yaml'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import { findPlaceholderSecrets } from '../model/placeholder-secrets.ts'
 import type { Entity } from '../model/schema.ts'
+import { configuredKinds } from '../model/stored.ts'
 import { fieldsOf, withoutDefaults } from './comparison.ts'
-import { kinds, type StoredRows } from './matching.ts'
+import { isCredential } from './entry.ts'
+import type { StoredRows } from './matching.ts'
 
 export interface ExportOptions {
   readonly entities: ReadonlyMap<string, Entity>
@@ -27,21 +29,16 @@ const referringByMap = ['routes', 'keys']
 /** Set by the gateway when a row is made. */
 const timeFields = ['created_at', 'updated_at', 'expires_at']
 
-/** Parents that have a list of these in the file, if a row belongs to one of them alone. */
+/** Parents that have a list of these in the file, if a row belongs to one of them alone. Credentials stand in their consumer. */
 const parentFields: Readonly<Record<string, readonly string[]>> = {
   snis: ['certificate'],
   targets: ['upstream'],
   routes: ['service'],
   plugins: ['route', 'service', 'consumer'],
-  keyauth_credentials: ['consumer'],
-  basicauth_credentials: ['consumer'],
-  hmacauth_credentials: ['consumer'],
-  jwt_secrets: ['consumer'],
-  oauth2_credentials: ['consumer'],
-  acls: ['consumer'],
 }
 
 export function exportGateway({ entities, stored, tags, format, keepsConsumers }: ExportOptions): string {
+  const kinds = configuredKinds(entities)
   const chosen = new Map(
     kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => hasTags(row, tags))]),
   )
@@ -67,6 +64,7 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
 
   for (const kind of kinds) {
     const entity = entities.get(kind) as Entity
+    const possibleParents = isCredential(entity) ? ['consumer'] : (parentFields[kind] ?? [])
     for (const [, row] of rowsOf(kind)) {
       const isNamed =
         ['plugins', 'acls', 'targets'].includes(kind) ||
@@ -75,7 +73,7 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
         kind === 'consumers' &&
         (keepsConsumers || withOwnHash.has(row.id) || configurations.includes(row.id as string))
       const references = Object.entries(entity.fields).filter(([name, field]) => field.reference && row[name])
-      const parents = references.filter(([name]) => parentFields[kind]?.includes(name))
+      const parents = references.filter(([name]) => possibleParents.includes(name))
       const [[parentField = '', { reference = '' } = {}] = []] = parents.length === 1 ? parents : []
       const parent = byId.get(reference)?.get(row[parentField])
       const inner = parent && written.get(parent)

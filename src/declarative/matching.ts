@@ -8,10 +8,10 @@
 // An id in the file wins over the stored one, since configurations of plugins may refer to it.
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Entity } from '../model/schema.ts'
-import { configuredTables } from '../model/stored.ts'
+import { configuredKinds } from '../model/stored.ts'
 import { canonicalText } from './comparison.ts'
 import { deriveId } from './entity-ids.ts'
-import type { Entry, Outside } from './entry.ts'
+import { type Entry, isCredential, type Outside } from './entry.ts'
 
 /** By the entity's name. Rows as Postgres has them, a reference being an id. */
 export type StoredRows = ReadonlyMap<string, readonly Row[]>
@@ -23,31 +23,19 @@ export interface Match {
   readonly id: string
 }
 
-/** In the order that references need. */
-export const kinds = Object.keys(configuredTables)
-
-/** What tells entries without a unique value apart. Equal ones are counted. */
+/** What tells entries without a unique value apart. Equal ones are counted. For credentials it is their consumer. */
 const describingFields: Readonly<Record<string, readonly string[]>> = {
   routes: ['service', 'protocols', 'methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations'],
   certificates: ['cert'],
   ca_certificates: ['cert_digest'],
-  keyauth_credentials: ['consumer'],
-  jwt_secrets: ['consumer'],
-  oauth2_credentials: ['consumer'],
 }
-
-/** Their key can change or be generated, so no id is derived from it. */
-const withoutName = ['keyauth_credentials', 'jwt_secrets', 'oauth2_credentials']
 
 /** What ids are derived from that a name alone does not tell apart. */
 const identifyingFields: Readonly<Record<string, readonly string[]>> = {
   plugins: ['name', 'route', 'service', 'consumer'],
-  acls: ['consumer', 'group'],
   targets: ['upstream', 'target'],
   keys: ['kid', 'set'],
   vaults: ['prefix'],
-  basicauth_credentials: ['username'],
-  hmacauth_credentials: ['username'],
 }
 
 /** Gives a row to an entry, unless either has another one. */
@@ -66,7 +54,7 @@ export class Matching {
     this.#stored = stored
     const byKind = Map.groupBy(entries, ({ entity }) => entity.name)
     const snis = byKind.get('snis') ?? []
-    for (const kind of kinds) this.#matchKind(kind, byKind.get(kind) ?? [], snis)
+    for (const kind of configuredKinds(entities)) this.#matchKind(kind, byKind.get(kind) ?? [], snis)
   }
 
   of(entry: Entry): Match {
@@ -193,15 +181,16 @@ export class Matching {
       const text = (source.value as JsonObject)[field]
       return typeof text === 'string' ? text : (this.referenceOf(entry, field) ?? fields[field] ?? '')
     }
-    const identifying = identifyingFields[kind]
+    const identifying = isCredential(entity) ? namingFieldsOf(entity) : identifyingFields[kind]
     if (identifying) return [kind, '*', ...identifying.map(written)].join(':')
-    if (withoutName.includes(kind)) return undefined
+    if (isCredential(entity)) return undefined
     return entity.key === undefined ? undefined : ((fields[entity.key] ?? undefined) as string | undefined)
   }
 
   #describe(entry: Entry): string {
     const { entity, fields } = entry
-    const values = (describingFields[entity.name] ?? []).map((field) =>
+    const describing = isCredential(entity) ? ['consumer'] : (describingFields[entity.name] ?? [])
+    const values = describing.map((field) =>
       canonicalText(entity.fields[field], this.referenceOf(entry, field) ?? fields[field]),
     )
     // A key that is generated must not take the place of one that was given.
@@ -239,6 +228,12 @@ export class Matching {
   #entity(kind: string): Entity {
     return this.#entities.get(kind) as Entity
   }
+}
+
+/** Returns what the id of a credential is derived from. A generated value can change, and an id must not give a secret away. */
+function namingFieldsOf({ key, uniqueTogether, fields, secrets }: Entity): readonly string[] | undefined {
+  const names = key === undefined ? uniqueTogether?.[0] : [key]
+  return names?.some((name) => fields[name]?.auto || secrets?.includes(name)) ? undefined : names
 }
 
 /** Groups of fields whose values no two rows share, besides the id. */

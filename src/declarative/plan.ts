@@ -4,7 +4,7 @@ import { blankObject, isObject, type Json, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Random } from '../base/random.ts'
 import type { Entity, Field, Fields } from '../model/schema.ts'
-import { gatewayTables } from '../model/stored.ts'
+import { configuredKinds, tableOf } from '../model/stored.ts'
 import { differingFields, fieldsOf } from './comparison.ts'
 import {
   describeOutside,
@@ -14,7 +14,7 @@ import {
   randomFields,
   withoutRandomValues,
 } from './entry.ts'
-import { keyOf, kinds, Matching, type StoredRows, uniqueKeys } from './matching.ts'
+import { keyOf, Matching, type StoredRows, uniqueKeys } from './matching.ts'
 import { findUnservedPlugins } from './protocols.ts'
 import { RowLabels } from './row-labels.ts'
 
@@ -60,6 +60,8 @@ export interface Conflict {
 }
 
 export interface Plan {
+  /** The entities that files can have, in the order that references need. */
+  readonly kinds: readonly string[]
   readonly changes: readonly Change[]
   /** Rows that change only because a row that they refer to gets another id. */
   readonly followers: readonly Change[]
@@ -75,7 +77,7 @@ export interface Plan {
 }
 
 /** All that has to be written, rows that others refer to first. */
-export function writesOf({ changes, followers }: Plan): readonly Change[] {
+export function writesOf({ kinds, changes, followers }: Plan): readonly Change[] {
   const byKind = Map.groupBy([...changes, ...followers], ({ kind }) => kind)
   return kinds.flatMap((kind) => byKind.get(kind) ?? [])
 }
@@ -114,6 +116,7 @@ class Planner {
   }
 
   plan(): Plan {
+    const kinds = configuredKinds(this.#options.entities)
     const byKind = Map.groupBy(this.#options.entries, ({ entity }) => entity.name)
     for (const kind of kinds) this.#planKind(kind, byKind.get(kind) ?? [])
     for (const kind of kinds) this.#findRepeatedValues(kind)
@@ -121,6 +124,7 @@ class Planner {
     const [plugins = [], routes = []] = ['plugins', 'routes'].map((kind) => this.#final.get(kind))
     this.#conflicts.push(...findUnservedPlugins(plugins, routes))
     return {
+      kinds,
       changes: [...this.#changes, ...this.#deletions],
       followers: this.#followers,
       kept: this.#kept,
@@ -195,11 +199,14 @@ class Planner {
     const now = Math.floor(this.#options.nowMs / 1000)
     const live = stored && !this.#isExpired(stored) ? stored : undefined
     const row = { ...blankRow(entity) }
-    const generate = () => this.#options.random.hex(16)
+    const { random } = this.#options
+    const generate = () => random.hex(16)
     for (const column in row) row[column] = fields[column] ?? null
     for (const [column] of foreignFields(entity)) row[column] = this.#reference(entry, column)
-    for (const column of randomFields(entity))
-      if (column in row) row[column] ??= stored?.[column] ?? generate()
+    for (const column of randomFields(entity)) {
+      const { generate: make = generate } = entity.fields[column] as Field
+      if (column in row) row[column] ??= stored?.[column] ?? make(fields, random)
+    }
     for (const [column, inner] of generatingRecords(fieldsOf(entity, fields)))
       row[column] = withGenerated(inner, row[column] ?? null, stored?.[column] ?? null, generate)
     row.id = id
@@ -335,9 +342,7 @@ function hasAll({ tags }: Row, wanted: readonly string[]): boolean {
   return wanted.every((tag) => ((tags ?? []) as readonly string[]).includes(tag))
 }
 
-const blankRow = memoize(({ name }: Entity) =>
-  blankObject(Object.keys(gatewayTables[name as keyof typeof gatewayTables].fields)),
-)
+const blankRow = memoize((entity: Entity) => blankObject(Object.keys(tableOf(entity).fields)))
 
 /** Returns the records that have generated values at some depth, each with its fields. */
 const generatingRecords = memoize((fields: Fields): readonly (readonly [name: string, fields: Fields])[] =>

@@ -40,6 +40,7 @@ export interface ModelOptions {
 }
 
 export class GatewayModel {
+  /** By name, in the order that references need: the model's own, then those of plugins. */
   readonly entities: ReadonlyMap<string, Entity>
   readonly secrets: SecretHasher
   readonly #options: ModelOptions
@@ -47,7 +48,9 @@ export class GatewayModel {
   constructor(options: ModelOptions) {
     this.#options = options
     this.secrets = new SecretHasher(options.random)
-    this.entities = new Map(Object.entries(entitiesWith(options.plugins)))
+    const { plugins } = options
+    const all = [...Object.values(entitiesWith(plugins)), ...plugins.flatMap(({ entities = [] }) => entities)]
+    this.entities = new Map(all.map((entity) => [entity.name, entity]))
   }
 
   /** What `GET /schemas/{name}` returns; undefined for an unknown entity. */
@@ -94,15 +97,14 @@ export class GatewayModel {
     if (resolved instanceof RecordFaults) return { kind: 'unresolved', faults: resolved }
 
     const given = old ? mergeRow(shape.fields, old, resolved) : resolved
-    const row = fillRow(
-      shape.fields,
-      given,
-      replaced ? this.#keepOrGenerate(entity, replaced) : this.#generate,
-    )
+    const usual = replaced ? this.#keepOrGenerate(entity, replaced) : this.#generate
+    const generate: Generate = (field) =>
+      field.generate ? field.generate(given, this.#options.random) : usual(field)
+    const row = fillRow(shape.fields, given, generate)
     const nowMs = this.#options.clock.now()
     const broken =
       checkRecord(shape, row, { isUpdate: old !== undefined, nowMs }) ??
-      (await entity.checkOthers?.(given, references))
+      (await entity.checkOthers?.(given, references, old ?? replaced))
     if (broken) return { kind: 'invalid', faults: broken }
     const stored = { ...row, ...(old && { id: old.id ?? null }), ...this.#updatedAt(shape) }
     const warnings = findWarnings(shape.fields, row, nowMs)

@@ -2,6 +2,7 @@
 // them, so a document is its table, printed. Functions, formats and faults are left out there.
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
+import type { Table } from '../tables/define.ts'
 import type { Fault, Faults, RecordFaults } from './fault.ts'
 import type { LuaPattern } from './lua-pattern.ts'
 import type { References } from './references.ts'
@@ -67,6 +68,8 @@ export interface Field extends Constraints {
   readonly nullFault?: Fault
   /** Made by the gateway when absent: ids, times and secrets. */
   readonly auto?: boolean
+  /** Makes the value of an `auto` field from the values that were given. Default: 32 random hex digits. */
+  readonly generate?: (given: JsonObject, random: Random) => Json
   readonly unique?: boolean
   readonly unique_across_ws?: boolean
   /** Takes `{vault://…}`, which no check looks into. */
@@ -157,6 +160,8 @@ export interface Entity extends Shape {
   readonly name: string
   /** What the entity is for, in a sentence or two. OpenAPI and docs/entities.md show it. */
   readonly description?: string
+  /** The table that a custom plugin has declared. Default: `gateway_<name>`, with a column for each field (stored.ts). */
+  readonly table?: Table
   /** The unique field that addresses a row besides its id. */
   readonly key?: string
   /** In place of `key` where the path names the row that they belong to. */
@@ -188,10 +193,11 @@ export interface Entity extends Shape {
   /** Adds what the fields of the input mean for others. */
   readonly settle?: (input: JsonObject) => JsonObject
   readonly variants?: Variants
-  /** Checks what depends on other rows, or on what was given: `given` has no defaults yet. */
+  /** Checks what depends on other rows, or on what was given: `given` has no defaults yet. `stored` is the row that it changes. */
   readonly checkOthers?: (
     given: JsonObject,
     references: References | undefined,
+    stored: Row | undefined,
   ) => Promise<RecordFaults | undefined>
   /** Brings the values of a valid row into the form that is stored. */
   readonly normalize?: (row: Row) => Row

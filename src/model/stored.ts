@@ -1,6 +1,7 @@
 // The rows of Kong 3's entities as Postgres, caches and events have them: flat, a column for each field. A reference is
 // the id of the other row, and a credential that expires has the time when it does.
 import type { Json, Row } from '../base/json.ts'
+import { memoize } from '../base/memoize.ts'
 import type { Table, TableField } from '../tables/define.ts'
 import { entitiesWith } from './entities/entities.ts'
 import type { Entity, Field, FieldType } from './schema.ts'
@@ -17,18 +18,18 @@ const columnTypes: Readonly<Record<FieldType, TableField['type']>> = {
   foreign: 'id',
 }
 
+export const tableOf = memoize((entity: Entity): Table => entity.table ?? storedEntity(entity))
+
 const entities = entitiesWith([])
 
 /** By the names of the entities, in the order that references need. */
 export const gatewayTables = Object.fromEntries(
-  Object.entries(entities).map(([name, entity]) => [name, storedEntity(entity)]),
+  Object.entries(entities).map(([name, entity]) => [name, tableOf(entity)]),
 ) as Readonly<Record<keyof typeof entities, Table>>
 
-/** Tables of entities that are configuration, and so can stand in files. */
-export const configuredTables: Readonly<Record<string, Table>> = Object.fromEntries(
-  Object.entries(gatewayTables).filter(
-    ([name]) => !(entities[name as keyof typeof entities] as Entity).isIssued,
-  ),
+/** Returns the names of the entities that are configuration, and so can stand in files, in the order that references need. */
+export const configuredKinds = memoize((all: ReadonlyMap<string, Entity>): readonly string[] =>
+  [...all.values()].filter(({ isIssued }) => !isIssued).map(({ name }) => name),
 )
 
 export const storedEntities: readonly Table[] = Object.values(gatewayTables)
@@ -97,9 +98,4 @@ function columnOf({ secrets }: Entity, name: string, field: Field): TableField {
     // Its values may be secrets, so events show their names alone.
     ...(abstract && { fields: {} }),
   }
-}
-
-/** @param entity  its name in the model */
-export function tableOf(entity: string): Table {
-  return gatewayTables[entity as keyof typeof gatewayTables]
 }

@@ -4,22 +4,24 @@ import type { JsonObject } from '../base/json.ts'
 import { systemRandom } from '../base/random.ts'
 import type { PluginType } from '../model/entities/plugins.ts'
 import { Fault, RecordFaults } from '../model/fault.ts'
-import { list, notForConsumers, record, required, text } from '../model/fields.ts'
-import type { Field as SchemaField, Fields as SchemaFields } from '../model/schema.ts'
-import type { TableField, TableFields } from '../tables/define.ts'
+import { notForConsumers, record, required, text } from '../model/fields.ts'
+import { isForRoutes, refersToApis } from '../tables/define.ts'
 import { ValidationError } from '../tables/errors.ts'
 import { validate } from '../tables/validate.ts'
 import type { Plugin } from './plugin.ts'
+import { entitiesOfTables } from './table-entities.ts'
+import { faultsOf, fieldsOf } from './table-fields.ts'
 
 export function pluginTypeOf(plugin: Plugin): PluginType {
   const { name, priority, schema, checkFiles } = plugin
-  return { name, priority, ...(checkFiles && { checkFiles }), ...(schema ?? derivedSchema(plugin)) }
+  const entities = entitiesOfTables(plugin.entities)
+  return { name, priority, entities, ...(checkFiles && { checkFiles }), ...(schema ?? derivedSchema(plugin)) }
 }
 
 function derivedSchema(plugin: Plugin): Omit<PluginType, 'name'> {
   return {
     fields: {
-      ...(hasForeignRows(plugin) && {
+      ...(isForApisAlone(plugin) && {
         name: text({ ...required, check: () => new Fault('plugin', forApis) }),
       }),
       ...(plugin.perConsumer ? {} : notForConsumers),
@@ -37,10 +39,8 @@ function derivedSchema(plugin: Plugin): Omit<PluginType, 'name'> {
   }
 }
 
-/** Rows of the plugin's own that belong to what exists beside APIs alone. */
-function hasForeignRows({ entities }: Plugin): boolean {
-  const references = entities.flatMap(({ fields }) => Object.values(fields).map((field) => field.references))
-  return references.includes('consumers') || references.includes('apis')
+function isForApisAlone({ entities }: Plugin): boolean {
+  return entities.some(refersToApis) && !entities.some(isForRoutes)
 }
 
 const forApis = 'this plugin stores data for the consumers of APIs, so it works for APIs alone'
@@ -55,53 +55,6 @@ function convert({ config: fields, checkConfig }: Plugin, config: JsonObject): J
     return validate(shape, { config }, { mode: 'create' }, systemRandom).config as JsonObject
   } catch (error) {
     if (!(error instanceof ValidationError)) throw error
-    return faultsOf(error)
-  }
-}
-
-function faultsOf({ errors }: ValidationError): RecordFaults {
-  const faults = new RecordFaults()
-  for (const [path, texts] of Object.entries(errors)) {
-    const fault = new Fault('plugin', [texts].flat().join('; '))
-    if (path === 'config') faults.whole.push(fault)
-    else faults.set(path.replace('config.', ''), fault)
-  }
-  return faults
-}
-
-function fieldsOf(fields: TableFields): SchemaFields {
-  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, fieldOf(field)]))
-}
-
-function fieldOf(field: TableField): SchemaField {
-  const { default: usual, required, help } = field
-  const isComputed = typeof usual === 'function'
-  return {
-    ...typeOf(field),
-    ...(help !== undefined && { description: help }),
-    ...(usual !== undefined && !isComputed && { default: usual }),
-    ...(required && !isComputed && { required }),
-    ...((field.secret || field.redact) && { encrypted: true }),
-  }
-}
-
-/** Blank text counts as missing in field tables. */
-const word = { len_min: 0 }
-
-function typeOf({ type, enum: one_of, whole, fields, each }: TableField): SchemaField {
-  const words = { ...word, ...(one_of && { one_of }) }
-  switch (type) {
-    case 'number':
-    case 'timestamp':
-      return { type: whole ? 'integer' : 'number' }
-    case 'boolean':
-      return { type }
-    case 'array':
-      return list(text(words))
-    case 'table':
-      if (fields) return { type: 'record', fields: fieldsOf(fields) }
-      return { type: 'map', ...(each && { values: record(fieldsOf(each)) }) }
-    default:
-      return text(words)
+    return faultsOf(error, 'config')
   }
 }

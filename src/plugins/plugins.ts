@@ -4,10 +4,12 @@ import { isAbsolute, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { isObject } from '../base/json.ts'
+import { gatewayTables } from '../model/stored.ts'
 import { fingerprintOf, foldersOf } from '../plugin-api/fingerprint.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from '../plugin-api/module-hooks.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
 import { coercions } from '../tables/coerce.ts'
+import { isForRoutes, type Table } from '../tables/define.ts'
 import { acl } from './acl/acl.ts'
 import { basicAuth } from './basic-auth/basic-auth.ts'
 import { botDetection } from './bot-detection/bot-detection.ts'
@@ -124,6 +126,11 @@ export interface NamedPlugin {
 /** Tables that belong to no plugin. */
 const tablesOfModels = /^(apis|consumers|plugins|gateway_.*)$/
 
+/** An entity for routes also shares paths and files with those of Kong 3's model. */
+function isTaken(table: Table): boolean {
+  return tablesOfModels.test(table.name) || (isForRoutes(table) && table.name in gatewayTables)
+}
+
 /**
  * Appends custom plugins to the shipped ones.
  * @throws {TroopError} `plugin-broken` for an invalid plugin, and for a name or an entity that exists already
@@ -138,7 +145,7 @@ export function joinPlugins(shipped: readonly Plugin[], custom: readonly NamedPl
     if (other === plugin) continue
     if (other) throw broken(name, `there is a plugin ${plugin.name} already`)
     const known = [...plugins.values()].flatMap(({ entities }) => entities.map((entity) => entity.name))
-    const twin = plugin.entities.find((own) => tablesOfModels.test(own.name) || known.includes(own.name))
+    const twin = plugin.entities.find((own) => isTaken(own) || known.includes(own.name))
     if (twin) throw broken(name, `there is an entity ${twin.name} already`)
     plugins.set(plugin.name, plugin)
   }

@@ -134,6 +134,8 @@ export interface Table {
   readonly constraints?: { readonly [constraint: string]: Readonly<Record<string, string>> }
   /** False for rows that no node caches, e.g. counters and codes: they create no events. Default true. */
   readonly logged?: boolean
+  /** True if the plugin makes these rows for the consumers of routes, as tokens. Files then neither have nor delete them. */
+  readonly issued?: boolean
   /**
    * Column with the expiry time. Any node deletes the row some time after it, with an event if rows are logged. Its
    * type is
@@ -168,7 +170,29 @@ export function defineEntity<const E extends Table>(entity: E): E {
   for (const column of named) {
     if (column !== undefined && !(column in fields)) throw problem(`${column} is not one of its attributes`)
   }
+  const fault = isForRoutes(entity) ? faultForRoutes(entity) : undefined
+  if (fault) throw problem(fault)
   return Object.freeze(entity)
+}
+
+/** Says what Kong 3's model cannot do for such a table. */
+function faultForRoutes({ fields, expires = 'expires_at' }: Table): string | undefined {
+  const missing = Object.keys(credentialFields).find((column) => !(column in fields))
+  if (missing) return `needs all of credentialFields, and lacks ${missing}`
+  if (expires !== 'expires_at') return 'the attribute that expires names must be called expires_at'
+  const sealed = Object.values(fields).filter(({ seal }) => seal)
+  if (sealed.length > 1) return 'only one attribute can have seal'
+  return sealed[0]?.default === undefined ? undefined : 'an attribute with seal cannot have a default'
+}
+
+/** Whether the rows of a custom plugin belong to the consumers of routes. The Admin API at `admin_listen` has them then. */
+export function isForRoutes({ fields }: Table): boolean {
+  return fields.consumer?.references === credentialFields.consumer.references
+}
+
+/** Whether rows belong to APIs of Kong 0.8 or to their consumers. */
+export function refersToApis({ fields }: Table): boolean {
+  return Object.values(fields).some(({ references }) => references === 'consumers' || references === 'apis')
 }
 
 export const commonFields = {
@@ -182,6 +206,15 @@ export const coreFields = {
   created_at: { ...commonFields.created_at, required: true },
 } as const satisfies TableFields
 
+/** What all rows have that belong to a consumer of routes. `createCredentialTable` makes these columns. */
+export const credentialFields = {
+  id: { type: 'id', help: 'UUID, generated unless it is given' },
+  created_at: { type: 'number', help: 'seconds since 1970' },
+  tags: { type: 'array' },
+  consumer: { type: 'id', required: true, references: 'gateway_consumers' },
+} as const satisfies TableFields
+
+/** Refers to a consumer of Kong 0.8's APIs. For routes, see `credentialFields`. */
 export const consumerField = {
   type: 'id',
   required: true,

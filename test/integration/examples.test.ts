@@ -10,7 +10,7 @@ import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import { root } from '../support/sources.ts'
 
 const folder = join(root, 'test', 'examples')
-const files = ['badges', 'masking', 'allowances'].map((name) => join(folder, name, `${name}.ts`))
+const files = [join(root, 'test/support/api-badges.ts'), join(folder, 'allowances/allowances.ts')]
 
 describe('example plugins of the documentation', () => {
   it('passes the tests of the examples with nothing but Troop', async () => {

@@ -6,7 +6,7 @@ import { createGatewayAdmin, type GatewayAdminOptions } from '../../src/admin/ko
 import { EventStreams } from '../../src/admin/server/event-streams.ts'
 import { Redaction } from '../../src/admin/server/redaction.ts'
 import { systemClock } from '../../src/base/clock.ts'
-import { migrateUp, ownModules } from '../../src/database/migrate.ts'
+import { type MigrationModule, migrateUp, ownModules } from '../../src/database/migrate.ts'
 import { storedEntities } from '../../src/model/stored.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { PostgresRowSearch } from '../../src/store/row-search.ts'
@@ -41,11 +41,17 @@ export async function startGatewayAdmin(options: Options): Promise<GatewayAdmin>
   }
 }
 
-/** On its own database. */
-export async function startGatewayAdminOnPostgres(options: Omit<Options, 'store'>): Promise<GatewayAdmin> {
+/**
+ * On its own database.
+ * @param modules  the migrations of custom plugins
+ */
+export async function startGatewayAdminOnPostgres(
+  options: Omit<Options, 'store'>,
+  modules: readonly MigrationModule[] = [],
+): Promise<GatewayAdmin> {
   const test = await testDatabase()
   const database = openDatabase(test)
-  await migrateUp(database.primary, ownModules, systemClock)
+  await migrateUp(database.primary, [...ownModules, ...modules], systemClock)
   const admin = await startGatewayAdmin({
     ...options,
     store: new PostgresStore(database),

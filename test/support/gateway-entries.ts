@@ -7,6 +7,7 @@ import { deriveId } from '../../src/declarative/entity-ids.ts'
 import type { Entry } from '../../src/declarative/entry.ts'
 import { uniqueKeys } from '../../src/declarative/matching.ts'
 import { GatewayModel } from '../../src/model/model.ts'
+import { configuredKinds } from '../../src/model/stored.ts'
 
 export const pluginNames = ['greeter', 'counter']
 
@@ -18,6 +19,8 @@ export const model = new GatewayModel({
   clock: systemClock,
   random: systemRandom,
 })
+
+export const kinds = configuredKinds(model.entities)
 
 const names = ['a', 'b', 'c']
 

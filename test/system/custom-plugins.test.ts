@@ -5,9 +5,13 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import type { JsonObject } from '../../src/base/json.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { NodeProcess } from '../support/node-process.ts'
+import { until } from '../support/log.ts'
+import { NodeGroup } from '../support/node-group.ts'
+import { NodeProcess, patientCluster } from '../support/node-process.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
+import { checkOutRelease, type ReleasedCheckout } from '../support/released-checkout.ts'
 import { root } from '../support/sources.ts'
 
 describe('custom plugin in its own folder', () => {
@@ -112,6 +116,91 @@ describe('custom plugin in its own folder', () => {
     expect(code).to.equal(1)
     expect(stdout).to.match(/the lookups of the entity greetings are not .*\n.*restart the node/)
     expect(await told()).to.deep.equal(['welcome to all !'])
+  })
+})
+
+describe('custom plugin with credentials for the consumers of routes, beside a node of 0.2.0', () => {
+  let release: ReleasedCheckout
+  let group: NodeGroup
+  let node: NodeProcess
+  let older: NodeProcess
+
+  before(async function () {
+    release = await checkOutRelease(this, 'b7227b66')
+    group = await NodeGroup.make()
+    node = await group.start({ custom_plugins: [join(root, 'test/examples/badges/badges.ts')] })
+    older = await NodeProcess.prepare(group.database, { cluster: patientCluster }, { checkout: release.dir })
+    group.nodes.push(older)
+    await older.launch()
+    await until(async () => (await node.ask('GET', '/cluster?status=alive')).body.total === 2)
+    await write('POST', '/services', { name: 'hall', url: group.upstream.url })
+    await write('POST', '/services/hall/routes', { name: 'open', paths: ['/open'] })
+    await write('POST', '/services/hall/routes', { name: 'staff', paths: ['/staff'] })
+    await write('POST', '/routes/staff/plugins', { name: 'badges' })
+    await write('POST', '/consumers', { username: 'bob' })
+  })
+  after(async () => {
+    await group?.remove()
+    await release?.remove()
+  })
+
+  /** Both nodes must have applied the write. */
+  async function write(method: string, path: string, body?: JsonObject) {
+    const { status, text, headers, body: row } = await node.askGateway(method, path, body)
+    expect(status, text).to.be.below(300)
+    expect(headers.get('x-troop-applied'), `${method} ${path}`).to.equal('2/2')
+    return row
+  }
+
+  const enter = (badge: string) => node.call('/staff', { headers: { badge, 'x-anonymous-consumer': 'true' } })
+
+  it('identifies the consumer by a badge from the next request on, until the badge changes', async () => {
+    expect((await enter('b-1')).status).to.equal(401)
+    const { id } = await write('POST', '/consumers/bob/badges', { code: 'b-1' })
+    expect((await enter('b-1')).body.headers)
+      .to.include({ 'x-consumer-username': 'bob', 'x-credential-identifier': id })
+      .and.not.have.property('x-anonymous-consumer')
+    await write('PATCH', '/badges/b-1', { code: 'b-2' })
+    expect([(await enter('b-1')).status, (await enter('b-2')).status]).to.deep.equal([401, 200])
+  })
+
+  it('takes badges from a file', async () => {
+    const text = '_format_version: "3.0"\nconsumers: [{username: ann, badges: [{code: a-1}]}]'
+    expect(await write('POST', '/config/apply', { files: [{ name: 'kong.yml', text }] })).to.include({
+      create: 2,
+    })
+    expect((await enter('a-1')).body.headers).to.include({ 'x-consumer-username': 'ann' })
+  })
+
+  it('masks the codes in the events of both versions and both Admin APIs', async () => {
+    for (const { body } of [
+      await node.askGateway('GET', '/cluster/events'),
+      await node.ask('GET', '/cluster/events'),
+      await older.askGateway('GET', '/cluster/events'),
+    ]) {
+      const events = body.data.filter(({ entity }: JsonObject) => entity === 'badges')
+      expect(events.map((event: { new: JsonObject }) => event.new.code)).to.deep.equal(
+        Array(3).fill('******'),
+      )
+    }
+  })
+
+  it('deletes the badges of a consumer that the older node deletes, which goes on serving', async () => {
+    const { status, headers } = await older.askGateway('DELETE', '/consumers/bob')
+    expect([status, headers.get('x-troop-applied')]).to.deep.equal([204, '2/2'])
+    expect((await enter('b-2')).status).to.equal(401)
+    expect((await node.askGateway('GET', '/badges')).body.data).to.have.length(1)
+    // It lacks the plugin, and lets nobody past it.
+    expect([(await older.call('/open')).status, (await older.call('/staff')).status]).to.deep.equal([
+      200, 500,
+    ])
+  })
+
+  it('refuses the plugin for APIs, whose Admin API does not have the badges', async () => {
+    const { status, text } = await node.ask('POST', '/plugins', { name: 'badges' })
+    expect(status).to.equal(400)
+    expect(text).to.include('works for routes alone')
+    expect((await node.ask('GET', '/status')).body.database).not.to.have.property('badges')
   })
 })
 

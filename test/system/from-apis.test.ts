@@ -221,7 +221,7 @@ describe('a file of converted APIs', () => {
 
   before(async () => {
     group = await NodeGroup.make()
-    node = await group.start({ custom_plugins: [join(root, 'test/examples/badges/badges.ts')] })
+    node = await group.start({ custom_plugins: [join(root, 'test/support/api-badges.ts')] })
     line = await CommandLine.on(group.database)
     const rows: [path: string, row: JsonObject][] = [
       ['/apis', { name: 'open', request_path: '/open', upstream_url: 'http://open.test/v1?a=1' }],

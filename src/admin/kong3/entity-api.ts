@@ -64,7 +64,7 @@ export class EntityApi {
     const offset = isSearch(ctx) ? null : parseOffset(ctx, ([id]) => isUuid(id))
     const tags = parent && !isSearch(ctx) ? undefined : parseTags(ctx)
     if (tags && !entity.fields.tags) refuse(invalidOption('tags', `${entity.name} have none`))
-    const table = tableOf(entity.name)
+    const table = tableOf(entity)
     const where = parent ? { [parent.field]: parent.id } : filterOf(ctx, entity.name)
     if (isSearch(ctx)) {
       const search = await parseSearch(ctx, entity, activity)

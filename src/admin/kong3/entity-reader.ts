@@ -108,8 +108,8 @@ export class EntityReader implements References {
     return { ...scopeOf(place), [field]: stored as string }
   }
 
-  protected table({ name }: Entity): Table {
-    return tableOf(name)
+  protected table(entity: Entity): Table {
+    return tableOf(entity)
   }
 
   /** Rows are deleted some time after they expire. */
@@ -118,7 +118,8 @@ export class EntityReader implements References {
   }
 
   async idOf(entity: string, field: string, value: string): Promise<string | undefined> {
-    return (await this.#rows.read(tableOf(entity), { [field]: value }))?.id as string | undefined
+    const table = tableOf(this.context.model.entities.get(entity) as Entity)
+    return (await this.#rows.read(table, { [field]: value }))?.id as string | undefined
   }
 
   async protocolsOfRoute(id: string): Promise<readonly string[] | undefined> {

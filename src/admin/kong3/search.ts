@@ -5,7 +5,7 @@ import type { Json, JsonObject } from '../../base/json.ts'
 import { isStorable } from '../../base/text.ts'
 import { invalidOption } from '../../model/errors.ts'
 import type { Entity } from '../../model/schema.ts'
-import { tableOf } from '../../model/stored.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import type { SearchRequest } from '../../store/store.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { parseWords } from '../server/parameters.ts'
@@ -29,15 +29,15 @@ export const searchParameters: readonly Parameter[] = [
 const namingFields = ['name', 'username', 'target', 'group', 'custom_id', 'instance_name']
 const searchedFields = [...namingFields, 'host', 'hosts', 'paths', 'methods', 'tags']
 
-const owner = (own: string, entity: string, column: string) => ({
+const owner = (own: string, entity: keyof typeof gatewayTables, column: string) => ({
   own,
-  entity: tableOf(entity),
+  entity: gatewayTables[entity],
   other: 'id',
   column,
 })
-const parts = (other: string, entity: string, column: string) => ({
+const parts = (other: string, entity: keyof typeof gatewayTables, column: string) => ({
   own: 'id',
-  entity: tableOf(entity),
+  entity: gatewayTables[entity],
   other,
   column,
 })

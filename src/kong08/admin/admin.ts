@@ -25,6 +25,7 @@ import { type Information, probeRoutes } from '../../admin/server/routes/informa
 import { metricsRoute } from '../../admin/server/routes/metrics.ts'
 import { storedEntities } from '../../model/stored.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
+import { isForRoutes } from '../../tables/define.ts'
 import { coreEntities } from '../entities/entities.ts'
 import { type ApiCache, withApiTable } from './api-table.ts'
 import { type CrudOptions, createCrud } from './crud.ts'
@@ -92,10 +93,11 @@ function createRoutes(options: Kong08AdminOptions): readonly Route[] {
   const { store, plugins, version, tokens } = options
   const tools = { store, crud: createCrud(options) }
   const shapes = new PluginShapes(plugins)
-  const pluginEntities = plugins.flatMap(({ entities }) => entities)
+  const pluginTables = plugins.flatMap(({ entities }) => entities)
+  const pluginEntities = pluginTables.filter((table) => !isForRoutes(table))
   const entities = [...coreEntities, ...pluginEntities]
   const redaction = new Redaction(
-    [...entities, ...storedEntities],
+    [...coreEntities, ...pluginTables, ...storedEntities],
     shapes,
     ...(options.otherConfigurations ?? []),
   )

@@ -1,7 +1,7 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
-import type { TableFields } from '../../tables/define.ts'
+import { isForRoutes, refersToApis, type TableFields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'
 import { plugin } from '../entities/plugin.ts'
 
@@ -28,7 +28,9 @@ export class PluginShapes {
 
 const unknownPluginFields: TableFields = { ...plugin.fields, config: { ...plugin.fields.config, fields: {} } }
 
-function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example }: Plugin): Shape {
+const forRoutes = 'this plugin stores data for the consumers of routes, so it works for routes alone'
+
+function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example, entities }: Plugin): Shape {
   const fields: TableFields = {
     ...plugin.fields,
     config: {
@@ -42,6 +44,8 @@ function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example
       },
     },
   }
+  if (entities.some(isForRoutes) && !entities.some(refersToApis))
+    return { fields, check: () => ({ name: forRoutes }) }
   if (perConsumer) return { fields }
   return {
     fields,

@@ -6,12 +6,13 @@ import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { messageParts } from '../../model/errors.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
-import { configuredTables } from '../../model/stored.ts'
+import { configuredKinds } from '../../model/stored.ts'
 import { findUnusableCredential } from '../../model/unusable-secrets.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import { pemOf } from '../../plugins/jwt/public-key.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 import type { Store } from '../../store/store.ts'
+import { isForRoutes } from '../../tables/define.ts'
 import { coreEntities } from '../entities/entities.ts'
 import { ApiRoutes, serviceFields, type Timeouts } from './api-routes.ts'
 import { type Note, Notes } from './notes.ts'
@@ -41,10 +42,10 @@ export async function convertApis(options: ConversionOptions): Promise<Converted
 }
 
 /** Both models call the tables of credentials the same. */
-async function readTables({ store, plugins }: ConversionOptions): Promise<Stored> {
+async function readTables({ store, model, plugins }: ConversionOptions): Promise<Stored> {
   const credentials = plugins
     .flatMap(({ entities }) => entities)
-    .filter(({ name }) => name in configuredTables)
+    .filter((table) => !isForRoutes(table) && configuredKinds(model.entities).includes(table.name))
   const entities = [...coreEntities, ...credentials, ...overlappingTables].map((entity) => ({
     ...entity,
     whole: true as const,
@@ -79,7 +80,7 @@ class ApiConversion {
   async run(): Promise<void> {
     for (const { id = null, username = null, custom_id = null } of this.#all('consumers'))
       this.#add('consumers', { id, username, custom_id })
-    for (const kind of Object.keys(configuredTables))
+    for (const kind of configuredKinds(this.#options.model.entities))
       if (kind !== 'consumers' && kind !== 'plugins')
         for (const row of this.#all(kind)) this.#addCredential(kind, row)
     for (const api of this.#all('apis')) await this.#convertApi(api)

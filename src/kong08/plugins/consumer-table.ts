@@ -1,5 +1,5 @@
 import type { Migration } from 'kysely/migration'
-import { sqlMigration } from '../../plugin-kit/limits/sql-migration.ts'
+import { sqlMigration } from '../../plugin-kit/sql-migration.ts'
 
 /**
  * Returns the first migration of a logged entity that belongs to consumers.

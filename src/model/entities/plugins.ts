@@ -9,6 +9,8 @@ import type { Entity, Fields, Shape } from '../schema.ts'
 export interface PluginType extends Shape {
   readonly name: string
   readonly priority?: number
+  /** The entities that the plugin adds to the model, in the order that references need. */
+  readonly entities?: readonly Entity[]
   /** Brings a valid `config` into the form that is stored. */
   readonly normalize?: (config: JsonObject) => JsonObject
   /** Checks the files on this machine that `config` names. */

@@ -10,7 +10,7 @@ import type { Table } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { FailureLog } from '../failure-log.ts'
 import { PerRequest } from '../per-request.ts'
-import { identifyConsumer, setIdentityHeader } from './identity.ts'
+import { identifyConsumer, identifyOnRoute } from './identity.ts'
 
 export const authenticationFields = {
   anonymous: described(
@@ -98,11 +98,9 @@ export class Authenticator {
       return andThen(owner, (consumer) => {
         // It was deleted between the two lookups.
         if (consumer === null) return this.#refuse(request, config, catalog, unauthorized)
-        request.headers.remove('X-Anonymous-Consumer')
         identifyConsumer(request, consumer ?? null)
-        request.credential = found
+        identifyOnRoute(request, found, found[this.#identifier])
         accepted.set(request, { credential: found, table: this.#table })
-        setIdentityHeader(request.headers, 'X-Credential-Identifier', found[this.#identifier])
         return undefined
       })
     })

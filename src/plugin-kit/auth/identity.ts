@@ -2,13 +2,17 @@
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { andThen, type PluginHeaders, type PluginRequest, type Refusal } from '../../plugin-api/plugin.ts'
 import { consumer as consumerEntity } from '../../tables/consumer.ts'
 
 const consumerById = consumerEntity.lookups[0] as Lookup
+const { consumers: routeConsumers } = gatewayTables
+const routeConsumerById = routeConsumers.lookups[0] as Lookup
 
 /**
- * Identifies the request by the consumer that owns the credential.
+ * Identifies the request by the consumer that owns the credential: a consumer of routes if the row has `credentialFields`, or
+ * the consumer of APIs in its `consumer_id`.
  *
  * @param gone  makes the refusal for a consumer that was deleted between the two lookups
  */
@@ -18,13 +22,24 @@ export function identifyOwner(
   catalog: View,
   gone: () => Refusal,
 ): undefined | Promise<undefined> {
-  const found = catalog.one(consumerEntity, consumerById, credential.consumer_id as string)
+  const isOfRoutes = !('consumer_id' in credential) && typeof credential.consumer === 'string'
+  const found = isOfRoutes
+    ? catalog.one(routeConsumers, routeConsumerById, credential.consumer as string)
+    : catalog.one(consumerEntity, consumerById, credential.consumer_id as string)
   return andThen(found, (consumer) => {
     if (!consumer) throw gone()
     identifyConsumer(request, consumer)
-    identifyByCredential(request, credential)
+    if (isOfRoutes) identifyOnRoute(request, credential, credential.id)
+    else identifyByCredential(request, credential)
     return undefined
   })
+}
+
+/** @param identifier  what the upstream is told of the credential */
+export function identifyOnRoute(request: PluginRequest, credential: Row, identifier: unknown): void {
+  request.credential = credential
+  request.headers.remove('X-Anonymous-Consumer')
+  setIdentityHeader(request.headers, 'X-Credential-Identifier', identifier)
 }
 
 export function identifyByCredential(request: PluginRequest, credential: Row): void {

@@ -1,7 +1,7 @@
 // The table of a plugin's cluster-wide counters (`Counters.cluster`), with its SQL function.
 import type { Migration } from 'kysely/migration'
 import { defineEntity, type Table } from '../../tables/define.ts'
-import { sqlMigration } from './sql-migration.ts'
+import { sqlMigration } from '../sql-migration.ts'
 
 export interface CounterTable {
   /** Belongs in the plugin's `entities`: `/status` counts its rows, and expired ones are deleted. */

@@ -5,7 +5,7 @@ import badges from './badges.ts'
 
 /** A bench on which bob has the badge `b-1`. */
 async function benchWithBob(): Promise<Bench> {
-  const bench = await startBench({ plugins: [badges] })
+  const bench = await startBench({ plugins: [badges], routes: true })
   await bench.configure('badges')
   await bench.consumer('bob')
   const made = await bench.admin('POST', '/consumers/bob/badges', { code: 'b-1' })
@@ -59,5 +59,5 @@ test('no two consumers have the same badge', async () => {
   await using bench = await benchWithBob()
   await bench.consumer('alice')
   const twin = await bench.admin('POST', '/consumers/alice/badges', { code: 'b-1' })
-  assert.deepEqual([twin.status, twin.body], [409, { code: "already exists with value 'b-1'" }])
+  assert.deepEqual([twin.status, twin.body.fields], [409, { code: 'b-1' }])
 })

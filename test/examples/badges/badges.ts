@@ -1,27 +1,31 @@
 // Accepts requests with the badge of a consumer in the header `Badge`.
 import {
   andThen,
-  commonFields,
-  consumerField,
+  createCredentialTable,
+  credentialFields,
   defineEntity,
   definePlugin,
   identifyOwner,
-  type Kysely,
   Refusal,
-  sql,
 } from 'troop'
 
-/** `owner` makes the Admin API routes `/consumers/{consumer}/badges`. */
+/** The Admin API has these rows at `/consumers/{consumer}/badges` and `/badges`, and files have them as `badges`. */
 const badge = defineEntity({
   name: 'badges',
   fields: {
-    ...commonFields,
-    consumer_id: consumerField,
-    code: { type: 'string', default: ({ random }) => random.hex(8), secret: true, help: 'unique' },
+    ...credentialFields,
+    code: {
+      type: 'string',
+      default: ({ random }) => random.hex(8),
+      unique: true,
+      secret: true,
+      help: 'clients send it as `Badge`; random if not set',
+    },
   },
+  // Paths take the code in place of the id.
+  alias: 'code',
   // Nodes cache rows by `code`, and update the cache when a row changes.
   lookups: [{ prefix: 'badges', by: ['code'] }],
-  owner: { column: 'consumer_id', path: 'badges' },
 })
 
 export default definePlugin({
@@ -29,25 +33,13 @@ export default definePlugin({
   priority: 1000,
   // The consumer is unknown before this plugin has run.
   perConsumer: false,
+  authenticates: 'badge',
   config: {
     hide: { type: 'boolean', default: true, help: 'remove the badge from the request' },
   },
   entities: [badge],
   migrations: {
-    '0001_badges': {
-      async up(db: Kysely<unknown>) {
-        await sql`
-          create table badges (
-            id uuid primary key default gen_random_uuid(),
-            created_at bigint not null default created_now(),
-            consumer_id uuid not null
-              constraint badges_consumer_id_fkey references consumers on delete cascade,
-            code text not null constraint badges_code_key unique
-          )`.execute(db)
-        await sql`create index badges_consumer_id on badges (consumer_id)`.execute(db)
-        await sql`select log_changes('badges'::regclass)`.execute(db)
-      },
-    },
+    '0001_badges': createCredentialTable('badges', { columns: { code: 'text not null' }, unique: ['code'] }),
   },
   phases: {
     access(request, config, { catalog }) {

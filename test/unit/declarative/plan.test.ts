@@ -6,11 +6,11 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { reportChange } from '../../../src/declarative/change-report.ts'
 import { readGateway } from '../../../src/declarative/declarative.ts'
 import type { Entry } from '../../../src/declarative/entry.ts'
-import { keyOf, kinds, type StoredRows, uniqueKeys } from '../../../src/declarative/matching.ts'
+import { keyOf, type StoredRows, uniqueKeys } from '../../../src/declarative/matching.ts'
 import { type Plan, planChanges, type Scope } from '../../../src/declarative/plan.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
-import { configuration, entriesOf, model } from '../../support/gateway-entries.ts'
+import { configuration, entriesOf, kinds, model } from '../../support/gateway-entries.ts'
 
 const { entities } = model
 

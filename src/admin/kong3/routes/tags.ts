@@ -6,6 +6,7 @@ import { Fault, RecordFaults } from '../../../model/fault.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
 import type { RowSearch, Store } from '../../../store/store.ts'
+import type { Table } from '../../../tables/define.ts'
 import { isUuid } from '../../../tables/uuid.ts'
 import { send } from '../../server/reply.ts'
 import { count, jsonResponse, objectOf, pathParameter, type Route } from '../../server/route.ts'
@@ -25,10 +26,9 @@ interface Tagged {
 const countedTagsMax = 20
 
 export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable<Entity>): readonly Route[] {
-  const names = [...entities]
-    .filter(({ fields }) => fields.tags)
-    .map(({ name }) => name)
-    .sort()
+  const tagged = [...entities].filter(({ fields }) => fields.tags)
+  const tables = new Map(tagged.map((entity) => [entity.name, tableOf(entity)]))
+  const names = [...tables.keys()].sort()
 
   const list = async (ctx: RouterContext, tag?: string): Promise<void> => {
     const size = parseSize(ctx)
@@ -38,7 +38,7 @@ export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable
     const found: Tagged[] = []
     for (const name of names.slice(start ? names.indexOf(start[0]) : 0)) {
       const from = name === start?.[0] ? start : ([name, null, 0] as const)
-      found.push(...(await readTags(store, from, size + 1 - found.length, tag)))
+      found.push(...(await readTags(store, tables.get(name) as Table, from, size + 1 - found.length, tag)))
       if (found.length > size) break
     }
     const page = found.slice(0, size)
@@ -94,7 +94,7 @@ export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable
       },
       async handle(ctx) {
         const name = ctx.params.entity as string
-        const table = names.includes(name) ? tableOf(name) : refuse(nothingFound)
+        const table = tables.get(name) ?? refuse(nothingFound)
         send(ctx, 200, {
           total: await store.count(table),
           data: await rowSearch.countTags(table, countedTagsMax),
@@ -108,6 +108,7 @@ const readOnly = 'does not support insert/upsert/update/delete operations'
 
 async function readTags(
   store: Store,
+  table: Table,
   [entity, start, skipped]: Place,
   limit: number,
   tag: string | undefined,
@@ -117,7 +118,7 @@ async function readTags(
   const found: Tagged[] = []
   let after = start
   for (let isLast = false; !isLast && found.length < skipped + limit; ) {
-    const rows = await store.listById(tableOf(entity), { tags: wanted, after, size: limit })
+    const rows = await store.listById(table, { tags: wanted, after, size: limit })
     for (const { id, tags } of rows) {
       const shown = (tags as readonly string[]).filter((one) => tag === undefined || one === tag)
       for (const [at, one] of shown.entries()) {

@@ -3,6 +3,7 @@
 import type { Route } from '../../../admin/server/route.ts'
 import type { Plugin } from '../../../plugin-api/plugin.ts'
 import { consumer } from '../../../tables/consumer.ts'
+import { isForRoutes } from '../../../tables/define.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'
 import { entityRoutes, type RouteTools } from './entity-routes.ts'
@@ -17,7 +18,7 @@ export function consumerRoutes(
   const forConsumers = plugins.filter(({ perConsumer }) => perConsumer).map(({ name }) => name)
   const owned = entities.flatMap((entity) => {
     const { owner } = entity
-    if (!owner) return []
+    if (!owner || isForRoutes(entity)) return []
     return entityRoutes(tools, {
       path: `/consumers/:consumer/${owner.path}`,
       entity,

@@ -1,0 +1,160 @@
+// Entities that a custom plugin declares for the consumers of routes, in the Admin API and in files.
+import { hash } from 'node:crypto'
+import { expect } from 'chai'
+import type { JsonObject } from '../../src/base/json.ts'
+import { createCredentialTable, credentialFields, defineEntity, definePlugin } from '../../src/index.ts'
+import { pluginTypes } from '../../src/node/host/plugins.ts'
+import { joinPlugins } from '../../src/plugins/plugins.ts'
+import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
+
+const card = defineEntity({
+  name: 'cards',
+  fields: {
+    ...credentialFields,
+    code: { type: 'string', unique: true, secret: true, default: ({ random }) => `c-${random.hex(4)}` },
+    door: { type: 'string', pattern: /^[a-z]+$/, immutable: true, help: 'which door it opens' },
+    pin: { type: 'string', seal: async (text) => hash('sha256', text) },
+  },
+  alias: 'code',
+  lookups: [{ prefix: 'cards', by: ['code'] }],
+  owner: { column: 'consumer', path: 'card' },
+  collection: { path: 'door-cards' },
+})
+
+const visit = defineEntity({
+  name: 'visits',
+  fields: {
+    ...credentialFields,
+    card: { type: 'id', references: 'cards' },
+    expires_at: { type: 'timestamp' },
+  },
+  lookups: [],
+  expires: 'expires_at',
+  issued: true,
+})
+
+const doors = definePlugin({
+  name: 'doors',
+  entities: [card, visit],
+  migrations: {
+    '0001_cards': createCredentialTable('cards', {
+      columns: { code: 'text not null', door: 'text', pin: 'text' },
+      unique: ['code'],
+    }),
+    '0002_visits': createCredentialTable('visits', {
+      columns: { card: 'uuid references cards on delete cascade', expires_at: 'bigint' },
+    }),
+  },
+  phases: {},
+})
+
+describe('entities of a custom plugin for the consumers of routes', () => {
+  let admin: GatewayAdmin
+  before(async () => {
+    admin = await startGatewayAdminOnPostgres({ plugins: pluginTypes([doors]) }, [doors])
+  })
+  after(() => admin?.stop())
+  beforeEach(async () => {
+    for (const name of ['bob', 'ann']) await ask('DELETE', `/consumers/${name}`)
+    await ask('POST', '/consumers', { username: 'bob' })
+  })
+
+  async function ask(method: string, path: string, body?: JsonObject) {
+    const init = body && { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
+    const response = await fetch(`${admin.origin}${path}`, { method, ...init })
+    const text = await response.text()
+    return { status: response.status, body: text === '' ? undefined : JSON.parse(text) }
+  }
+
+  const apply = async (text: string, options: JsonObject = {}) =>
+    (await ask('POST', '/config/apply', { files: [{ name: 'kong.yml', text }], ...options })).body
+  const fileOf = (consumers: string) => `_format_version: "3.0"\nconsumers: ${consumers}`
+  const cards = async () => (await ask('GET', '/door-cards')).body.data
+
+  it('has rows below their consumer and for all, with generated values, hashes and tags', async () => {
+    const { status, body: made } = await ask('POST', '/consumers/bob/card', { pin: '1234', tags: ['blue'] })
+    expect([status, made.pin]).to.deep.equal([201, hash('sha256', '1234')])
+    expect(made.code).to.match(/^c-[0-9a-f]{8}$/)
+    expect(await cards()).to.deep.equal([made])
+    expect((await ask('GET', `/door-cards/${made.code}/consumer`)).body.username).to.equal('bob')
+    expect((await ask('GET', '/tags/blue')).body.data[0]).to.include({ entity_name: 'cards' })
+    expect((await ask('PATCH', `/door-cards/${made.id}`, { code: 'new' })).body).to.include({ pin: made.pin })
+  })
+
+  it('refuses what the field table refuses, and a value that is taken', async () => {
+    await ask('POST', '/consumers/bob/card', { code: 'one', door: 'front' })
+    const answers = [
+      await ask('POST', '/consumers/bob/card', { door: 'No 1' }),
+      await ask('PATCH', '/door-cards/one', { door: 'back' }),
+      await ask('POST', '/consumers/bob/card', { colour: 'red' }),
+      await ask('POST', '/consumers/bob/card', { code: 'one' }),
+    ]
+    expect(answers.map(({ status, body }) => [status, body.fields])).to.deep.equal([
+      [400, { door: 'door has an invalid value' }],
+      [400, { door: 'door cannot be updated' }],
+      [400, { colour: 'unknown field' }],
+      [409, { code: 'one' }],
+    ])
+  })
+
+  it('describes them in /schemas and in OpenAPI', async () => {
+    const { fields } = (await ask('GET', '/schemas/cards')).body
+    expect(Object.assign({}, ...fields).door).to.include({
+      type: 'string',
+      description: 'which door it opens',
+    })
+    const { paths, components } = (await ask('GET', '/openapi.json')).body
+    expect(paths).to.include.keys('/door-cards', '/consumers/{consumers}/card/{cards}')
+    expect(components.schemas.cards.properties).to.include.keys('code', 'consumer')
+  })
+
+  it('applies a file twice with the same rows, and shows no secret in the plan', async () => {
+    const file = fileOf('[{username: ann, cards: [{door: front}, {code: sesame, pin: "4711"}]}]')
+    const first = await apply(file)
+    expect(first).to.include({ outcome: 'saved', create: 3 })
+    expect(JSON.stringify(first)).not.to.match(/sesame|"4711"/)
+    const rows = await cards()
+    expect(rows.find(({ door }: JsonObject) => door === 'front').code).to.match(/^c-/)
+    expect(rows.find(({ door }: JsonObject) => door === null).pin).to.equal(hash('sha256', '4711'))
+    expect(await apply(file)).to.include({ outcome: 'unchanged' })
+    expect(await cards()).to.deep.equal(rows)
+  })
+
+  it('restores them from an exported file', async () => {
+    const { body: made } = await ask('POST', '/consumers/bob/card', { door: 'front', pin: '1234' })
+    const { config } = (await ask('GET', '/config')).body
+    expect(await apply(config, { prune: true })).to.include({ outcome: 'unchanged' })
+    await ask('DELETE', '/consumers/bob')
+    expect(await cards()).to.deep.equal([])
+    await apply(config)
+    expect((await cards())[0]).to.include({ code: made.code, door: 'front', pin: made.pin })
+  })
+
+  it('keeps rows that a file lacks, also if their consumer gets another id, unless it prunes', async () => {
+    await ask('POST', '/consumers/bob/card', { code: 'one' })
+    const id = '00000000-0000-4000-8000-000000000001'
+    const file = fileOf(`[{username: bob, id: ${id}}]`)
+    expect(await apply(file)).to.include({ outcome: 'saved', delete: 0 })
+    expect((await cards())[0]).to.deep.include({ code: 'one', consumer: { id } })
+    const { changes } = await apply(file, { prune: true })
+    expect(changes).to.have.length(1)
+    expect(changes[0]).to.include({ action: 'delete', label: 'card of consumer bob' })
+  })
+
+  it('neither exports nor prunes issued rows, which can expire and refer to other rows', async () => {
+    await ask('POST', '/consumers/bob/card', { code: 'one' })
+    const made = await ask('POST', '/consumers/bob/visits', { card: { code: 'one' }, ttl: 600 })
+    expect(made.body.ttl).to.be.within(590, 600)
+    const { config } = (await ask('GET', '/config')).body
+    expect(config).not.to.include('visits')
+    await apply(config, { prune: true })
+    expect((await ask('GET', '/door-cards/one/visits')).body.data).to.have.length(1)
+  })
+
+  it('refuses an entity that the model has already, or that lacks a common field', () => {
+    const plugin = definePlugin({ name: 'twin', entities: [{ ...card, name: 'routes' }], phases: {} })
+    expect(() => joinPlugins([], [{ name: 'twin', plugin }])).to.throw('there is an entity routes already')
+    const { tags: _, ...fields } = card.fields
+    expect(() => defineEntity({ ...card, fields })).to.throw('lacks tags')
+  })
+})
