@@ -106,24 +106,6 @@ const { tags: __, ...untagged } = unchanging
 /** Common fields of entities that plugins issue, such as tokens. */
 export const issued: Fields = untagged
 
-/** Common fields of OAuth codes and tokens. */
-export const grant: Fields = {
-  ...issued,
-  credential: described(
-    to('oauth2_credentials', { ...required, on_delete: 'cascade' }),
-    'The application that the grant was issued to.',
-  ),
-  service: described(
-    to('services', { default: null, on_delete: 'cascade' }),
-    'The service that issued the grant. It is not set for grants of a plugin with `global_credentials`.',
-  ),
-  authenticated_userid: described(
-    text({ required: false }),
-    'The user for whom the application acts, as your login page has named them.',
-  ),
-  scope: described(text(), 'The scopes that were granted, with blanks between them.'),
-}
-
 export const httpProtocols = ['grpc', 'grpcs', 'http', 'https'] as const
 
 export const protocols = ['grpc', 'grpcs', 'http', 'https', 'tcp', 'tls', 'tls_passthrough', 'udp'] as const

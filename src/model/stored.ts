@@ -22,7 +22,7 @@ export const tableOf = memoize((entity: Entity): Table => entity.table ?? stored
 
 const entities = entitiesWith([])
 
-/** By the names of the entities, in the order that references need. */
+/** The tables of the model's own entities by the names of these, in the order that references need. */
 export const gatewayTables = Object.fromEntries(
   Object.entries(entities).map(([name, entity]) => [name, tableOf(entity)]),
 ) as Readonly<Record<keyof typeof entities, Table>>
@@ -32,9 +32,7 @@ export const configuredKinds = memoize((all: ReadonlyMap<string, Entity>): reado
   [...all.values()].filter(({ isIssued }) => !isIssued).map(({ name }) => name),
 )
 
-export const storedEntities: readonly Table[] = Object.values(gatewayTables)
-
-export function storedEntity(entity: Entity): Table {
+function storedEntity(entity: Entity): Table {
   const { key, lookups = [], whole, uniqueTogether, expires, isLogged } = entity
   const name = tableNameOf(entity.name)
   const columns = columnsOf(entity).map(

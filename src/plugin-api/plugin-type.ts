@@ -13,8 +13,8 @@ import { entitiesOfTables } from './table-entities.ts'
 import { faultsOf, fieldsOf } from './table-fields.ts'
 
 export function pluginTypeOf(plugin: Plugin): PluginType {
-  const { name, priority, schema, checkFiles } = plugin
-  const entities = entitiesOfTables(plugin.entities)
+  const { name, priority, schema, checkFiles, gatewayEntities = [] } = plugin
+  const entities = [...gatewayEntities, ...entitiesOfTables(plugin.entities)]
   return { name, priority, entities, ...(checkFiles && { checkFiles }), ...(schema ?? derivedSchema(plugin)) }
 }
 

@@ -9,7 +9,7 @@ import type { Random } from '../base/random.ts'
 import type { SharedCache } from '../base/shared-cache.ts'
 import type { View } from '../catalog/catalog.ts'
 import type { RecordFaults } from '../model/fault.ts'
-import type { Shape, Fields as ShapeFields } from '../model/schema.ts'
+import type { Entity, Shape, Fields as ShapeFields } from '../model/schema.ts'
 import type { ValuesOf } from '../model/values.ts'
 import type { Table, TableFields } from '../tables/define.ts'
 import type { ConfigOf } from './config-type.ts'
@@ -47,6 +47,11 @@ export interface Plugin {
   /** Checks the files that a valid configuration for routes and services names, on the node that takes the write. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
   readonly entities: readonly Table[]
+  /**
+   * The entities that a shipped plugin adds to Kong 3's model, in the language of `schema` and in the order that references
+   * need. Those of `entities` that have `credentialFields` join them.
+   */
+  readonly gatewayEntities?: readonly Entity[]
   /** Run after the core's migrations, under the plugin's name. Each entity's table gets the trigger `log_changes`. */
   readonly migrations: Readonly<Record<string, Migration>>
   /** Called once per worker thread; `stop` releases the resources that it opens. */
@@ -60,6 +65,8 @@ export interface PluginHost {
   readonly random: Random
   readonly counters: Counters
   readonly writer: Writer
+  /** The tables of the `gatewayEntities` of all plugins that run beside this one. */
+  readonly tables?: readonly Table[]
   /** Metrics of shipped plugins; undefined where nobody asks for them. */
   readonly series?: SeriesWriter
   /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */

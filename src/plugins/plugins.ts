@@ -4,7 +4,7 @@ import { isAbsolute, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { isObject } from '../base/json.ts'
-import { gatewayTables } from '../model/stored.ts'
+import { gatewayTables, tableOf } from '../model/stored.ts'
 import { fingerprintOf, foldersOf } from '../plugin-api/fingerprint.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from '../plugin-api/module-hooks.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
@@ -77,6 +77,15 @@ export const gatewayPlugins: readonly Plugin[] = [
   requestTermination,
 ]
 
+/** The tables of Kong 3's model and of the plugins above, in the order that references need. */
+export const storedEntities: readonly Table[] = [
+  ...Object.values(gatewayTables),
+  ...gatewayPlugins.flatMap(({ gatewayEntities = [], entities }) => [
+    ...gatewayEntities.map(tableOf),
+    ...entities,
+  ]),
+]
+
 /** Fingerprints of custom plugins that are files, by configured name; see fingerprint.ts. */
 export type PluginVersions = Readonly<Record<string, string>>
 
@@ -128,7 +137,8 @@ const tablesOfModels = /^(apis|consumers|plugins|gateway_.*)$/
 
 /** An entity for routes also shares paths and files with those of Kong 3's model. */
 function isTaken(table: Table): boolean {
-  return tablesOfModels.test(table.name) || (isForRoutes(table) && table.name in gatewayTables)
+  const names = [table.name, ...(isForRoutes(table) ? [`gateway_${table.name}`] : [])]
+  return tablesOfModels.test(table.name) || storedEntities.some(({ name }) => names.includes(name))
 }
 
 /**

@@ -7,7 +7,7 @@ import type { Catalog, Lookup, Projection, Table, View } from '../catalog/catalo
 import { LookupUnavailable } from '../catalog/errors.ts'
 import { cacheKey } from '../catalog/keys.ts'
 import { isProjected } from '../catalog/projected-tables.ts'
-import { storedEntities } from '../model/stored.ts'
+import { gatewayTables } from '../model/stored.ts'
 
 export class ScriptedCatalog implements Catalog {
   /** Called before each lookup, which waits for the promise and fails if it throws. */
@@ -118,7 +118,7 @@ export class ScriptedCatalog implements Catalog {
 
   #moved(entity: string, old: Row | null, next: Row | null): void {
     this.#position++
-    const stored = storedEntities.find(({ name }) => name === entity)
+    const stored = Object.values(gatewayTables).find(({ name }) => name === entity)
     const kept = (row: Row | null) => (row && (!stored || isProjected(stored, row)) ? row : null)
     if (kept(old) || kept(next)) this.#projections[entity]?.patch(kept(old), kept(next))
     for (const { position, resolve } of this.#waiters) if (position <= this.#position) resolve()

@@ -1,4 +1,5 @@
 // Lists with `search` and `sort`, and the counts of tags.
+
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { record } from '../../src/model/fields.ts'
@@ -6,6 +7,7 @@ import { figuresOf } from '../../src/proxy/stats/traffic-counts.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
+import { withShippedEntities } from '../support/shipped-entities.ts'
 
 const uuid = (n: number) => `0000000${n}-0000-4000-8000-000000000000`
 
@@ -34,7 +36,7 @@ describe('search in lists', () => {
       data: [traffic(3, 50), traffic(9, 2), traffic(2, 1)],
       unanswered: [],
     })
-    const plugins = [{ name: 'greeter', fields: { config: record({}) } }]
+    const plugins = withShippedEntities([{ name: 'greeter', fields: { config: record({}) } }])
     admin = await startGatewayAdminOnPostgres({
       plugins,
       activity: { ...standaloneAdminOptions.activity, routeTraffic },

@@ -1,7 +1,7 @@
 // Events of transactions that write many rows (migrations/bulk-changes.ts, bulk-speed.ts).
 import { expect } from 'chai'
 import pg from 'pg'
-import { gatewayTables } from '../../src/model/stored.ts'
+import { storedEntities } from '../../src/plugins/plugins.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
 const [first, second, third] = [1, 2, 3].map((n) => `'00000000-0000-4000-8000-00000000000${n}'`)
@@ -108,7 +108,7 @@ describe('events of bulk writes', () => {
        group by tgrelid having count(*) = 4`,
     )
     expect(tables.map(({ name }) => name)).to.have.members(
-      Object.values(gatewayTables).flatMap(({ name, logged = true }) => (logged ? [name] : [])),
+      storedEntities.flatMap(({ name, logged = true }) => (logged ? [name] : [])),
     )
   })
 })

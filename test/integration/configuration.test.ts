@@ -1,4 +1,5 @@
 // Files applied by the Admin API, on Postgres.
+
 import { expect } from 'chai'
 import { OutcomeUnknown } from '../../src/database/errors.ts'
 import { record, text } from '../../src/model/fields.ts'
@@ -13,8 +14,9 @@ import {
   startGatewayAdminOnPostgres,
 } from '../support/gateway-admin.ts'
 import { oldHash } from '../support/passwords.ts'
+import { withShippedEntities } from '../support/shipped-entities.ts'
 
-const plugins = [
+const plugins = withShippedEntities([
   {
     name: 'greeter',
     fields: {
@@ -24,7 +26,7 @@ const plugins = [
       }),
     },
   },
-]
+])
 
 const file = `_format_version: "3.0"
 services:

@@ -1,4 +1,5 @@
 // Kong 3's Admin API on Postgres: what its tools rely on, without the recordings of admin-recordings.test.ts.
+
 import { createPublicKey } from 'node:crypto'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect } from 'chai'
@@ -10,11 +11,12 @@ import { isSecret } from '../../src/tables/secret-hash.ts'
 import { certificate, certificateKey, chain, chainKey, rootCertificate } from '../support/certificate.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { until } from '../support/log.ts'
+import { withShippedEntities } from '../support/shipped-entities.ts'
 
-const plugins = [
+const plugins = withShippedEntities([
   { name: 'greeter', fields: { config: record({ greeting: text({ default: 'hello' }) }) } },
   { name: 'session', fields: { config: record(sessionFields) } },
-]
+])
 
 const uuid = (n: number) => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`
 

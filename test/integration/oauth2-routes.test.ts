@@ -3,7 +3,8 @@ import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { gatewayTables } from '../../src/model/stored.ts'
+import { tableOf } from '../../src/model/stored.ts'
+import { oauth2Tokens } from '../../src/plugins/oauth2/oauth2-tokens.ts'
 import { hashSecret } from '../../src/tables/secret-hash.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
@@ -183,13 +184,13 @@ describe('oauth2 for a route', () => {
     configure({ token_expiration: 10, refresh_token_ttl: 100 })
     const [, { access_token }] = await token(byPassword)
     expect((await use(access_token)).status).equal(200)
-    const [row] = writer.rows(gatewayTables.oauth2_tokens)
+    const [row] = writer.rows(tableOf(oauth2Tokens))
     expect(Number(row?.expires_at) - Date.now()).within(50_000, 100_000)
     gateway.catalog.put('gateway_oauth2_tokens', { ...row, created_at: Number(row?.created_at) - 10 })
     expect((await use(access_token)).status).equal(401)
     configure({ refresh_token_ttl: 0 })
     await token(byPassword)
-    expect(writer.rows(gatewayTables.oauth2_tokens)[1]?.expires_at).equal(null)
+    expect(writer.rows(tableOf(oauth2Tokens))[1]?.expires_at).equal(null)
   })
 
   it('renews tokens, with the same refresh token if it is reused', async () => {
@@ -215,7 +216,7 @@ describe('oauth2 for a route', () => {
       refresh_token: String(refresh_token),
     })
     expect(refreshed).deep.equal([400, { error: 'invalid_scope', error_description: 'Scope mismatch' }])
-    expect(writer.rows(gatewayTables.oauth2_tokens)).deep.equal([])
+    expect(writer.rows(tableOf(oauth2Tokens))).deep.equal([])
   })
 
   it('lets others pass as anonymous, and believes no client about scope and user', async () => {

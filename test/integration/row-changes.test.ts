@@ -6,7 +6,8 @@ import { systemRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/database/database.ts'
 import type { Entry } from '../../src/declarative/entry.ts'
 import { type Plan, planChanges, writesOf } from '../../src/declarative/plan.ts'
-import { gatewayTables } from '../../src/model/stored.ts'
+import type { Entity } from '../../src/model/schema.ts'
+import { tableOf } from '../../src/model/stored.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import type { RowChange } from '../../src/store/store.ts'
 import { configuration, entriesOf, kinds, model } from '../support/gateway-entries.ts'
@@ -27,7 +28,7 @@ describe('many rows in one transaction', () => {
     await test.drop()
   })
 
-  const table = (kind: string) => gatewayTables[kind as keyof typeof gatewayTables]
+  const table = (kind: string) => tableOf(model.entities.get(kind) as Entity)
 
   async function plan(entries: readonly Entry[]): Promise<Plan & { readonly position: number }> {
     const stored = new Map<string, Row[]>(kinds.map((kind) => [kind, []]))

@@ -1,9 +1,10 @@
 // session on real sockets, with key-auth to log in.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { gatewayTables } from '../../src/model/stored.ts'
+import { tableOf } from '../../src/model/stored.ts'
 import { describeWarning, findWarnings } from '../../src/model/warnings.ts'
 import { session } from '../../src/plugins/session/session.ts'
+import { sessionEntity } from '../../src/plugins/session/session-entity.ts'
 import { heldBytesMaxDefault } from '../../src/proxy/http/buffered-body.ts'
 import { completeConfig, findConfigFault } from '../../src/proxy/pipeline/stored-config.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
@@ -15,7 +16,7 @@ import { ask, type RawResponse } from '../support/raw-http.ts'
 import { signedToken } from '../support/token.ts'
 import { CatalogWriter } from '../support/writer.ts'
 
-const { sessions } = gatewayTables
+const sessions = tableOf(sessionEntity)
 
 describe('session', () => {
   let upstream: Upstream

@@ -1,6 +1,7 @@
 // Services, routes and what belongs to them: how people change them meanwhile, and what a request must get at each state.
 import type { Json, Row } from '../../src/base/json.ts'
-import { gatewayTables } from '../../src/model/stored.ts'
+import { gatewayTables, tableOf } from '../../src/model/stored.ts'
+import { keyauthCredentials } from '../../src/plugins/key-auth/keyauth-credentials.ts'
 import type { StoreTransaction } from '../../src/store/store.ts'
 import type { Table } from '../../src/tables/define.ts'
 import type { Question } from './request.ts'
@@ -29,7 +30,8 @@ export const routePaths = ['/r0', '/r1', '/r2']
 /** What a plugin answers in place of the upstream. */
 const stopStatus = 418
 
-const { services, routes, plugins, consumers, keyauth_credentials: credentials } = gatewayTables
+const { services, routes, plugins, consumers } = gatewayTables
+const credentials = tableOf(keyauthCredentials)
 
 /** So that there is something to serve from the beginning. */
 export function populateRoutes(

@@ -1,4 +1,5 @@
 // Sends the requests of which Kong's responses were recorded, and compares the responses.
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -6,6 +7,7 @@ import { isObject, type Json, type JsonObject } from '../../src/base/json.ts'
 import { startGatewayAdminOnPostgres } from './gateway-admin.ts'
 import { until } from './log.ts'
 import { readSchemaDocument } from './schema-document.ts'
+import { withShippedEntities } from './shipped-entities.ts'
 
 export interface Comparison {
   readonly name: string
@@ -41,7 +43,7 @@ export async function playRecordings(folder: string, node?: string): Promise<Com
   }
   const admin = node
     ? { origin: node, stop: async () => undefined }
-    : await startGatewayAdminOnPostgres({ plugins: readPlugins(folder) })
+    : await startGatewayAdminOnPostgres({ plugins: withShippedEntities(readPlugins(folder)) })
   const compared: Comparison[] = []
 
   const send = async (method: string, path: string, body: unknown, { type, headers }: AskOptions = {}) => {

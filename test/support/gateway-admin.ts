@@ -6,8 +6,10 @@ import { createGatewayAdmin, type GatewayAdminOptions } from '../../src/admin/ko
 import { EventStreams } from '../../src/admin/server/event-streams.ts'
 import { Redaction } from '../../src/admin/server/redaction.ts'
 import { systemClock } from '../../src/base/clock.ts'
-import { type MigrationModule, migrateUp, ownModules } from '../../src/database/migrate.ts'
-import { storedEntities } from '../../src/model/stored.ts'
+import { migrateUp } from '../../src/database/migrate.ts'
+import { migrationModules } from '../../src/node/host/datastore.ts'
+import type { Plugin } from '../../src/plugin-api/plugin.ts'
+import { storedEntities } from '../../src/plugins/plugins.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { PostgresRowSearch } from '../../src/store/row-search.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
@@ -43,15 +45,15 @@ export async function startGatewayAdmin(options: Options): Promise<GatewayAdmin>
 
 /**
  * On its own database.
- * @param modules  the migrations of custom plugins
+ * @param custom  plugins whose migrations run, too
  */
 export async function startGatewayAdminOnPostgres(
   options: Omit<Options, 'store'>,
-  modules: readonly MigrationModule[] = [],
+  custom: readonly Plugin[] = [],
 ): Promise<GatewayAdmin> {
   const test = await testDatabase()
   const database = openDatabase(test)
-  await migrateUp(database.primary, [...ownModules, ...modules], systemClock)
+  await migrateUp(database.primary, migrationModules(custom), systemClock)
   const admin = await startGatewayAdmin({
     ...options,
     store: new PostgresStore(database),

@@ -1,4 +1,5 @@
 // Random configurations, as a file would give them. Few names and ids, so that two of them collide in all ways.
+
 import fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
@@ -8,14 +9,17 @@ import type { Entry } from '../../src/declarative/entry.ts'
 import { uniqueKeys } from '../../src/declarative/matching.ts'
 import { GatewayModel } from '../../src/model/model.ts'
 import { configuredKinds } from '../../src/model/stored.ts'
+import { withShippedEntities } from './shipped-entities.ts'
 
 export const pluginNames = ['greeter', 'counter']
 
 export const model = new GatewayModel({
-  plugins: pluginNames.map((name) => ({
-    name,
-    fields: { config: { type: 'record', required: true, fields: {} } },
-  })),
+  plugins: withShippedEntities(
+    pluginNames.map((name) => ({
+      name,
+      fields: { config: { type: 'record', required: true, fields: {} } },
+    })),
+  ),
   clock: systemClock,
   random: systemRandom,
 })

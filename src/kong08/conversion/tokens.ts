@@ -1,6 +1,8 @@
 // Copies the OAuth tokens that applications have for APIs. Files have no tokens, as there can be very many.
 import type { Json, Row } from '../../base/json.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { gatewayTables, tableOf } from '../../model/stored.ts'
+import { oauth2Credentials } from '../../plugins/oauth2/oauth2-credentials.ts'
+import { oauth2Tokens } from '../../plugins/oauth2/oauth2-tokens.ts'
 import type { StoreTransaction } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
 import { api } from '../entities/api.ts'
@@ -17,10 +19,10 @@ const pageRows = 1000
  * @returns  how many tokens were missing
  */
 export async function copyTokens(rows: StoreTransaction): Promise<number> {
-  const { oauth2_tokens, oauth2_credentials, services } = gatewayTables
-  const known = await idsBy('access_token', rows, oauth2_tokens)
-  const clients = await idsBy('client_id', rows, oauth2_credentials, oauth2Credential)
-  const places = await idsBy('name', rows, services, api)
+  const table = tableOf(oauth2Tokens)
+  const known = await idsBy('access_token', rows, table)
+  const clients = await idsBy('client_id', rows, tableOf(oauth2Credentials), oauth2Credential)
+  const places = await idsBy('name', rows, gatewayTables.services, api)
   let copied = 0
   for await (const page of pagesOf(rows, oauth2Token)) {
     const tokens = page.flatMap(({ api_id, credential_id, created_at, ...token }): Row[] => {
@@ -28,7 +30,7 @@ export async function copyTokens(rows: StoreTransaction): Promise<number> {
       if (known.has(token.access_token) || credential === undefined || service === undefined) return []
       return [{ ...token, credential, service, created_at: Math.floor(Number(created_at) / 1000) }]
     })
-    copied += (await rows.insertMany(oauth2_tokens, tokens)).length
+    copied += (await rows.insertMany(table, tokens)).length
   }
   return copied
 }

@@ -17,6 +17,7 @@ import {
   requirePostgres15,
 } from '../../database/migrate.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
+import { gatewayPlugins } from '../../plugins/plugins.ts'
 
 export interface SystemServices {
   readonly clock: Clock
@@ -35,10 +36,12 @@ const migrationStatementMs = 30 * 60_000
 
 /** In the order of migration. */
 export function migrationModules(plugins: readonly Plugin[]): readonly MigrationModule[] {
-  return [...ownModules, ...plugins.filter(hasMigrations)]
+  // A plugin for APIs or a custom one may have the name of a shipped plugin for routes.
+  const shipped = gatewayPlugins.map(({ name, migrations }) => ({ name: `core-${name}`, migrations }))
+  return [...ownModules, ...[...shipped, ...plugins].filter(hasMigrations)]
 }
 
-function hasMigrations({ migrations }: Plugin): boolean {
+function hasMigrations({ migrations }: MigrationModule): boolean {
   return Object.keys(migrations).length > 0
 }
 

@@ -4,7 +4,7 @@ import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
-import { gatewayTables, storedEntities } from '../../model/stored.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import { pluginTypeOf } from '../../plugin-api/plugin-type.ts'
 import {
@@ -12,6 +12,7 @@ import {
   loadPlugins as load,
   type PluginVersions,
   pluginFolders,
+  storedEntities,
   versionsOf,
 } from '../../plugins/plugins.ts'
 import type { Store } from '../../store/store.ts'

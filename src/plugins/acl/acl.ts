@@ -1,9 +1,10 @@
 // Allows or refuses callers by their groups.
 import type { Lookup } from '../../catalog/catalog.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
+import { aclGroups } from './acl-groups.ts'
 import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'
 
 const lists = ['config.allow', 'config.deny']
@@ -12,6 +13,7 @@ export const acl = definePlugin({
   name: 'acl',
   priority: 950,
   foresees: true,
+  gatewayEntities: [aclGroups],
   schema: {
     fields: {
       ...forHttp,
@@ -59,7 +61,7 @@ export const acl = definePlugin({
   },
 })
 
-const { acls } = gatewayTables
+const acls = tableOf(aclGroups)
 const byConsumer = acls.lookups[0] as Lookup
 
 const groupHeaders = ['X-Consumer-Groups', 'X-Authenticated-Groups']

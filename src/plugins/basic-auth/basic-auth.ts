@@ -1,12 +1,13 @@
 // Authenticates a consumer by user name and password.
 
 import { described, notForConsumers, record, required, text } from '../../model/fields.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { hashDigest } from '../../tables/password-hash.ts'
+import { basicauthCredentials } from './basicauth-credentials.ts'
 import { findLogin } from './login.ts'
 import { PasswordVerifier } from './password-verifier.ts'
 
@@ -15,6 +16,7 @@ export const basicAuth = definePlugin({
   priority: 1100,
   foresees: true,
   authenticates: 'password',
+  gatewayEntities: [basicauthCredentials],
   schema: {
     fields: {
       ...forHttp,
@@ -33,9 +35,9 @@ export const basicAuth = definePlugin({
       ...host,
       scheme: 'Basic',
       identifier: 'username',
-      table: gatewayTables.basicauth_credentials,
+      table: tableOf(basicauthCredentials),
     })
-    const logins = { entity: gatewayTables.basicauth_credentials, owner: 'consumer' }
+    const logins = { entity: tableOf(basicauthCredentials), owner: 'consumer' }
     const passwords = new PasswordVerifier(host, {
       ...logins,
       // Files that have the SHA-1 are compared with it.

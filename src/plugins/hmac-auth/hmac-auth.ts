@@ -2,10 +2,11 @@
 import { hash } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
+import { hmacauthCredentials } from './hmacauth-credentials.ts'
 import { algorithmNames } from './signature.ts'
 import { mismatch, type SignatureRules, SignatureVerifier } from './signature-verifier.ts'
 
@@ -16,6 +17,7 @@ export const hmacAuth = definePlugin({
   priority: 1030,
   foresees: true,
   authenticates: 'signature',
+  gatewayEntities: [hmacauthCredentials],
   schema: {
     fields: {
       ...forHttp,
@@ -46,9 +48,9 @@ export const hmacAuth = definePlugin({
       ...host,
       scheme: 'hmac',
       identifier: 'username',
-      table: gatewayTables.hmacauth_credentials,
+      table: tableOf(hmacauthCredentials),
     })
-    const signatures = new SignatureVerifier(host.clock, gatewayTables.hmacauth_credentials, true)
+    const signatures = new SignatureVerifier(host.clock, tableOf(hmacauthCredentials), true)
     return {
       access(request, config, tools) {
         return authenticator.authenticate(request, config, tools.catalog, () =>

@@ -3,7 +3,7 @@ import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
 import { described, flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { tableOf } from '../../model/stored.ts'
 import { type AccessTools, andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
 import {
   Authenticator,
@@ -15,6 +15,7 @@ import { queryValues } from '../../plugin-kit/query.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { algorithmNames, unusable } from './algorithms.ts'
 import { bearerTokens } from './bearer.ts'
+import { jwtSecrets } from './jwt-secrets.ts'
 import { faultsOfTimes, isTime } from './times.ts'
 import { BadToken, type Token } from './token.ts'
 import { TokenCache } from './token-cache.ts'
@@ -28,6 +29,7 @@ export const jwt = definePlugin({
   priority: 1450,
   foresees: true,
   authenticates: 'token',
+  gatewayEntities: [jwtSecrets],
   schema: {
     fields: {
       ...forHttp,
@@ -110,7 +112,7 @@ export const jwt = definePlugin({
   },
 })
 
-const { jwt_secrets: credentials } = gatewayTables
+const credentials = tableOf(jwtSecrets)
 const byKey = credentials.lookups[0] as Lookup
 
 interface TokenConfig extends JsonObject {

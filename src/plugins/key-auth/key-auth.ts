@@ -3,7 +3,7 @@
 import { memoize } from '../../base/memoize.ts'
 import type { Lookup } from '../../catalog/catalog.ts'
 import { described, flag, header, list, notForConsumers, record, required } from '../../model/fields.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import {
   Authenticator,
@@ -15,12 +15,14 @@ import { bodyReader, type NamedValues } from '../../plugin-kit/editing/named-val
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
+import { keyauthCredentials } from './keyauth-credentials.ts'
 
 export const keyAuth = definePlugin({
   name: 'key-auth',
   priority: 1250,
   foresees: true,
   authenticates: 'key',
+  gatewayEntities: [keyauthCredentials],
   schema: {
     fields: {
       ...forHttp,
@@ -59,7 +61,7 @@ export const keyAuth = definePlugin({
   },
 })
 
-const { keyauth_credentials: credentials } = gatewayTables
+const credentials = tableOf(keyauthCredentials)
 const byKey = credentials.lookups[0] as Lookup
 
 interface KeyConfig {

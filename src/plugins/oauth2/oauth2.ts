@@ -14,7 +14,7 @@ import {
   text,
   when,
 } from '../../model/fields.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { Authenticator, authenticationFields, Denial } from '../../plugin-kit/auth/authenticator.ts'
 import { setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
@@ -24,14 +24,15 @@ import { isUsableClient } from './client.ts'
 import { EndpointServer } from './endpoint-server.ts'
 import type { Endpoint } from './endpoints.ts'
 import type { OAuthModel } from './model.ts'
+import { oauth2AuthorizationCodes } from './oauth2-authorization-codes.ts'
+import { oauth2Credentials } from './oauth2-credentials.ts'
+import { oauth2Tokens } from './oauth2-tokens.ts'
 import { type PresentedToken, takeHeaderToken } from './presented-token.ts'
 import { fault, faults } from './responses.ts'
 
-const {
-  oauth2_credentials: clients,
-  oauth2_authorization_codes: codes,
-  oauth2_tokens: tokens,
-} = gatewayTables
+const clients = tableOf(oauth2Credentials)
+const codes = tableOf(oauth2AuthorizationCodes)
+const tokens = tableOf(oauth2Tokens)
 const byId = clients.lookups[1] as Lookup
 const byAccessToken = tokens.lookups[0] as Lookup
 
@@ -46,6 +47,7 @@ export const oauth2 = definePlugin({
   name: 'oauth2',
   priority: 1400,
   authenticates: 'token',
+  gatewayEntities: [oauth2Credentials, oauth2AuthorizationCodes, oauth2Tokens],
   schema: {
     fields: {
       ...forHttp,

@@ -1,8 +1,8 @@
 // Records who has logged in, and checks in later requests that they still could.
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { gatewayTables, storedEntities } from '../../model/stored.ts'
-import { andThen, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { andThen, type PluginHost, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { credentialTableOf, hasExpired } from '../../plugin-kit/auth/authenticator.ts'
 import type { Caller } from './ticket.ts'
 
@@ -26,18 +26,22 @@ export function isSameCaller(one: Caller, other: Caller): boolean {
 }
 
 /** Returns null if the consumer is gone, or no longer has the credential with which it logged in. */
-export function consumerOf(caller: Caller, catalog: View, nowMs: number): Row | null | Promise<Row | null> {
-  return andThen(hasCredential(caller, catalog, nowMs), (has) =>
+export function consumerOf(
+  caller: Caller,
+  catalog: View,
+  host: PluginHost,
+): Row | null | Promise<Row | null> {
+  return andThen(hasCredential(caller, catalog, host), (has) =>
     has ? catalog.one(consumers, consumerById, caller.consumer) : null,
   )
 }
 
-function hasCredential(caller: Caller, catalog: View, nowMs: number): boolean | Promise<boolean> {
-  const table = storedEntities.find(({ name }) => name === caller.table)
+function hasCredential(caller: Caller, catalog: View, host: PluginHost): boolean | Promise<boolean> {
+  const table = host.tables?.find(({ name }) => name === caller.table)
   if (!table) return true
   const byId = table.lookups.find(({ by }) => by[0] === 'id') as Lookup
   return andThen(
     catalog.one(table, byId, caller.credential),
-    (credential) => credential?.consumer === caller.consumer && !hasExpired(credential, nowMs),
+    (credential) => credential?.consumer === caller.consumer && !hasExpired(credential, host.clock.now()),
   )
 }

@@ -2,10 +2,11 @@
 // one row, however often its cookies are replaced, so deleting the row ends them all.
 import type { Row } from '../../base/json.ts'
 import type { Lookup, View } from '../../catalog/catalog.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { tableOf } from '../../model/stored.ts'
 import { andThen, type PluginHost } from '../../plugin-api/plugin.ts'
 import { hasExpired } from '../../plugin-kit/auth/authenticator.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { sessionEntity } from './session-entity.ts'
 import type { Caller, Ticket } from './ticket.ts'
 
 export interface Session {
@@ -24,7 +25,7 @@ export interface Replacement {
   readonly until: number
 }
 
-const { sessions } = gatewayTables
+const sessions = tableOf(sessionEntity)
 const bySessionId = sessions.lookups[0] as Lookup
 
 /**

@@ -1,9 +1,11 @@
 // Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication plugins that
 // follow need `anonymous`.
+
 import { notForConsumers, record } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { warnOfCookies } from './cookie-warning.ts'
+import { sessionEntity } from './session-entity.ts'
 import { formerSessionFields, sessionFields } from './session-fields.ts'
 import { Sessions } from './sessions.ts'
 
@@ -14,6 +16,7 @@ export const session = definePlugin({
   // A stored placeholder arrives here as null.
   checkStored: ({ secret }) =>
     secret ? undefined : 'secret is missing, or is the placeholder of the schema',
+  gatewayEntities: [sessionEntity],
   schema: {
     fields: {
       ...forAllProtocols,

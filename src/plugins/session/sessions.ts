@@ -50,7 +50,7 @@ export class Sessions {
       if (!held) return undefined
       return andThen(isLogout(request, config), (isLogout) => {
         if (isLogout) return explain ? ended : this.#end(request, config, shown)
-        return andThen(consumerOf(held.session.caller, catalog, this.#host.clock.now()), (consumer) => {
+        return andThen(consumerOf(held.session.caller, catalog, this.#host), (consumer) => {
           if (consumer) this.#identify(request, config, consumer, held)
           return undefined
         })

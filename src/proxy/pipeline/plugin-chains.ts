@@ -1,6 +1,8 @@
 // The open plugins of one worker, and the order in which they run (docs/plugins.md). Each phase gets the `config` of
 // the row that applies: routing/plugin-scopes.ts selects it for a route, kong08/routing/api-plugins.ts for an API.
+
 import type { JsonObject, Row } from '../../base/json.ts'
+import { tableOf } from '../../model/stored.ts'
 import type { Phases, Plugin, PluginHost, VaultValues } from '../../plugin-api/plugin.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
@@ -49,6 +51,7 @@ export class PluginChains {
   ) {
     this.#shared = shared
     const sorted = [...plugins].sort((a, b) => b.priority - a.priority)
+    const tables = plugins.flatMap(({ gatewayEntities = [] }) => gatewayEntities.map(tableOf))
     const installed = new Map<string, OpenedPlugin>()
     this.#installed = installed
     for (const [order, plugin] of sorted.entries()) {
@@ -56,7 +59,7 @@ export class PluginChains {
       try {
         const phases =
           shared?.phasesOf(plugin) ??
-          pluginActivity.track(plugin.name, () => plugin.open({ ...host, logger }))
+          pluginActivity.track(plugin.name, () => plugin.open({ ...host, logger, tables }))
         installed.set(plugin.name, { plugin, order, phases, configs: new WeakMap() })
       } catch (error) {
         void this.stop().catch(() => undefined)

@@ -11,6 +11,7 @@ import { GatewayModel } from '../../../src/model/model.ts'
 import type { Entity } from '../../../src/model/schema.ts'
 import { requireShared } from '../../support/contract-folder.ts'
 import { readSchemaDocument } from '../../support/schema-document.ts'
+import { withShippedEntities } from '../../support/shipped-entities.ts'
 
 /** What Kong takes and Troop does not. */
 const refused: Readonly<Record<string, RegExp>> = {
@@ -122,7 +123,11 @@ function modelOfKong(schemas: string): GatewayModel {
     name: file.replace('.json', ''),
     ...readSchemaDocument(readJson(join(schemas, 'plugins', file))),
   }))
-  const model = new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
+  const model = new GatewayModel({
+    plugins: withShippedEntities(plugins),
+    clock: systemClock,
+    random: systemRandom,
+  })
   const entities = model.entities as Map<string, Entity>
   for (const name of ['jwt_secrets', 'basicauth_credentials'])
     if (!entities.has(name))

@@ -15,6 +15,7 @@ import { requireContract } from '../../support/contract-folder.ts'
 import { leavesOf } from '../../support/field-table.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { readSchemaDocument } from '../../support/schema-document.ts'
+import { withShippedEntities } from '../../support/shipped-entities.ts'
 
 describe('schema documents', () => {
   it('are the tables without their functions and faults', () => {
@@ -72,7 +73,11 @@ describe('schema documents', () => {
       name: file.replace('.json', ''),
       ...readSchemaDocument(read(`plugins/${file}`)),
     }))
-    const model = new GatewayModel({ plugins, clock: new ManualClock(), random: systemRandom })
+    const model = new GatewayModel({
+      plugins: withShippedEntities(plugins),
+      clock: new ManualClock(),
+      random: systemRandom,
+    })
     for (const name of model.entities.keys())
       expect(comparable(model.entityDocument(name) ?? null), name).to.deep.equal(
         comparable(withOwnReferences(name, read(`${name}.json`))),

@@ -7,11 +7,12 @@ import { GatewayModel } from '../../../src/model/model.ts'
 import type { Entity, Field, Fields } from '../../../src/model/schema.ts'
 import { certificate, certificateKey, rootCertificate } from '../../support/certificate.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
+import { withShippedEntities } from '../../support/shipped-entities.ts'
 
 const plugins = [{ name: 'a', fields: {} }]
 const clock = new ManualClock()
 clock.advance(1_750_000_000_123)
-const model = new GatewayModel({ plugins, clock, random: systemRandom })
+const model = new GatewayModel({ plugins: withShippedEntities(plugins), clock, random: systemRandom })
 
 const other = { id: '00000000-0000-4000-8000-000000000000' }
 

@@ -1,7 +1,8 @@
 import { expect } from 'chai'
-import { keyauthCredentials } from '../../../src/model/entities/keyauth-credentials.ts'
 import { routes } from '../../../src/model/entities/routes.ts'
-import { fromStored, storedEntities, toStored } from '../../../src/model/stored.ts'
+import { fromStored, toStored } from '../../../src/model/stored.ts'
+import { keyauthCredentials } from '../../../src/plugins/key-auth/keyauth-credentials.ts'
+import { storedEntities } from '../../../src/plugins/plugins.ts'
 
 describe('stored rows of the gateway model', () => {
   it('have the id of a row that they refer to', () => {

@@ -1,3 +1,5 @@
+import { credential, described, required, text } from '../../model/fields.ts'
+import type { Entity } from '../../model/schema.ts'
 import {
   dependsOnConsumer,
   hashPassword,
@@ -7,8 +9,6 @@ import {
   isOldPassword,
   isPassword,
 } from '../../tables/password-hash.ts'
-import { credential, described, required, text } from '../fields.ts'
-import type { Entity } from '../schema.ts'
 
 export const basicauthCredentials: Entity = {
   name: 'basicauth_credentials',

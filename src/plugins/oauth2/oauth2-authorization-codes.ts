@@ -1,5 +1,6 @@
-import { described, grant, text, to } from '../fields.ts'
-import type { Entity } from '../schema.ts'
+import { described, text, to } from '../../model/fields.ts'
+import type { Entity } from '../../model/schema.ts'
+import { grantFields } from './grant-fields.ts'
 
 export const oauth2AuthorizationCodes: Entity = {
   name: 'oauth2_authorization_codes',
@@ -11,7 +12,7 @@ export const oauth2AuthorizationCodes: Entity = {
   expires: true,
   secrets: ['code'],
   fields: {
-    ...grant,
+    ...grantFields,
     plugin: described(
       to('plugins', { default: null, on_delete: 'cascade' }),
       'Has no effect: Troop leaves it empty.',

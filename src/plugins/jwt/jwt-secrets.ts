@@ -1,7 +1,7 @@
-import { credential, described, sharedSecret, text, when } from '../fields.ts'
-import { publicKey } from '../formats.ts'
-import { LuaPattern } from '../lua-pattern.ts'
-import type { Entity } from '../schema.ts'
+import { credential, described, sharedSecret, text, when } from '../../model/fields.ts'
+import { publicKey } from '../../model/formats.ts'
+import { LuaPattern } from '../../model/lua-pattern.ts'
+import type { Entity } from '../../model/schema.ts'
 
 const algorithms = [
   'HS256',

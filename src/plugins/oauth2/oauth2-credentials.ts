@@ -1,9 +1,9 @@
 import type { JsonObject } from '../../base/json.ts'
+import { Fault, RecordFaults } from '../../model/fault.ts'
+import { credential, described, flag, list, required, text } from '../../model/fields.ts'
+import { redirectUri } from '../../model/formats.ts'
+import type { Entity } from '../../model/schema.ts'
 import { hashSecret, isSecret, isSecretHash } from '../../tables/secret-hash.ts'
-import { Fault, RecordFaults } from '../fault.ts'
-import { credential, described, flag, list, required, text } from '../fields.ts'
-import { redirectUri } from '../formats.ts'
-import type { Entity } from '../schema.ts'
 
 export const oauth2Credentials: Entity = {
   name: 'oauth2_credentials',

@@ -1,7 +1,7 @@
-import { credential, described, required, text } from '../fields.ts'
-import type { Entity } from '../schema.ts'
+import { credential, described, required, text } from '../../model/fields.ts'
+import type { Entity } from '../../model/schema.ts'
 
-export const acls: Entity = {
+export const aclGroups: Entity = {
   name: 'acls',
   description:
     'An entry puts a consumer into a group. The acl plugin allows or refuses callers by their groups.',

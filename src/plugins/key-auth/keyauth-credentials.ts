@@ -1,6 +1,6 @@
-import { credential, described, text } from '../fields.ts'
-import { literalSecret } from '../formats.ts'
-import type { Entity } from '../schema.ts'
+import { credential, described, text } from '../../model/fields.ts'
+import { literalSecret } from '../../model/formats.ts'
+import type { Entity } from '../../model/schema.ts'
 
 export const keyauthCredentials: Entity = {
   name: 'keyauth_credentials',

@@ -1,7 +1,7 @@
-import { described, issued, required, text } from '../fields.ts'
-import type { Entity } from '../schema.ts'
+import { described, issued, required, text } from '../../model/fields.ts'
+import type { Entity } from '../../model/schema.ts'
 
-export const sessions: Entity = {
+export const sessionEntity: Entity = {
   name: 'sessions',
   description:
     'A session that the session plugin keeps if its `storage` is `kong`. Deleting it ends the session on all nodes.',

@@ -1,6 +1,7 @@
-import { described, grant, required, text } from '../fields.ts'
-import { literalSecret } from '../formats.ts'
-import type { Entity } from '../schema.ts'
+import { described, required, text } from '../../model/fields.ts'
+import { literalSecret } from '../../model/formats.ts'
+import type { Entity } from '../../model/schema.ts'
+import { grantFields } from './grant-fields.ts'
 
 export const oauth2Tokens: Entity = {
   name: 'oauth2_tokens',
@@ -12,7 +13,7 @@ export const oauth2Tokens: Entity = {
   secrets: ['access_token', 'refresh_token'],
   lookups: ['access_token'],
   fields: {
-    ...grant,
+    ...grantFields,
     token_type: described(
       text({ ...required, default: 'bearer', one_of: ['bearer'] }),
       'How clients present the token.',

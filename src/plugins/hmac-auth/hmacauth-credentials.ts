@@ -1,5 +1,5 @@
-import { credential, described, required, sharedSecret, text } from '../fields.ts'
-import type { Entity } from '../schema.ts'
+import { credential, described, required, sharedSecret, text } from '../../model/fields.ts'
+import type { Entity } from '../../model/schema.ts'
 
 export const hmacauthCredentials: Entity = {
   name: 'hmacauth_credentials',
