@@ -19,7 +19,7 @@ export function entitiesOfTables(tables: readonly Table[]): readonly Entity[] {
 
 /** @param siblings  the names of the plugin's entities, to which this one can refer */
 function entityOf(table: Table, siblings: readonly string[]): Entity {
-  const { name, alias, owner, collection, once, expires, issued, logged = true } = table
+  const { name, help, alias, owner, collection, once, expires, issued, logged = true } = table
   const own = Object.entries(table.fields).filter(([column]) => !(column in credential) && column !== expires)
   const fields = own.map(([column, field]) => [column, modelField(field, siblings)] as const)
   const hashed = own.flatMap(([column, { seal }]) => (seal ? [hashedField(column, seal)] : []))[0]
@@ -31,6 +31,7 @@ function entityOf(table: Table, siblings: readonly string[]): Entity {
     fields: { ...credential, ...Object.fromEntries(fields) },
     paths: { all: collection?.path ?? path, owned: path },
     secrets: own.filter(([, { secret, seal }]) => secret || seal).map(([column]) => column),
+    ...(help !== undefined && { description: help }),
     ...(alias !== undefined && { key: alias }),
     ...(once && { uniqueTogether: [once] }),
     ...(expires !== undefined && { expires: true }),

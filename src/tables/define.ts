@@ -113,6 +113,8 @@ export interface OwnCollection {
 export interface Table {
   /** Name of the table, and of the collection in events and `/status`, e.g. `apis`. */
   readonly name: string
+  /** What the rows are for. OpenAPI shows it for an entity with `credentialFields`. */
+  readonly help?: string
   /** Attributes in response order; each name is a column. */
   readonly fields: TableFields
   readonly lookups: readonly Lookup[]

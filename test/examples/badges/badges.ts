@@ -12,6 +12,7 @@ import {
 /** The Admin API has these rows at `/consumers/{consumer}/badges` and `/badges`, and files have them as `badges`. */
 const badge = defineEntity({
   name: 'badges',
+  help: 'A badge lets its consumer in.',
   fields: {
     ...credentialFields,
     code: {
@@ -19,7 +20,7 @@ const badge = defineEntity({
       default: ({ random }) => random.hex(8),
       unique: true,
       secret: true,
-      help: 'clients send it as `Badge`; random if not set',
+      help: 'Clients send it in the header `Badge`. It is random if not set.',
     },
   },
   // Paths take the code in place of the id.
