@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
 import { freePort } from '../support/free-port.ts'
-import { button, inspect, link, PageCluster, reads, row } from '../support/page.ts'
+import { button, inspect, link, PageCluster, reads, row, signIn, tokens } from '../support/page.ts'
 import { requireProgram } from '../support/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
@@ -55,6 +55,21 @@ describe('page while requests fail', () => {
     await reads(page, cause)
     expect(await page.locator('.flow .stop').innerText()).to.include(cause)
     await inspect(page, 'explain-failed')
+  })
+
+  it('does not call a failure of a node of 0.2.0 a refusal, and prefers one with a reason', async () => {
+    const page = await cluster.visit('about:blank')
+    await page.route('**/cluster/refusals?*', async (route) => {
+      const json = await (await route.fetch()).json()
+      const failure = json.data.find(({ status }: { status: number }) => status === 502)
+      json.data.unshift({ ...failure, reason: null, address: null })
+      await route.fulfill({ json })
+    })
+    await page.goto(`${cluster.nodes[0].gatewayAdmin}/`)
+    await signIn(page, tokens.editor)
+    await link(page, /invoices.*refused the connection/).click()
+    await row(page, 'Troop reported no reason: 502').waitFor()
+    await page.unrouteAll({ behavior: 'ignoreErrors' })
   })
 
   it('lists each kind of refusal once, and opens it with the plugin that has refused it', async () => {

@@ -39,13 +39,18 @@ export async function readTroubles(): Promise<Troubles> {
   ])
   const failing = traffic.data.filter(hasManyErrors)
   const refusals = failing.length > 0 ? (await readRefusals()).data : []
-  const lastOf = (id: string) => refusals.find(({ route, status }) => route?.id === id && status >= 500)
   const linked = problems.slice(0, linesOfKindMax).map(async (one) => ({ ...one, link: await findLink(one) }))
   return {
     problems: [...(await Promise.all(linked)), ...problems.slice(linesOfKindMax)],
-    routes: failing.map((route) => ({ ...route, last: lastOf(route.id) })),
+    routes: failing.map((route) => ({ ...route, last: lastFailureOf(route.id, refusals) })),
     upstreams: health.data.filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0),
   }
+}
+
+/** Prefers one with a reason, which nodes of 0.2.0 do not report. @param refusals  newest first */
+function lastFailureOf(route: string, refusals: readonly RefusedRequest[]): RefusedRequest | undefined {
+  const failures = refusals.filter((one) => one.route?.id === route && one.status >= 500)
+  return failures.find(({ reason }) => reason !== null) ?? failures[0]
 }
 
 /** Resolves to undefined for what has no view, such as a setting. The path of a credential has its consumer in it. */
