@@ -1,6 +1,6 @@
 // The forms of the page, and files that are dropped on it.
 import { expect } from 'chai'
-import type { Page } from 'playwright-core'
+import type { Page, Route } from 'playwright-core'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { until } from '../support/log.ts'
@@ -232,6 +232,53 @@ describe('forms of the page', () => {
     expect(new Set(statuses)).to.deep.equal(new Set([404]))
     expect((await cluster.nodes[1].call('/guarded')).status).to.equal(401)
     expect(await page.locator('.diff th').allInnerTexts()).to.deep.equal(['Paths', 'Service', 'Plugins'])
+  })
+
+  it('cannot be discarded while they save, and explain a route that was left unfinished', async () => {
+    const page = await cluster.open('/routes/new?service=orders&name=left&paths=/left')
+    await field(page, 'Plugin to add').selectOption('key-auth')
+    const held = Promise.withResolvers<Route>()
+    await page.route(`${cluster.nodes[0].gatewayAdmin}/plugins`, held.resolve)
+    await button(page, 'Save on 3 nodes').click()
+    const write = await held.promise
+    expect(await button(page, 'Discard').isDisabled()).to.equal(true)
+    await write.abort()
+    await button(page, 'Discard').click()
+    await page.getByText('its save was interrupted').waitFor()
+    await (await cluster.open('/routes/left')).getByText('its save was interrupted').waitFor()
+  })
+
+  it('finish a new route whose plugin was stored without an answer', async () => {
+    const page = await cluster.open('/routes/new?service=orders&paths=/unanswered')
+    await field(page, 'Plugin to add').selectOption('key-auth')
+    const loseAnswer = (route: Route) => route.fetch().then(() => route.abort())
+    await page.route(`${cluster.nodes[0].gatewayAdmin}/plugins`, loseAnswer, { times: 1 })
+    await button(page, 'Save on 3 nodes').click()
+    await page.getByText('the change may have been made or not').waitFor()
+    await button(page, 'Save on 3 nodes').click()
+    await button(page, 'Save mine on top').click()
+    await reads(page, /^On 3 of 3 nodes/)
+    expect((await cluster.nodes[1].call('/unanswered')).status).to.equal(401)
+  })
+
+  it('turn a plugin off only after the one that replaces it, and the route, are stored', async () => {
+    await cluster.ask('POST /services/orders/routes', { name: 'swapped', paths: ['/swapped', '/private'] })
+    await cluster.ask('POST /routes/swapped/plugins', { name: 'key-auth' })
+    const page = await cluster.open('/routes/swapped')
+    await field(page, 'Paths').fill('/swapped')
+    await field(page, 'Plugin to add').selectOption('basic-auth')
+    await button(page, 'Add the plugin').click()
+    await button(page, 'Leave basic-auth out').waitFor()
+    const old = page.locator('details', { hasText: '1. key-auth' })
+    await old.getByText('1. key-auth').click()
+    await field(old, 'Enabled').uncheck()
+    const writes: string[] = []
+    page.on('request', (request) => {
+      const [, list] = new URL(request.url()).pathname.split('/')
+      if (request.method() !== 'GET' && list !== 'schemas') writes.push(`${request.method()} ${list}`)
+    })
+    await save(page)
+    expect(writes).to.deep.equal(['POST plugins', 'PATCH routes', 'PATCH plugins'])
   })
 
   it('split a URL into the fields of a new service, and save its plugin with it', async () => {

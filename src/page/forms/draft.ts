@@ -100,6 +100,11 @@ export class Draft {
     return changed.size > 0 || Object.keys(errors).length > 0
   }
 
+  /** As the form shows it, which may not be stored yet. */
+  get isDisabled(): boolean {
+    return this.fields.some((field) => field.path === 'enabled' && this.valueOf(field) === false)
+  }
+
   get path(): string {
     return `${this.#list}/${this.stored.value?.row.id}`
   }
@@ -168,6 +173,11 @@ export class Draft {
     return version?.tag !== before?.tag
   }
 
+  /** Sets `conflict` to the stored row with this id. @throws {RequestFailed} */
+  async readConflict(id: string): Promise<void> {
+    this.conflict.value = versionOf(await request('GET', `${this.#list}/${id}`))
+  }
+
   /** Lets the Admin API check the row. Resolves to false if it has errors. @throws {RequestFailed} */
   async check(isSubmitted = false): Promise<boolean> {
     this.#cancelCheck?.()
@@ -209,7 +219,7 @@ export class Draft {
       this.stored.value = versionOf(reply)
       return reply
     } catch (error) {
-      if (asFailure(error).status === 412) this.conflict.value = versionOf(await request('GET', this.path))
+      if (asFailure(error).status === 412) await this.readConflict(String(before?.row.id))
       else this.#refused.value = this.#errorsOf(error)
       return undefined
     }

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals'
 import type { Row } from '../../base/json.ts'
 import { plugins, routes } from '../kinds.ts'
 import { type Delivery, deliveryOf } from '../parts/delivery.tsx'
+import { readOwnPlugins } from '../state/related-rows.ts'
 import type { Difference } from '../words/differences.ts'
 import { parseWarnings } from '../words/warnings.ts'
 import { Draft } from './draft.ts'
@@ -103,8 +104,7 @@ export class Editor {
     await this.addChosenPlugin()
     if (!(await this.#check())) return undefined
     if (!this.main.stored.peek() && this.pending.length > 1 && !(await this.#createOwner())) return undefined
-    // Plugins first: a route that takes more requests has its new authentication by then.
-    for (const draft of this.pending.toReversed()) if (!(await this.#write(draft))) return undefined
+    for (const draft of this.#inSafeOrder(this.pending)) if (!(await this.#write(draft))) return undefined
     const writes = this.#writes.value
     const [last] = writes.values()
     if (!last) return undefined
@@ -121,9 +121,31 @@ export class Editor {
   async #check(): Promise<boolean> {
     const drafts = this.pending
     if ((await Promise.all(drafts.map((draft) => draft.check(true)))).includes(false)) return false
-    return (
-      drafts.length === 1 || !(await Promise.all(drafts.map((draft) => draft.isOutdated()))).includes(true)
-    )
+    // A single write finds its conflict by itself.
+    const hasConflict = (draft: Draft) =>
+      draft.stored.peek() ? drafts.length > 1 && draft.isOutdated() : this.#isStoredAlready(draft)
+    return !(await Promise.all(drafts.map(hasConflict))).includes(true)
+  }
+
+  /** Sets the conflict of a new plugin that someone else has stored meanwhile, or a write that got no answer. */
+  async #isStoredAlready(draft: Draft): Promise<boolean> {
+    const owner = this.main.stored.peek()?.row
+    const own = owner ? await readOwnPlugins(this.main.kind, owner) : []
+    const stored = own.find(({ name }) => name === draft.plugin)
+    if (stored) await draft.readConflict(String(stored.id))
+    return stored !== undefined
+  }
+
+  /** A save can end after any write. So guards come before the row takes more requests, and go only after all else is stored. */
+  #inSafeOrder(drafts: readonly Draft[]): readonly Draft[] {
+    const plugins = drafts.filter((draft) => draft !== this.main)
+    const enabled = plugins.filter((draft) => !draft.isDisabled)
+    return [
+      ...enabled.filter((draft) => !draft.stored.peek()),
+      ...enabled.filter((draft) => draft.stored.peek()),
+      ...drafts.filter((draft) => draft === this.main),
+      ...plugins.filter((draft) => draft.isDisabled),
+    ]
   }
 
   /**

@@ -73,7 +73,8 @@ export function Form({ editor, onSaved, children }: FormProps) {
               )}
               <WriteFailure error={error} />
             </div>
-            <button type="button" disabled={!editor.isChanged} onClick={() => editor.discard()}>
+            {/* A save that is under way would go on without the plugins. */}
+            <button type="button" disabled={isBusy || !editor.isChanged} onClick={() => editor.discard()}>
               Discard
             </button>
             <button

@@ -8,6 +8,7 @@ import { DiffLines } from '../parts/diff.tsx'
 import { Failure } from '../parts/reading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { href } from '../state/place.ts'
+import { readOwnPlugins, readPluginsFor } from '../state/related-rows.ts'
 import { isSame } from '../words/differences.ts'
 import { Draft } from './draft.ts'
 import type { Editor } from './editor.ts'
@@ -25,21 +26,20 @@ export interface PluginChoices {
 /** @param row  undefined for a new one */
 export async function readPluginChoices(kind: Kind, row: Row | undefined): Promise<PluginChoices> {
   const nothing: RowList = { data: [], total: 0 }
-  const none = { search: '', route: 'null', service: 'null', consumer: 'null' }
   const service = valueAt(row ?? null, 'service.id')
   const [names, mine, naming, ...inherited] = await Promise.all([
     readPluginNames(kind === consumers),
-    row ? read<RowList>('/plugins', { ...none, [kind.noun]: String(row.id) }) : nothing,
+    row ? readOwnPlugins(kind, row) : [],
     row ? read<RowList>(`${pathOf(kind, row)}/plugins`, { search: '' }) : nothing,
-    read<RowList>('/plugins', none),
-    ...(service ? [read<RowList>('/plugins', { ...none, service: String(service) })] : []),
+    readPluginsFor({}),
+    ...(service ? [readPluginsFor({ service: String(service) })] : []),
   ])
-  const own = (await inRunOrder(mine.data)).map(async (row) => ({
+  const own = (await inRunOrder(mine)).map(async (row) => ({
     row,
     summary: await summaryOf(row),
   }))
-  const isOwn = ({ id }: Row) => mine.data.some((plugin) => plugin.id === id)
-  const others = [...naming.data.filter((plugin) => !isOwn(plugin)), ...inherited.flatMap(({ data }) => data)]
+  const isOwn = ({ id }: Row) => mine.some((plugin) => plugin.id === id)
+  const others = [...naming.data.filter((plugin) => !isOwn(plugin)), ...inherited.flat()]
   return { own: await Promise.all(own), others: await inRunOrder(others), names }
 }
 

@@ -28,6 +28,17 @@ export async function readRelatedRows(kind: Kind, row: Row | undefined): Promise
   return { ...none, routes: own.data, upstream: named.data.find(({ name }) => name === row.host) }
 }
 
+/** Returns the plugins that refer to this route, service or consumer, and to no other row. */
+export async function readOwnPlugins(kind: Kind, row: Row): Promise<readonly Row[]> {
+  return readPluginsFor({ [kind.noun]: String(row.id) })
+}
+
+/** @param scope  ids by the name of the reference; without any, the plugins are those for all requests */
+export async function readPluginsFor(scope: Readonly<Record<string, string>>): Promise<readonly Row[]> {
+  const none = { search: '', route: 'null', service: 'null', consumer: 'null' }
+  return (await read<RowList>('/plugins', { ...none, ...scope })).data
+}
+
 /** @param upstream  its name */
 export async function readServicesOf(upstream: string): Promise<readonly Row[]> {
   const { data } = await read<RowList>('/services', { search: upstream, size })

@@ -144,6 +144,7 @@ function RowView(props: EditProps) {
       {row && (
         <RowProblems ids={[row, ...(choices?.own.map((own) => own.row) ?? [])].map(({ id }) => String(id))} />
       )}
+      {editor.isUnfinished && editor.savedSoFar.length === 0 && <UnfinishedRoute />}
       {beginsWithErrors.current && refusals}
       <Form editor={editor} onSaved={setSaved}>
         {choices && <PluginFields editor={editor} choices={choices} />}
@@ -161,6 +162,16 @@ function RowView(props: EditProps) {
       {row && kind === routes && <RouteTraffic route={String(row.id)} />}
       {!beginsWithErrors.current && refusals}
     </>
+  )
+}
+
+/** While the form that began the save is open, the bar that saves says this. */
+function UnfinishedRoute() {
+  return (
+    <div class="notice" role="alert">
+      <h2 class="warn">! This route takes no requests, since its save was interrupted.</h2>
+      <p>It may lack plugins, such as its authentication. Add them and replace its host, or delete it.</p>
+    </div>
   )
 }
 
