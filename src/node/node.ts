@@ -68,6 +68,7 @@ import {
   findMissingPlugins,
   type LoadedPlugins,
   loadUsablePlugins,
+  logSharedNames,
   pluginDirOf,
   pluginTypes,
   pluginVersions,
@@ -321,6 +322,7 @@ class Node implements RunningNode {
     const { signal } = this.#interrupt
     const { config, configPath, report } = this.#options
     const loaded = await loadUsablePlugins(config.custom_plugins, configPath, this.#proxySetup.pluginVersions)
+    logSharedNames(this.#services.logger.scope('node'), loaded.plugins, [])
     this.#plugins = loaded.plugins
     this.#pluginFailures = loaded.failures
     this.#proxySetup = withCustomPlugins(this.#proxySetup, loaded)
@@ -643,6 +645,7 @@ class Node implements RunningNode {
     this.#config = config
     this.#proxySetup = proxySetup
     this.#adminPair = adminPair
+    logSharedNames(this.#services.logger.scope('node'), plugins, this.#plugins)
     this.#plugins = plugins
     this.#pluginFailures = failures
     void this.#problems.reload(this.#problemSources())

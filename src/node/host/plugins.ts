@@ -1,5 +1,6 @@
-// Loads plugins for a node, and lists their entities.
+// Loads plugins for a node, decides which of them routes run, and lists their entities.
 import { dirname } from 'node:path'
+import type { Logger } from '../../base/logger.ts'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
@@ -17,6 +18,22 @@ import {
 } from '../../plugins/plugins.ts'
 import type { Store } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
+
+/**
+ * Under these names, routes run the shipped plugin even beside a custom one, which then works for APIs alone. They came
+ * together with routes, so every stored configuration for a route that has one of them is meant for the shipped plugin.
+ *
+ * This list never grows: a custom plugin may already run on routes under the name of any plugin that Troop adds.
+ */
+const reservedForRoutes: ReadonlySet<string> = new Set([
+  'grpc-web',
+  'prometheus',
+  'proxy-cache',
+  'redirect',
+  'request-termination',
+  'session',
+  'standard-webhooks',
+])
 
 /** Relative paths in `custom_plugins` start at the configuration file. */
 export function pluginDirOf(configPath: string | undefined): string {
@@ -82,16 +99,48 @@ export function foldersOfPlugins(
 /** Reason why a plugin can't have this name; undefined if it can. */
 export function nameFault(name: string): string | undefined {
   if (!/^[a-z0-9-]+$/.test(name)) return 'it has more than lower-case letters, digits and -'
-  return kong08Plugins.some((plugin) => plugin.name === name) ? 'Troop has one of that name' : undefined
+  return hasName(kong08Plugins, name) ? 'Troop has one of that name' : undefined
+}
+
+/** Says whether routes would run a custom plugin of this name. */
+export function isFreeForRoutes(name: string): boolean {
+  return !reservedForRoutes.has(name) && !hasName(kong08Plugins, name)
 }
 
 /**
- * Returns the plugins for routes and services.
- * @param plugins  plugins for APIs. Custom plugins are for routes, too, unless a shipped plugin has the same name.
+ * Returns the plugins for routes and services: the shipped ones that no custom one replaces, then the custom ones.
+ * @param plugins  for APIs: shipped and custom ones
+ * @param shipped  for routes
  */
-export function routePlugins(plugins: readonly Plugin[]): readonly Plugin[] {
-  const names = new Set([...kong08Plugins, ...gatewayPlugins].map(({ name }) => name))
-  return [...gatewayPlugins, ...plugins.filter(({ name }) => !names.has(name))]
+export function routePlugins(plugins: readonly Plugin[], shipped = gatewayPlugins): readonly Plugin[] {
+  const custom = plugins.filter(({ name }) => isFreeForRoutes(name))
+  return [...shipped.filter(({ name }) => !hasName(custom, name)), ...custom]
+}
+
+/**
+ * Logs each custom plugin that has the name of a shipped one for routes, and which of the two routes run.
+ * @param plugins  for APIs: shipped and custom ones
+ * @param before   those that the node had until now, of which it has told already
+ */
+export function logSharedNames(
+  logger: Logger,
+  plugins: readonly Plugin[],
+  before: readonly Plugin[],
+  shipped = gatewayPlugins,
+): void {
+  for (const { name } of plugins) {
+    if (!hasName(shipped, name) || hasName(kong08Plugins, name) || hasName(before, name)) continue
+    if (isFreeForRoutes(name))
+      logger.warn('custom plugin replaces the shipped one of its name', { plugin: name })
+    else
+      logger.warn('custom plugin runs for APIs alone: routes run the shipped one of its name', {
+        plugin: name,
+      })
+  }
+}
+
+function hasName(plugins: readonly Plugin[], name: string): boolean {
+  return plugins.some((plugin) => plugin.name === name)
 }
 
 /** Returns what the model has to know of them. */
