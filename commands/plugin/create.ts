@@ -26,15 +26,22 @@ export class PluginCreate extends TroopCommand {
 
   override async run(): Promise<void> {
     const { args, flags } = await this.parse(PluginCreate)
-    const { nameFault } = await import('../../src/node/host/plugins.ts')
+    const { isFreeForRoutes, nameFault } = await import('../../src/node/host/plugins.ts')
     const fault = nameFault(args.name)
     if (fault !== undefined) throw new NameRefused(args.name, fault)
     const folder = resolve(this.callerDir, flags.directory, args.name)
-    const files = skeletonOf({ name: args.name, language: flags.language, types: this.#types() })
+    const isForRoutes = isFreeForRoutes(args.name)
+    const files = skeletonOf({ name: args.name, language: flags.language, isForRoutes, types: this.#types() })
     await makeFolder(folder)
     for (const [path, text] of Object.entries(files)) await writeFile(join(folder, path), text)
     this.printer.line('ok', `Created ${folder}: ${Object.keys(files).join(', ')}`)
     this.printLines(this.#nextSteps(args.name, folder, flags.language))
+    if (isForRoutes) return
+    this.printer.line(
+      'warn',
+      `routes run Troop's own ${args.name}, so yours works for APIs of Kong 0.8 alone`,
+      ['choose another name to use it on routes'],
+    )
   }
 
   #nextSteps(name: string, folder: string, language: Language): string[] {
@@ -45,7 +52,7 @@ export class PluginCreate extends TroopCommand {
     const requests = [
       `-d name=${name} -d url=http://127.0.0.1:8009 ${admin}/services`,
       `-d name=${name} -d 'paths[]=/${name}' ${service}/routes`,
-      `-d name=${name} -d config.greeting=moin ${service}/plugins`,
+      `-d name=${name} -d config.greeting=moin ${admin}/routes/${name}/plugins`,
       `http://127.0.0.1:8000/${name}`,
     ]
     const steps: [what: string, command: string][] = [
@@ -55,8 +62,8 @@ export class PluginCreate extends TroopCommand {
         `TROOP_CUSTOM_PLUGINS=${file} ${troop} dev`,
       ],
       [
-        'in another terminal, add a service that has it, and call that',
-        requests.map((request) => `curl -s ${request}`).join('; '),
+        'in another terminal, add a service and a route that has it, and call that',
+        requests.map((request) => `curl -s ${request}`).join('\n  '),
       ],
       ['take that away again', `curl -s -X DELETE ${admin}/routes/${name} ${service}`],
     ]

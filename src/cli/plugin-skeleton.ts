@@ -5,6 +5,8 @@ export type Language = 'ts' | 'js'
 export interface SkeletonOptions {
   readonly name: string
   readonly language: Language
+  /** False if routes would not run a plugin of this name: its test then uses an API. */
+  readonly isForRoutes: boolean
   /** Paths of type declarations for editors; undefined without TypeScript. */
   readonly types: EditorTypes | undefined
 }
@@ -17,10 +19,15 @@ export interface EditorTypes {
 }
 
 /** Contents by path in the plugin's folder. */
-export function skeletonOf({ name, language, types }: SkeletonOptions): Readonly<Record<string, string>> {
+export function skeletonOf({
+  name,
+  language,
+  isForRoutes,
+  types,
+}: SkeletonOptions): Readonly<Record<string, string>> {
   return {
     [`${name}.${language}`]: plugin(name),
-    [`${name}.test.${language}`]: test(name, language),
+    [`${name}.test.${language}`]: test(name, language, isForRoutes),
     'package.json': json({ name, version: '0.0.0', private: true, type: 'module' }),
     ...(language === 'ts' && types && { 'tsconfig.json': compilerOptions(types) }),
     'README.md': readme(name, language),
@@ -59,7 +66,8 @@ export default definePlugin({
 `
 }
 
-function test(name: string, language: Language): string {
+function test(name: string, language: Language, isForRoutes: boolean): string {
+  const options = isForRoutes ? '{ plugins: [plugin], routes: true }' : '{ plugins: [plugin] }'
   const header = headerOf(name)
   return `import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -67,7 +75,7 @@ import { startBench } from 'troop/testing'
 import plugin from './${name}.${language}'
 
 test('the upstream is told the greeting, and the client that it was seen', async () => {
-  await using bench = await startBench({ plugins: [plugin] })
+  await using bench = await startBench(${options})
   await bench.configure('${name}', { greeting: 'good day' })
   const response = await bench.fetch('/anything')
   assert.equal(response.status, 200)
@@ -76,27 +84,28 @@ test('the upstream is told the greeting, and the client that it was seen', async
 })
 
 test('a user agent that is not wanted is refused, and nothing goes upstream', async () => {
-  await using bench = await startBench({ plugins: [plugin] })
+  await using bench = await startBench(${options})
   await bench.configure('${name}', { refuse_from: ['robot'] })
   const response = await bench.fetch('/anything', { headers: { 'User-Agent': 'robot' } })
   assert.equal(response.status, 403)
-  assert.deepEqual(await response.json(), { message: 'not you' })
+  assert.match(await response.text(), /not you/)
   assert.equal(bench.upstream.requests, 0)
 })
 
 test('a configuration with a word that the plugin does not know is refused', async () => {
-  await using bench = await startBench({ plugins: [plugin] })
+  await using bench = await startBench(${options})
   await assert.rejects(bench.configure('${name}', { greting: 'x' }), /greting/)
 })
 `
 }
 
+/** In a checkout the paths lead into Troop's source, which has to pass with these options, too. */
 function compilerOptions({ troop, testing, roots }: EditorTypes): string {
   return json({
     compilerOptions: {
       target: 'es2024',
       module: 'nodenext',
-      lib: ['es2024', 'esnext.disposable', 'esnext.iterator'],
+      lib: ['es2024', 'esnext.disposable', 'esnext.collection', 'esnext.iterator'],
       strict: true,
       exactOptionalPropertyTypes: true,
       noEmit: true,

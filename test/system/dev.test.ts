@@ -135,12 +135,9 @@ describe('troop dev', () => {
     const type = async (command: string) =>
       (await promisify(execFile)('sh', ['-c', command], { env: own, cwd: root })).stdout
     const made = await type(`npm run -s troop -- plugin create office-hours --directory ${home}`)
-    const commands = [...made.matchAll(/^ {2}# (.*)\n {2}(.*)$/gm)].map(([, what, command]) => ({
-      what,
-      command,
-    }))
-    expect(commands.map(({ what }) => what)).to.have.length(4)
-    const [test, run, configure, takeAway] = commands.map(({ command }) => command as string)
+    const commands = examplesIn(made)
+    expect(commands).to.have.length(4)
+    const [test, run, configure, takeAway] = commands.map(({ command }) => command)
     expect(await type(test as string)).to.match(/pass 3\n/)
 
     // As it is typed, but for two nodes rather than three, and without npm, which Ctrl-C reaches on a terminal only.
@@ -197,6 +194,12 @@ describe('troop dev', () => {
 })
 
 const bin = join(root, 'src', 'bin.ts')
+
+/** An example is a comment, and the indented lines below it. */
+function examplesIn(text: string): { what: string; command: string }[] {
+  const found = [...text.matchAll(/^ {2}# (.*)\n((?: {2}[^#].*\n)+)/gm)]
+  return found.map(([, what = '', command = '']) => ({ what, command: command.trim() }))
+}
 
 function onMac(command: string): string[] {
   return ['-q', '/dev/null', 'sh', '-c', command]

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { root } from '../support/sources.ts'
 
@@ -37,6 +38,21 @@ describe('troop plugin', () => {
     const ran = await troop('test', 'my-plugin')
     expect(ran.stdout).to.match(/pass 3\n/)
     expect(ran.code).to.equal(0)
+  })
+
+  it('creates a TypeScript plugin without type errors, whose test uses a route', async () => {
+    await troop('create', 'typed')
+    expect(await readFile(join(folder, 'typed', 'typed.test.ts'), 'utf8')).to.include('routes: true')
+    const tsc = join(root, 'node_modules', '.bin', 'tsc')
+    const checked = await promisify(execFile)(tsc, ['-p', join(folder, 'typed')]).catch((error) => error)
+    expect(checked.stdout).to.equal('')
+    expect(checked).not.to.be.an('error')
+  })
+
+  it('warns of a name that routes know already, and tests that plugin on an API', async () => {
+    const made = await troop('create', 'redirect')
+    expect(made.stdout).to.match(/\[WARN\] routes run Troop's own redirect, .*\n +choose another name/)
+    expect((await troop('test', 'redirect')).stdout).to.match(/pass 3\n/)
   })
 
   it('overwrites no files of an existing plugin', async () => {
