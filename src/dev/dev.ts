@@ -1,6 +1,6 @@
 // The local cluster of `npm start`: node processes on the embedded Postgres, with an upstream that echoes requests.
 import { once } from 'node:events'
-import { mkdir, readdir } from 'node:fs/promises'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../base/clock.ts'
 import { codeOf, describeError } from '../base/errors.ts'
@@ -12,10 +12,11 @@ import { loadConfig } from '../config/config.ts'
 import { NodeClient } from '../node/host/node-client.ts'
 import { foldersOfPlugins, pluginVersions } from '../node/host/plugins.ts'
 import { type Echo, startEcho } from './echo.ts'
-import { gettingStartedLines, restartCommand } from './getting-started.ts'
+import { gettingStartedPages, type Page, restartCommand } from './getting-started.ts'
 import { LocalNode, stopNode } from './local-node.ts'
 import { type NodeView, Overview } from './overview.ts'
 import { type PluginCode, PluginWatch } from './plugin-watch.ts'
+import { shellPath } from './shell.ts'
 
 export interface DevOptions {
   readonly nodes: number
@@ -74,6 +75,8 @@ class Dev {
   readonly #nodes: LocalNode[] = []
   /** Nodes that served and whose process has ended. */
   readonly #ended = new Set<LocalNode>()
+  /** Examples and notes, in the order in which the key `m` shows them. */
+  #pages: Page[] = []
   readonly #plugins = new PluginWatch({
     readCode: () => this.#pluginCode(),
     onCodeChange: () => this.#started.promise.then(() => this.#reloadPlugins()),
@@ -145,7 +148,12 @@ class Dev {
 
   press(key: string): void {
     if (key === ctrlC) this.stop()
-    if (key !== 'r' || this.#stopping.signal.aborted) return
+    if (this.#stopping.signal.aborted) return
+    if (key === 'm') this.#printNextPage()
+    if (key === 'r') this.#restartEnded()
+  }
+
+  #restartEnded(): void {
     for (const node of this.#ended) void this.#restart(node)
     this.#ended.clear()
   }
@@ -173,26 +181,46 @@ class Dev {
   async #start(node: LocalNode): Promise<void> {
     await node.start()
     const { number, proxy, admin } = node
-    if (number === 1) this.#options.screen.print(`The page of the cluster: ${admin}/`)
-    const where = `proxy ${proxy}, admin ${admin}, process ${await node.pid()}`
-    this.#options.screen.print(`  node ${number} serves: ${where}`)
+    this.#options.screen.print(`  node ${number} serves: proxy ${proxy}, admin ${admin}`)
   }
 
   async #printGettingStarted(echo: Echo): Promise<void> {
-    const { screen, keys, troop, directory } = this.#options
+    const { keys, troop, directory } = this.#options
     const nodes = this.#nodes
     const hasExamples = await fetch(`${nodes[0]?.admin}/services/echo`).then(
       ({ ok }) => ok,
       () => false,
     )
-    const cluster = { nodes, echo, troop, directory, home: this.#home, hasExamples, hasKeys: !!keys }
-    for (const line of gettingStartedLines(cluster)) screen.print(line)
+    const moreFile = join(this.#dir, 'more.txt')
+    const cluster = {
+      nodes,
+      echo,
+      troop,
+      directory,
+      home: this.#home,
+      hasExamples,
+      hasKeys: !!keys,
+      moreFile,
+    }
+    const pages = gettingStartedPages(cluster)
+    if (!keys) await writeFile(moreFile, `${pages.slice(1).flat().join('\n').trim()}\n`)
+    this.#pages = pages
+    this.#printNextPage()
+  }
+
+  /** The first page follows the last one. There are none while the nodes start. */
+  #printNextPage(): void {
+    const page = this.#pages.shift()
+    if (!page) return
+    for (const line of page) this.#options.screen.print(line)
+    this.#pages.push(page)
   }
 
   async #printPluginFolders(): Promise<void> {
     const { folders } = await this.#pluginCode()
     if (folders.length === 0 || this.#stopping.signal.aborted) return
-    this.#options.screen.print(`Your plugins are reloaded when something changes in ${folders.join(', ')}.`)
+    const shown = folders.map((folder) => shellPath(folder, this.#home))
+    this.#options.screen.print(`Your plugins are reloaded on changes in ${shown.join(', ')}.`)
   }
 
   /** Reads the custom plugins from the nodes' configuration, which comes from this process' environment. */

@@ -1,4 +1,4 @@
-// Example commands, printed after the start of the local cluster, to copy and run.
+// Example commands, printed after the start of the local cluster, to copy and run. No line is wider than 80 columns.
 import type { Echo } from './echo.ts'
 import type { LocalNode } from './local-node.ts'
 import { shellPath, shellWord } from './shell.ts'
@@ -16,65 +16,108 @@ export interface DevCluster {
   readonly hasExamples: boolean
   /** True if the cluster reads the keyboard. */
   readonly hasKeys: boolean
+  /** Holds the pages after the first, for those who have no keyboard. */
+  readonly moreFile: string
 }
 
-export function gettingStartedLines(cluster: DevCluster): string[] {
-  const { nodes, echo, directory, home, hasExamples, hasKeys } = cluster
-  const [first] = nodes as [ShownNode]
-  const examples = [
-    ...(hasExamples ? [cleanupExample(cluster)] : []),
-    ...changeExamples(cluster),
-    positionsExample(cluster),
-    ...(nodes.length > 1 ? failureExamples(cluster) : []),
-    ...(hasExamples ? [] : [cleanupExample(cluster)]),
-  ]
-  return [
-    '',
-    `Troop is running. An upstream to try it with is at ${echo.url}: it responds with a description of each request.`,
-    `Logs: ${shellPath(first.dir.logFile, home)}, and so on.`,
-    '',
-    `Try, in another terminal${directory === undefined ? ':' : `, after: cd ${shellWord(directory)}`}`,
-    ...examples.flatMap(({ what, command }) => ['', `  # ${what}`, `  ${command}`]),
-    '',
-    'Below, applied is the number of the newest change that a node has, and lag how many it lacks. A change comes by',
-    'write (made on that node), push (sent by the node that made it), notify or pull (from Postgres).',
-    '',
-    `Or do all this in a browser: ${first.admin}/`,
-    `Ctrl-C stops everything.${hasKeys ? ' r restarts nodes that have ended.' : ''}`,
-    `What you configured is kept; to start over, stop everything and run: ${nodeCommand(first, 'migrations reset', cluster)}`,
-  ]
-}
+/** Lines that fit on a screen together with the table of the nodes. */
+export type Page = readonly string[]
 
 interface Example {
   readonly what: string
-  readonly command: string
+  readonly commands: readonly string[]
+}
+
+/** Three examples, the lines of three starting nodes and their table fill a screen of 24 lines. */
+const examplesPerPage = 3
+
+/** Returns the first screen, and the pages that follow it on request. */
+export function gettingStartedPages(cluster: DevCluster): [first: Page, ...more: Page[]] {
+  const examples = allExamples(cluster)
+  const first = firstPage(examples.splice(0, examplesPerPage), cluster)
+  const more: Page[] = []
+  while (examples.length > 0) more.push(laterPage(examples.splice(0, examplesPerPage), cluster))
+  return [first, ...more, notesPage(cluster)]
+}
+
+function allExamples(cluster: DevCluster): Example[] {
+  const examples = [
+    ...changeExamples(cluster),
+    positionsExample(cluster),
+    ...(cluster.nodes.length > 1 ? failureExamples(cluster) : []),
+  ]
+  return cluster.hasExamples
+    ? [cleanupExample('remove what you tried in an earlier run', cluster), ...examples]
+    : [...examples, cleanupExample('remove what these commands add', cluster)]
+}
+
+function firstPage(examples: readonly Example[], { nodes, home, hasKeys, moreFile }: DevCluster): Page {
+  const more = hasKeys ? 'Press m for more to try.' : `More to try is in ${shellPath(moreFile, home)}.`
+  return [
+    '',
+    `Troop is running. Its page is at ${nodes[0]?.admin}/`,
+    'Try, in another terminal:',
+    ...examples.flatMap(exampleLines),
+    `${more} Ctrl-C stops everything.`,
+  ]
+}
+
+function laterPage(examples: readonly Example[], { directory, home, hasKeys }: DevCluster): Page {
+  return [
+    '',
+    directory === undefined ? 'More to try:' : `More to try, after: cd ${shellPath(directory, home)}`,
+    ...examples.flatMap(exampleLines),
+    ...(hasKeys ? ['Press m for more.'] : []),
+  ]
+}
+
+function notesPage(cluster: DevCluster): Page {
+  const { nodes, echo, home, hasKeys } = cluster
+  const [first] = nodes as [ShownNode]
+  return [
+    '',
+    `The upstream at ${echo.url} responds with what it was sent.`,
+    `The log of node 1 is ${shellPath(first.dir.logFile, home)}, and so on.`,
+    '',
+    'In the status of a node, applied is the number of the newest change that it',
+    'has, and lag how many it lacks. A change comes by write (made on that node),',
+    'push (sent by the node that made it), notify or pull (from Postgres).',
+    '',
+    'What you configured is kept. To start over, stop everything and run:',
+    `  ${nodeCommand(first, 'migrations reset', cluster)}`,
+    ...(hasKeys ? ['', 'Press m for the first examples again, r to restart nodes that have ended.'] : []),
+  ]
+}
+
+function exampleLines({ what, commands }: Example): string[] {
+  return [`# ${what}`, ...commands].map((line) => `  ${line}`)
 }
 
 function changeExamples({ nodes, echo }: DevCluster): Example[] {
   const [first, second = first, third = second] = nodes as [ShownNode, ShownNode?, ShownNode?]
-  const others = nodes.length > 1 ? nodes.slice(1, 3) : nodes
-  const numbers = others.map(({ number }) => number).join(' and ')
-  const reads = others.map(({ proxy }) => `curl -s ${proxy}/echo`)
   return [
     {
-      what: `add a service and a route through node 1, and call it at once through node${others.length > 1 ? 's' : ''} ${numbers}`,
-      command: [
-        `curl -s -d name=echo -d url=${echo.url} ${first.admin}/services`,
-        `curl -s -d name=echo -d 'paths[]=/echo' ${first.admin}/services/echo/routes`,
-        ...reads,
-      ].join('; '),
+      what: 'add a service that echoes requests, and a route to it, through node 1',
+      commands: [
+        curl(`-d name=echo -d url=${echo.url}`, first.admin, '/services'),
+        curl("-d name=echo -d 'paths[]=/echo'", first.admin, '/services/echo/routes'),
+      ],
     },
+    { what: `call it at once through node ${third.number}`, commands: [curl('', third.proxy, '/echo')] },
     {
-      what: 'ask callers for a key: the next call is refused by every node',
-      command: `curl -s -d name=key-auth ${second.admin}/services/echo/plugins; curl -si ${first.proxy}/echo`,
+      what: `ask callers for a key through node ${second.number}: every node refuses the next call`,
+      commands: [
+        curl('-d name=key-auth', second.admin, '/services/echo/plugins'),
+        curl('-i', first.proxy, '/echo'),
+      ],
     },
     {
       what: 'give someone a key, and call with it',
-      command: [
-        `curl -s -d username=bob ${first.admin}/consumers`,
-        `curl -s -d key=secret ${third.admin}/consumers/bob/key-auth`,
-        `curl -s '${second.proxy}/echo?apikey=secret'`,
-      ].join('; '),
+      commands: [
+        curl('-d username=bob', first.admin, '/consumers'),
+        curl('-d key=secret', third.admin, '/consumers/bob/key-auth'),
+        curl('', second.proxy, '/echo?apikey=secret'),
+      ],
     },
   ]
 }
@@ -83,42 +126,49 @@ function positionsExample(cluster: DevCluster): Example {
   const [first] = cluster.nodes as [ShownNode]
   return {
     what: 'ask node 1 how far each node is, and how fast changes came to it',
-    command: nodeCommand(first, 'cluster positions', cluster),
+    commands: [nodeCommand(first, 'cluster positions', cluster)],
   }
 }
 
 function failureExamples(cluster: DevCluster): Example[] {
-  const { nodes, hasKeys, home } = cluster
+  const { nodes, hasKeys, home, troop } = cluster
   const [first] = nodes as [ShownNode]
   const last = nodes.at(-1) as ShownNode
-  const name = `$(cat ${shellPath(last.dir.nameFile, home)})`
-  const route = `-d name=late -d 'paths[]=/late' ${first.admin}/services/echo/routes`
   return [
     {
-      what: `end node ${last.number} as a crash would, and add a route: the answer names who does not have it`,
-      command: `kill -9 $(cat ${shellPath(last.dir.pidFile, home)}); curl -si ${route}`,
+      what: `end node ${last.number} as a crash would, and add a route: the answer names who lacks it`,
+      commands: [
+        `kill -9 $(cat ${shellPath(last.dir.pidFile, home)})`,
+        curl('-i -d name=late -d paths=/late', first.admin, '/services/echo/routes'),
+      ],
     },
     {
       what: 'make it leave for good: the next change does not count it any more',
-      command: [
-        nodeCommand(first, `cluster force-leave ${name}`, cluster),
-        `curl -si -d username=eve ${first.admin}/consumers`,
-      ].join('; '),
+      commands: [
+        `(. ${shellPath(first.settingsFile, home)}`,
+        ` name=$(cat ${shellPath(last.dir.nameFile, home)})`,
+        ` ${troop} cluster force-leave $name)`,
+        curl('-i -d username=eve', first.admin, '/consumers'),
+      ],
     },
     {
-      what: `bring it back${hasKeys ? ' (or press r here)' : ''}, and call the route that was added meanwhile`,
-      command: `${restartCommand(last, cluster)}; curl -s '${last.proxy}/late?apikey=secret'`,
+      what: `bring it back${hasKeys ? ' (or press r here)' : ''}, and call the route that it missed`,
+      commands: [restartCommand(last, cluster), curl('', last.proxy, '/late?apikey=secret')],
     },
   ]
 }
 
-function cleanupExample({ nodes }: DevCluster): Example {
+/** curl makes a request for each word between the braces. */
+function cleanupExample(what: string, { nodes }: DevCluster): Example {
   const [first] = nodes as [ShownNode]
-  const added = ['routes/echo', 'routes/late', 'services/echo', 'consumers/bob', 'consumers/eve']
-  return {
-    what: 'remove what these commands add',
-    command: `curl -s -X DELETE ${added.map((path) => `${first.admin}/${path}`).join(' ')}`,
-  }
+  const paths = ['/{routes/echo,routes/late,services/echo}', '/consumers/{bob,eve}']
+  return { what, commands: paths.map((path) => curl('-X DELETE', first.admin, path)) }
+}
+
+/** Leaves out `http://`, which curl assumes, to keep the line short. */
+function curl(options: string, origin: string, path: string): string {
+  const words = ['curl -s', options, shellWord(`${new URL(origin).host}${path}`)]
+  return words.filter((word) => word !== '').join(' ')
 }
 
 /** Returns the command that restarts a node from any terminal. */

@@ -41,19 +41,21 @@ describe('troop dev', () => {
     const dev = new Running(process.execPath, [bin, 'dev'], env)
     try {
       await dev.printed(/Ctrl-C stops everything\.[\s\S]*node 3: alive/)
-      const directory = /in another terminal, after: cd (.*)$/m.exec(dev.output)?.[1]
-      const commands = [...dev.output.matchAll(/^ {2}# (.*)\n {2}(.*)$/gm)]
+      expect(examplesIn(dev.output)).to.have.length(3)
+      expect(dev.output).to.include('More to try is in ~/.troop/dev/more.txt.')
+      const more = await readFile(join(home, '.troop', 'dev', 'more.txt'), 'utf8')
+      const directory = /More to try, after: cd (.*)$/m.exec(more)?.[1]
+      const commands = examplesIn(dev.output + more)
       /** Runs the command that does this, in a terminal of the same person. */
       const type = async (what: RegExp) => {
-        const command = commands.find(([, comment]) => what.test(comment as string))?.[2]
+        const command = commands.find((example) => what.test(example.what))?.command
         const own = { PATH: process.env.PATH, HOME: home, npm_config_update_notifier: 'false' }
         return (await promisify(execFile)('sh', ['-c', `cd ${directory}; ${command}`], { env: own })).stdout
       }
-      expect(commands).to.have.length(8)
+      expect(commands).to.have.length(9)
 
-      expect(await type(/add a service and a route .* nodes 2 and 3$/)).to.match(
-        /"paths":\["\/echo"\](.*\n)+.*"url": "\/"(.*\n)+.*"url": "\/"/,
-      )
+      expect(await type(/add a service .* and a route/)).to.include('"paths":["/echo"]')
+      expect(await type(/call it at once through node 3$/)).to.include('"url": "/"')
       expect(await type(/ask callers for a key/)).to.match(/"name":"key-auth".*\nHTTP\/1.1 401/)
       expect(await type(/give someone a key/)).to.include('"x-consumer-username": "bob"')
       expect(await type(/how far each node is/)).to.match(/^head \d+, digest .*\n\nname .*\n(.*\n){3}$/)
@@ -87,7 +89,7 @@ describe('troop dev', () => {
     }
   })
 
-  it('shows a status table, restarts ended nodes when r is pressed, and ends on Ctrl-C', async () => {
+  it('shows a status table, more examples on m, restarts ended nodes on r, and ends on Ctrl-C', async () => {
     const command = `'${process.execPath}' '${bin}' dev --nodes 1`
     const onTerminal = process.platform === 'linux' ? ['-qefc', command, '/dev/null'] : onMac(command)
     const dev = new Running('script', onTerminal, { ...env, NO_COLOR: '1' })
@@ -97,6 +99,9 @@ describe('troop dev', () => {
       await dev.printed(/ alive /)
       const first = (await pidOf(1)) as number
       expect(dev.output).to.match(row(first))
+      expect(dev.output).not.to.include('give someone a key')
+      dev.child.stdin?.write('m')
+      await dev.printed(/give someone a key/)
       process.kill(first, 'SIGKILL')
       await dev.printed(/node 1 has ended; to start it again, press r, or run\r\n/)
       await dev.printed(row(undefined))
@@ -145,8 +150,8 @@ describe('troop dev', () => {
     const dev = new Running('sh', ['-c', `exec env ${direct} --nodes 2`], env)
     try {
       await dev.printed(/Your plugins are reloaded[\s\S]*node 2: alive/)
-      const [first, second] = [...dev.output.matchAll(/node \d serves: proxy (\S+), admin (\S+),/g)]
-      const upstream = /An upstream to try it with is at (\S+):/.exec(dev.output)?.[1] as string
+      const [first, second] = [...dev.output.matchAll(/node \d serves: proxy (\S+), admin (\S+)/g)]
+      const upstream = /-d url=(\S+)/.exec(dev.output)?.[1] as string
       const here = (command: string | undefined) =>
         (command as string)
           .replaceAll('http://127.0.0.1:8002', first?.[2] as string)
