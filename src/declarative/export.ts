@@ -43,7 +43,10 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
     kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => hasTags(row, tags))]),
   )
   const byId = new Map(
-    kinds.map((kind) => [kind, new Map((stored.get(kind) ?? []).map((row) => [row.id, row]))]),
+    kinds.map((kind) => [
+      kind,
+      new Map<Json | undefined, Row>((stored.get(kind) ?? []).map((row) => [row.id, row])),
+    ]),
   )
   const written = new Map<Row, Record<string, Json>>()
   const lists: Record<string, Json[]> = {}
