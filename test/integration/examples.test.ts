@@ -5,12 +5,14 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
+import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { loadPlugins } from '../../src/plugins/plugins.ts'
 import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
+import { startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { root } from '../support/sources.ts'
 
 const folder = join(root, 'test', 'examples')
-const files = [join(root, 'test/support/api-badges.ts'), join(folder, 'allowances/allowances.ts')]
+const files = [join(root, 'test/support/api-badges.ts')]
 
 describe('example plugins of the documentation', () => {
   it('passes the tests of the examples with nothing but Troop', async () => {
@@ -20,6 +22,21 @@ describe('example plugins of the documentation', () => {
     expect(stdout)
       .to.match(/pass 16\n/)
       .match(/fail 0\n/)
+  })
+
+  it('keeps one allowance for each consumer of routes on Postgres', async () => {
+    const plugins = await loadPlugins([], [join(folder, 'allowances/allowances.ts')], root)
+    const admin = await startGatewayAdminOnPostgres({ plugins: pluginTypes(plugins) }, plugins)
+    const post = async (path: string, form: Record<string, string>) =>
+      (await fetch(`${admin.origin}${path}`, { method: 'POST', body: new URLSearchParams(form) })).status
+    try {
+      await post('/consumers', { username: 'bob' })
+      expect(await post('/plugins', { name: 'allowances' })).to.equal(201)
+      expect(await post('/consumers/bob/allowances', { per_minute: '2' })).to.equal(201)
+      expect(await post('/consumers/bob/allowances', { per_minute: '3' })).to.equal(409)
+    } finally {
+      await admin.stop()
+    }
   })
 
   describe('example plugins on Postgres', () => {
@@ -42,14 +59,12 @@ describe('example plugins of the documentation', () => {
         status: 409,
         body: { code: "already exists with value 'b-1'" },
       })
-      expect((await post('/consumers/bob/allowances', { per_minute: 2 })).status).to.equal(201)
-      expect((await post('/consumers/bob/allowances', { per_minute: 3 })).status).to.equal(409)
     })
 
     it("deletes a consumer's rows with the consumer", async () => {
       await post('/consumers/eve/badges', { code: 'b-2' })
       await admin.delete('/consumers/eve')
-      expect((await admin.get('/status')).body.database).to.include({ badges: 1, allowances: 1 })
+      expect((await admin.get('/status')).body.database).to.include({ badges: 1 })
     })
   })
 })

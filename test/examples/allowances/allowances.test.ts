@@ -5,7 +5,7 @@ import allowances from './allowances.ts'
 
 /** A bench where callers are known by key-auth: bob by the key `bob`, and so on. */
 async function benchFor(...consumers: string[]): Promise<Bench> {
-  const bench = await startBench({ plugins: [allowances] })
+  const bench = await startBench({ plugins: [allowances], routes: true })
   bench.clock.set('2026-11-26T12:00:00Z')
   await bench.configure('allowances', { per_minute: 1 })
   if (consumers.length > 0) await bench.configure('key-auth')
@@ -44,7 +44,7 @@ test('an allowance is a positive number, and each consumer has one at the most',
   await using bench = await benchFor('bob')
   const write = (body: { per_minute: number }) => bench.admin('POST', '/consumers/bob/allowances', body)
   const wrong = await write({ per_minute: 0 })
-  assert.deepEqual([wrong.status, wrong.body], [400, { per_minute: 'must be positive' }])
+  assert.deepEqual([wrong.status, wrong.body.fields], [400, { per_minute: 'must be positive' }])
   assert.equal((await write({ per_minute: 1 })).status, 201)
   assert.equal((await write({ per_minute: 2 })).status, 409)
 })

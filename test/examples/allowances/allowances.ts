@@ -1,21 +1,20 @@
 // Limits the requests of each consumer per minute, over all nodes: by its own allowance, or by the configured one.
 import {
-  commonFields,
-  consumerField,
   counterTable,
+  createCredentialTable,
+  credentialFields,
   defineEntity,
   definePlugin,
-  type Kysely,
   type PluginRequest,
   Refusal,
-  sql,
 } from 'troop'
 
+/** The Admin API has these rows at `/consumers/{consumer}/allowances`. */
 const allowance = defineEntity({
   name: 'allowances',
+  help: 'An allowance says how many requests its consumer may make.',
   fields: {
-    ...commonFields,
-    consumer_id: consumerField,
+    ...credentialFields,
     per_minute: {
       type: 'number',
       required: true,
@@ -23,8 +22,9 @@ const allowance = defineEntity({
       check: (value) => ((value as number) > 0 ? undefined : { error: 'must be positive' }),
     },
   },
-  lookups: [{ prefix: 'allowances', by: ['consumer_id'] }],
-  owner: { column: 'consumer_id', path: 'allowances' },
+  // A consumer has one allowance at the most.
+  once: ['consumer'],
+  lookups: [{ prefix: 'allowances', by: ['consumer'] }],
 })
 
 /** The table in which all nodes count. */
@@ -44,34 +44,27 @@ export default definePlugin({
   entities: [allowance, counts.entity],
   // Migrations run once, in the order of their names. Do not change one that has run.
   migrations: {
-    '0001_allowances': {
-      async up(db: Kysely<unknown>) {
-        await sql`
-          create table allowances (
-            id uuid primary key default gen_random_uuid(),
-            created_at bigint not null default created_now(),
-            consumer_id uuid not null
-              constraint allowances_consumer_id_fkey references consumers on delete cascade
-              constraint allowances_consumer_id_key unique,
-            per_minute double precision not null
-          )`.execute(db)
-        await sql`select log_changes('allowances'::regclass)`.execute(db)
-      },
-    },
+    '0001_allowances': createCredentialTable('allowances', {
+      columns: { per_minute: 'double precision not null' },
+      once: ['consumer'],
+    }),
     '0002_counts': counts.migration,
   },
   open({ counters, logger }) {
     /** Remaining requests of the caller, for the response header. */
     const left = new WeakMap<PluginRequest, number>()
     return {
-      async access(request, config, { catalog }) {
-        const { api, consumer, clientAddress } = request
+      async access(request, config, { catalog, plugin }) {
+        const { consumer, clientAddress } = request
         const id = consumer?.id as string | undefined
         const own = id === undefined ? null : await catalog.one(allowance, allowance.lookups[0], id)
         const perMinute = own ? (own.per_minute as number) : config.per_minute
         const identifier = id ?? clientAddress
         const { counted, used } = await counters.cluster.take({
-          ...{ table: counts.entity.name, api: api.id as string, identifier },
+          table: counts.entity.name,
+          // Each configuration counts apart, so one for a service covers all its routes.
+          api: plugin.id as string,
+          identifier,
           limits: { minute: perMinute },
         })
         left.set(request, Math.max(0, perMinute - used.minute))
