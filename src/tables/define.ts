@@ -161,6 +161,12 @@ export function wholeFilter({ whole = true }: Table): { readonly [column: string
   return whole === true ? {} : { [whole.unset]: null }
 }
 
+/** Returns the lookup that begins with `column`. @throws {TypeError} if the table has none */
+export function lookupBy({ name, lookups }: Table, column: string): Lookup {
+  for (const lookup of lookups) if (lookup.by[0] === column) return lookup
+  throw new TypeError(`entity ${name}: no lookup by ${column}`)
+}
+
 /** Checks what the types can't, when the module is loaded. */
 export function defineEntity<const E extends Table>(entity: E): E {
   const problem = (text: string) => new TypeError(`entity ${entity.name}: ${text}`)

@@ -1,7 +1,7 @@
 // Allows or refuses consumers by their groups.
-import type { Lookup } from '../../catalog/catalog.ts'
 import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { checkGroups, explainGroups, namesOf } from '../../plugins/acl/groups.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { acl as group } from './acl-group.ts'
 import { consumerTable } from './consumer-table.ts'
 
@@ -45,4 +45,4 @@ export const acl = definePlugin({
   },
 })
 
-const byConsumer = group.lookups[0] as Lookup
+const byConsumer = lookupBy(group, 'consumer_id')

@@ -1,7 +1,6 @@
 // Authenticates a consumer by a signed JSON Web Token.
 import type { Clock } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
-import type { Lookup } from '../../catalog/catalog.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
@@ -11,6 +10,7 @@ import { faultsOfTimes } from '../../plugins/jwt/times.ts'
 import { BadToken, type Token } from '../../plugins/jwt/token.ts'
 import { TokenCache } from '../../plugins/jwt/token-cache.ts'
 import { verifierOf } from '../../plugins/jwt/verifiers.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { consumerTable } from './consumer-table.ts'
 import { jwtSecret } from './jwt-credential.ts'
 import { splitAtBlanks } from './word-list.ts'
@@ -76,7 +76,7 @@ export const jwt = definePlugin({
   },
 })
 
-const byKey = jwtSecret.lookups[0] as Lookup
+const byKey = lookupBy(jwtSecret, 'key')
 const challenge = challengeOf('Bearer')
 
 /**

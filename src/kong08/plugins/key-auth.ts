@@ -1,11 +1,12 @@
 // Authenticates a consumer by an API key, given as a query parameter or a header.
 
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
 import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { inHeaders, inQuery, type Key, takeKey } from '../../plugins/key-auth/key-places.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { consumerTable } from './consumer-table.ts'
 import { keyauthCredential } from './key-auth-credential.ts'
@@ -46,7 +47,7 @@ export const keyAuth = definePlugin({
   },
 })
 
-const byKey = keyauthCredential.lookups[0] as Lookup
+const byKey = lookupBy(keyauthCredential, 'key')
 
 /** Tries the keys in turn. @throws {Refusal} if none is a consumer's */
 function authenticate(

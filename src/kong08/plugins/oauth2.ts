@@ -2,7 +2,7 @@
 
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { splitList } from '../../base/list.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
 import { identifyOwner, setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
@@ -12,7 +12,7 @@ import type { Endpoint } from '../../plugins/oauth2/endpoints.ts'
 import type { OAuthModel } from '../../plugins/oauth2/model.ts'
 import { type PresentedToken, takeToken } from '../../plugins/oauth2/presented-token.ts'
 import { fault, tokenInvalid, tokenMissing } from '../../plugins/oauth2/responses.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
+import { type FieldVerdict, lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { oauth2AuthorizationCode } from './oauth2-code.ts'
 import { oauth2Credential } from './oauth2-credential.ts'
@@ -87,8 +87,8 @@ export const oauth2 = definePlugin({
   },
 })
 
-const byAccessToken = oauth2Token.lookups[0] as Lookup
-const byId = oauth2Credential.lookups[1] as Lookup
+const byAccessToken = lookupBy(oauth2Token, 'access_token')
+const byId = lookupBy(oauth2Credential, 'id')
 
 const model: OAuthModel = {
   clients: oauth2Credential,

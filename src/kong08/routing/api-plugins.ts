@@ -1,11 +1,13 @@
 // Selects the plugins of an API, and those of a consumer on it.
 import type { Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
 import { type Chain, emptyChain, type PluginChains } from '../../proxy/pipeline/plugin-chains.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { plugin as pluginEntity } from '../entities/plugin.ts'
 
-const [ofApi, ofConsumer] = pluginEntity.lookups as readonly [Lookup, Lookup]
+const ofApi = lookupBy(pluginEntity, 'api_id')
+const ofConsumer = lookupBy(pluginEntity, 'consumer_id')
 
 export class ApiPlugins {
   readonly #chains: PluginChains

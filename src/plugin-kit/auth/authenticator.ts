@@ -1,12 +1,13 @@
 // What the authentication plugins of routes share: whom a request is from, and what happens if none of its credentials is
 // right.
+
 import type { Clock } from '../../base/clock.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { described, flag, text } from '../../model/fields.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, type PluginHost, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
-import type { Table } from '../../tables/define.ts'
+import { lookupBy, type Table } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { FailureLog } from '../failure-log.ts'
 import { PerRequest } from '../per-request.ts'
@@ -60,7 +61,8 @@ export interface AuthenticatorOptions extends Pick<PluginHost, 'clock' | 'logger
 }
 
 const { consumers } = gatewayTables
-const [byId, byUsername] = consumers.lookups as readonly [Lookup, Lookup]
+const byId = lookupBy(consumers, 'id')
+const byUsername = lookupBy(consumers, 'username')
 
 export class Authenticator {
   readonly #clock: Clock

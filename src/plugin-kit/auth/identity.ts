@@ -1,14 +1,16 @@
 // Passes the identity of the caller to later plugins and to the upstream.
+
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, type PluginHeaders, type PluginRequest, type Refusal } from '../../plugin-api/plugin.ts'
 import { consumer as consumerEntity } from '../../tables/consumer.ts'
+import { lookupBy } from '../../tables/define.ts'
 
-const consumerById = consumerEntity.lookups[0] as Lookup
+const consumerById = lookupBy(consumerEntity, 'id')
 const { consumers: routeConsumers } = gatewayTables
-const routeConsumerById = routeConsumers.lookups[0] as Lookup
+const routeConsumerById = lookupBy(routeConsumers, 'id')
 
 /**
  * Identifies the request by the consumer that owns the credential: a consumer of routes if the row has `credentialFields`, or

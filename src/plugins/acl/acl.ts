@@ -1,9 +1,10 @@
 // Allows or refuses callers by their groups.
-import type { Lookup } from '../../catalog/catalog.ts'
+
 import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { aclGroups } from './acl-groups.ts'
 import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'
 
@@ -62,7 +63,7 @@ export const acl = definePlugin({
 })
 
 const acls = tableOf(aclGroups)
-const byConsumer = acls.lookups[0] as Lookup
+const byConsumer = lookupBy(acls, 'consumer')
 
 const groupHeaders = ['X-Consumer-Groups', 'X-Authenticated-Groups']
 

@@ -1,8 +1,9 @@
 // Finds the credential for the user name and password in an authorization header (RFC 7617).
 import type { Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
 import { decodePair, type Pair } from '../../plugin-kit/auth/credentials.ts'
+import { lookupBy } from '../../tables/define.ts'
 import type { PasswordVerifier } from './password-verifier.ts'
 
 /** The credential, null for an unknown user, false for a wrong password. */
@@ -13,7 +14,7 @@ export function findLogin(value: string, catalog: View, passwords: PasswordVerif
   if (!pair) return null
   const { username, password } = pair
   const { entity } = passwords
-  return andThen(catalog.one(entity, entity.lookups[0] as Lookup, username), (credential) =>
+  return andThen(catalog.one(entity, lookupBy(entity, 'username'), username), (credential) =>
     // An unknown user takes as long as a wrong password.
     andThen(passwords.isRight(credential, username, password), (isRight) => {
       if (!credential) return null

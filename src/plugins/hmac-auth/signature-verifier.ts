@@ -6,7 +6,7 @@ import type { Lookup } from '../../catalog/catalog.ts'
 import { type AccessTools, andThen, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
 import { withSharedSecret } from '../../plugin-kit/auth/shared-secret.ts'
-import type { Table } from '../../tables/define.ts'
+import { lookupBy, type Table } from '../../tables/define.ts'
 import { parseHttpDate } from './http-date.ts'
 import { isSignedWith, parseSignature, type Signed } from './signature.ts'
 
@@ -27,13 +27,13 @@ export class SignatureVerifier {
   readonly #readsAlgorithms: boolean
 
   /**
-   * @param entity           its first lookup is by user name
+   * @param entity           needs a lookup by `username`
    * @param readsAlgorithms  false for Kong 0.8's signatures: HMAC-SHA1, whatever they say
    */
   constructor(clock: Clock, entity: Table, readsAlgorithms: boolean) {
     this.#clock = clock
     this.#entity = entity
-    this.#byUsername = entity.lookups[0] as Lookup
+    this.#byUsername = lookupBy(entity, 'username')
     this.#readsAlgorithms = readsAlgorithms
   }
 

@@ -1,7 +1,7 @@
 // Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
+
 import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
-import type { Lookup } from '../../catalog/catalog.ts'
 import { described, flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
 import { type AccessTools, andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
@@ -13,6 +13,7 @@ import {
 } from '../../plugin-kit/auth/authenticator.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { algorithmNames, unusable } from './algorithms.ts'
 import { bearerTokens } from './bearer.ts'
 import { jwtSecrets } from './jwt-secrets.ts'
@@ -113,7 +114,7 @@ export const jwt = definePlugin({
 })
 
 const credentials = tableOf(jwtSecrets)
-const byKey = credentials.lookups[0] as Lookup
+const byKey = lookupBy(credentials, 'key')
 
 interface TokenConfig extends JsonObject {
   readonly uri_param_names: readonly string[] | null

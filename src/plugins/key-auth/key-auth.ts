@@ -1,7 +1,6 @@
 // Authenticates a consumer by an API key in a header, in the query string or in the body.
 
 import { memoize } from '../../base/memoize.ts'
-import type { Lookup } from '../../catalog/catalog.ts'
 import { described, flag, header, list, notForConsumers, record, required } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
@@ -13,6 +12,7 @@ import {
 } from '../../plugin-kit/auth/authenticator.ts'
 import { bodyReader, type NamedValues } from '../../plugin-kit/editing/named-values.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
 import { keyauthCredentials } from './keyauth-credentials.ts'
@@ -62,7 +62,7 @@ export const keyAuth = definePlugin({
 })
 
 const credentials = tableOf(keyauthCredentials)
-const byKey = credentials.lookups[0] as Lookup
+const byKey = lookupBy(credentials, 'key')
 
 interface KeyConfig {
   readonly key_names: readonly string[]

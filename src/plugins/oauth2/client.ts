@@ -2,10 +2,10 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
-import type { Lookup } from '../../catalog/catalog.ts'
 import { needsSecret } from '../../model/unusable-secrets.ts'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import { decodePair } from '../../plugin-kit/auth/credentials.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { isSecret } from '../../tables/secret-hash.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
@@ -37,7 +37,7 @@ export async function clientById(
   id: string | undefined,
   { catalog, model: { clients } }: EndpointRequest,
 ): Promise<Row | null> {
-  const client = id === undefined ? null : await catalog.one(clients, clients.lookups[0] as Lookup, id)
+  const client = id === undefined ? null : await catalog.one(clients, lookupBy(clients, 'client_id'), id)
   return isUsableClient(client) ? client : null
 }
 

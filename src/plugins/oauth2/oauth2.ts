@@ -1,7 +1,7 @@
 // Issues OAuth codes and tokens to applications of consumers, and authenticates requests by access token.
 
 import type { Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { Fault } from '../../model/fault.ts'
 import {
   described,
@@ -19,6 +19,7 @@ import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '..
 import { Authenticator, authenticationFields, Denial } from '../../plugin-kit/auth/authenticator.ts'
 import { setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
 import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { isUsableClient } from './client.ts'
 import { EndpointServer } from './endpoint-server.ts'
@@ -33,8 +34,8 @@ import { fault, faults } from './responses.ts'
 const clients = tableOf(oauth2Credentials)
 const codes = tableOf(oauth2AuthorizationCodes)
 const tokens = tableOf(oauth2Tokens)
-const byId = clients.lookups[1] as Lookup
-const byAccessToken = tokens.lookups[0] as Lookup
+const byId = lookupBy(clients, 'id')
+const byAccessToken = lookupBy(tokens, 'access_token')
 
 const grants = [
   'enable_authorization_code',

@@ -1,13 +1,15 @@
 // Records who has logged in, and checks in later requests that they still could.
+
 import type { Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, type PluginHost, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { credentialTableOf, hasExpired } from '../../plugin-kit/auth/authenticator.ts'
+import { lookupBy } from '../../tables/define.ts'
 import type { Caller } from './ticket.ts'
 
 const { consumers } = gatewayTables
-const consumerById = consumers.lookups[0] as Lookup
+const consumerById = lookupBy(consumers, 'id')
 
 /** Returns undefined for a request that has not authenticated as a consumer. */
 export function callerOf(request: PluginRequest): Caller | undefined {
@@ -39,7 +41,7 @@ export function consumerOf(
 function hasCredential(caller: Caller, catalog: View, host: PluginHost): boolean | Promise<boolean> {
   const table = host.tables?.find(({ name }) => name === caller.table)
   if (!table) return true
-  const byId = table.lookups.find(({ by }) => by[0] === 'id') as Lookup
+  const byId = lookupBy(table, 'id')
   return andThen(
     catalog.one(table, byId, caller.credential),
     (credential) => credential?.consumer === caller.consumer && !hasExpired(credential, host.clock.now()),

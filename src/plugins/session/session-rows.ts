@@ -1,11 +1,13 @@
 // Sessions that the datastore keeps, so that they can be ended there. Cookies then have no more than their id. A session has
 // one row, however often its cookies are replaced, so deleting the row ends them all.
+
 import type { Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { tableOf } from '../../model/stored.ts'
 import { andThen, type PluginHost } from '../../plugin-api/plugin.ts'
 import { hasExpired } from '../../plugin-kit/auth/authenticator.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { sessionEntity } from './session-entity.ts'
 import type { Caller, Ticket } from './ticket.ts'
 
@@ -26,7 +28,7 @@ export interface Replacement {
 }
 
 const sessions = tableOf(sessionEntity)
-const bySessionId = sessions.lookups[0] as Lookup
+const bySessionId = lookupBy(sessions, 'session_id')
 
 /**
  * The response with a new cookie does not wait for its row. A request that is faster than the row waits for it, up to

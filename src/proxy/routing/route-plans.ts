@@ -1,10 +1,11 @@
 // What follows from a route: its service, their plugins and the upstream. Worked out at the first request, and again only if a
 // row has changed that it depends on.
 import type { Row } from '../../base/json.ts'
-import type { Lookup, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { findPatternFault } from '../../model/route-patterns.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
+import { lookupBy } from '../../tables/define.ts'
 import { RowUnusable } from '../http/errors.ts'
 import type { Upstream } from '../http/upstream.ts'
 import type { Chain, PluginChains } from '../pipeline/plugin-chains.ts'
@@ -16,7 +17,7 @@ import type { RouteTables } from './route-tables.ts'
 import { serviceUpstream } from './service-upstream.ts'
 
 const { plugins: pluginEntity } = gatewayTables
-const [ofConsumer] = pluginEntity.lookups as readonly [Lookup]
+const ofConsumer = lookupBy(pluginEntity, 'consumer')
 
 export class RoutePlans {
   readonly #tables: RouteTables
