@@ -30,7 +30,7 @@ export const runOnPreflight = described(
   'Demands credentials for `OPTIONS` requests, too. Otherwise these pass unchecked.',
 )
 
-interface AuthenticationConfig {
+export interface AuthenticationConfig {
   /** Id or username of the consumer for requests without a right credential, which are refused otherwise. */
   readonly anonymous: string | null
   readonly realm: string | null

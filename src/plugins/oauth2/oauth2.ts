@@ -1,5 +1,6 @@
 // Issues OAuth codes and tokens to applications of consumers, and authenticates requests by access token.
 
+import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
 import { Fault } from '../../model/fault.ts'
@@ -16,7 +17,12 @@ import {
 } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
-import { Authenticator, authenticationFields, Denial } from '../../plugin-kit/auth/authenticator.ts'
+import {
+  type AuthenticationConfig,
+  Authenticator,
+  authenticationFields,
+  Denial,
+} from '../../plugin-kit/auth/authenticator.ts'
 import { setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
 import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
 import { lookupBy } from '../../tables/define.ts'
@@ -134,35 +140,10 @@ export const oauth2 = definePlugin({
     return {
       access(request, config, { catalog }) {
         const endpoint = endpointOf(request)
-        if (endpoint) {
-          return request.incoming.method === 'POST'
-            ? server.answer(endpoint, { request, config, catalog })
-            : refuseMethod(request, endpoint)
-        }
-        let token: Row | undefined
-        const identified = authenticator.authenticate(request, config, catalog, () =>
-          andThen(
-            takeHeaderToken(request, config.auth_header_name ?? 'authorization', config.hide_credentials),
-            (presented) =>
-              andThen(
-                findToken(presented, request, config.global_credentials, host.clock.now(), catalog),
-                (found) => {
-                  if (found instanceof Denial) return found
-                  token = found
-                  request.callerToken = String(found.access_token)
-                  return andThen(catalog.one(clients, byId, String(found.credential)), (client) =>
-                    isUsableClient(client) ? client : invalid,
-                  )
-                },
-              ),
-          ),
-        )
-        return andThen(identified, () => {
-          const { scope, authenticated_userid } = (request.credential ? token : undefined) ?? {}
-          setIdentityHeader(request.headers, 'X-Authenticated-Scope', scope)
-          setIdentityHeader(request.headers, 'X-Authenticated-UserId', authenticated_userid)
-          return undefined
-        })
+        if (!endpoint) return authenticate(authenticator, { request, config, catalog, clock: host.clock })
+        return request.incoming.method === 'POST'
+          ? server.answer(endpoint, { request, config, catalog })
+          : refuseMethod(request, endpoint)
       },
     }
   },
@@ -186,7 +167,7 @@ const model: OAuthModel = {
 
 /** The endpoints are below any path of the route. */
 function endpointOf({ incoming }: PluginRequest): Endpoint | undefined {
-  // Other requests are many.
+  // Most requests are for no endpoint, and this test spares them the pattern.
   if (!incoming.target.includes('/oauth2/')) return undefined
   const [path = ''] = incoming.target.split('?', 1)
   return /\/oauth2\/(authorize|token)\/?$/.exec(path)?.[1] as Endpoint | undefined
@@ -203,20 +184,68 @@ function refuseMethod({ incoming: { method } }: PluginRequest, endpoint: Endpoin
   }
 }
 
+/** A request that has to present an access token. */
+interface Access {
+  readonly request: PluginRequest
+  readonly config: AuthenticationConfig & {
+    readonly auth_header_name: string | null
+    readonly hide_credentials: boolean
+    readonly global_credentials: boolean
+  }
+  readonly catalog: View
+  readonly clock: Clock
+  /** Set once the request has presented a valid token. */
+  token?: Row
+}
+
+/** A row, or the reason why the request has none. */
+type Found = Row | Denial | Promise<Row | Denial>
+
+function authenticate(authenticator: Authenticator, access: Access): undefined | Promise<undefined> {
+  const { request, config, catalog } = access
+  const identified = authenticator.authenticate(request, config, catalog, () => findClient(access))
+  return andThen(identified, () => passGrant(access))
+}
+
+function findClient(access: Access): Found {
+  const { request, config } = access
+  const presented = takeHeaderToken(
+    request,
+    config.auth_header_name ?? 'authorization',
+    config.hide_credentials,
+  )
+  const token = andThen(presented, (text) => findToken(text, access))
+  return andThen(token, (found) => (found instanceof Denial ? found : acceptToken(found, access)))
+}
+
 function findToken(
   presented: PresentedToken | undefined,
-  { service }: PluginRequest,
-  isGlobal: boolean,
-  nowMs: number,
-  catalog: View,
-): Row | Denial | Promise<Row | Denial> {
+  { request, config, catalog, clock }: Access,
+): Found {
   if (presented === undefined) return missing
   if (presented === null || isMeantAsReference(presented)) return invalid
+  const nowMs = clock.now()
   return andThen(catalog.one(tokens, byAccessToken, presented), (token) => {
     if (!token || isOver(token, nowMs)) return invalid
-    if (isGlobal || (token.service !== null && token.service === service?.id)) return token
-    return token.service === null ? unwanted : invalid
+    if (config.global_credentials) return token
+    if (token.service === null) return unwanted
+    return token.service === request.service?.id ? token : invalid
   })
+}
+
+/** Notes a valid token, and returns the client that it was issued to. */
+function acceptToken(token: Row, access: Access): Found {
+  access.token = token
+  access.request.callerToken = String(token.access_token)
+  const client = access.catalog.one(clients, byId, String(token.credential))
+  return andThen(client, (found) => (isUsableClient(found) ? found : invalid))
+}
+
+/** Tells the service the scope and the user of the token. An anonymous request has neither. */
+function passGrant({ request, token }: Access): undefined {
+  const granted = request.credential ? token : undefined
+  setIdentityHeader(request.headers, 'X-Authenticated-Scope', granted?.scope)
+  setIdentityHeader(request.headers, 'X-Authenticated-UserId', granted?.authenticated_userid)
 }
 
 function isOver({ created_at, expires_in, expires_at }: Row, nowMs: number): boolean {
