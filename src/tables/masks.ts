@@ -12,12 +12,6 @@ export function maskUrl(url: Json): Json {
     .replace(/\?.*$/s, `?${mask}`)
 }
 
-/** Keeps scheme and host only, for URLs with a secret in the path. */
-export function maskPath(url: Json): Json {
-  const { protocol, host } = URL.parse(String(url)) ?? {}
-  return host === undefined ? mask : `${protocol}//${host}/${mask}`
-}
-
 /** Masks the values of a `name:value` list. */
 export function maskValues(list: Json): Json {
   if (!Array.isArray(list)) return mask

@@ -3,8 +3,8 @@ import Router from '@koa/router'
 import Koa, { type Middleware } from 'koa'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import { checkContentLength, hasBody } from './body.ts'
-import { badRequest, noContentType, notFound, toErrorResponse, unexpected } from './errors.ts'
+import { checkContentLength } from './body.ts'
+import { badRequest, notFound, toErrorResponse, unexpected } from './errors.ts'
 import { createGuard, type GuardOptions } from './guard.ts'
 import { send } from './reply.ts'
 import type { Route } from './route.ts'
@@ -84,13 +84,6 @@ export const serveRobots: Middleware = (ctx, next) => {
   ctx.type = 'text/plain'
   ctx.body = 'User-agent: *\nDisallow: /\n'
   return undefined
-}
-
-/** Runs before routing, as in 0.8: a body without a Content-Type is a 415 on unknown paths, too. */
-export const requireContentType: Middleware = (ctx, next) => {
-  const needed = !['GET', 'HEAD', 'DELETE'].includes(ctx.method) && hasBody(ctx.req)
-  if (needed && ctx.get('Content-Type').trim() === '') throw noContentType()
-  return next()
 }
 
 /** Parses X-Troop-Wait before anything is written, so that a wrong value changes nothing. */

@@ -25,8 +25,6 @@ export const unauthorized = () =>
   new AdminError(401, 'Unauthorized', { 'WWW-Authenticate': 'Bearer realm="troop"' })
 export const forbidden = (text: string) => new AdminError(403, text)
 export const notFound = () => new AdminError(404, 'Not found')
-export const methodNotAllowed = (allowed: readonly string[]) =>
-  new AdminError(405, 'Method not allowed', { Allow: allowed.join(', ') })
 export const preconditionFailed = (wanted: string) =>
   new AdminError(412, `If-Match: the entity does not match ${wanted.slice(0, 80)}; nothing was changed`)
 export const bodyTooLarge = (bytesMax: number) =>

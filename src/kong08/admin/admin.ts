@@ -8,11 +8,11 @@ import {
   dispatch,
   type OtherMethod,
   parseWait,
-  requireContentType,
   routerOf,
   serveRobots,
 } from '../../admin/server/admin-server.ts'
-import { AdminError, methodNotAllowed } from '../../admin/server/errors.ts'
+import { hasBody } from '../../admin/server/body.ts'
+import { AdminError, noContentType } from '../../admin/server/errors.ts'
 import { withSpecification } from '../../admin/server/openapi.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -70,7 +70,7 @@ export function createRouter(options: Kong08AdminOptions): Router {
 
 /** As in 0.8, HEAD is accepted on every path. */
 const refuseMethod: OtherMethod = (ctx, allowed) => {
-  if (ctx.method !== 'HEAD') throw methodNotAllowed(allowed)
+  if (ctx.method !== 'HEAD') throw new AdminError(405, 'Method not allowed', { Allow: allowed.join(', ') })
   send(ctx, 200, {})
 }
 
@@ -117,4 +117,11 @@ function createRoutes(options: Kong08AdminOptions): readonly Route[] {
   const routed = [...coreEntities, ...pluginEntities.filter(({ owner, collection }) => owner || collection)]
   const schemas = () => entitySchemas(routed, plugins)
   return withSpecification(routes, { version, isGuarded: tokens.length > 0, description, schemas })
+}
+
+/** Runs before routing, as in 0.8: a body without a Content-Type is a 415 on unknown paths, too. */
+const requireContentType: Koa.Middleware = (ctx, next) => {
+  const needed = !['GET', 'HEAD', 'DELETE'].includes(ctx.method) && hasBody(ctx.req)
+  if (needed && ctx.get('Content-Type').trim() === '') throw noContentType()
+  return next()
 }

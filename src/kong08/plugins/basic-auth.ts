@@ -2,14 +2,14 @@
 
 import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
-import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
-import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { findLogin } from '../../plugins/basic-auth/login.ts'
 import { PasswordVerifier } from '../../plugins/basic-auth/password-verifier.ts'
 import { hashPassword } from '../../tables/password-hash.ts'
 import { basicauthCredential } from './basic-auth-credential.ts'
+import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
+import { hideCredentialsField } from './shared-fields.ts'
 
 export const basicAuth = definePlugin({
   name: 'basic-auth',

@@ -1,8 +1,8 @@
 // correlation-id as in Kong 0.8: it runs last, so refused requests have no ID.
 
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { checkHeaderName } from '../../plugin-kit/header-field.ts'
 import { passIds } from '../../plugins/correlation-id/correlation-id.ts'
+import { checkHeaderName } from './shared-fields.ts'
 
 export const correlationId = definePlugin({
   name: 'correlation-id',

@@ -1,6 +1,8 @@
 // The configuration of both transformers of Kong 0.8: a table per action, with a list per kind of value.
-import type { Json } from '../../base/json.ts'
-import { faultOfHeader, pairOf } from '../../plugin-kit/editing/edits.ts'
+import type { Json, JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
+import { headerValue } from '../../plugin-kit/auth/identity.ts'
+import { type Edits, editsOf, faultOfHeader, mapValues, pairOf } from '../../plugin-kit/editing/edits.ts'
 import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'
 import { maskValues } from '../../tables/masks.ts'
 
@@ -39,3 +41,13 @@ function faultOfPair(kind: string, text: string): string | undefined {
   const fault = kind === 'headers' ? faultOfHeader(text) : undefined
   return fault && `headers: ${fault}`
 }
+
+/** Returns the edits of each kind, parsed once per configuration. */
+export function editsBy<Kind extends string>(...kinds: Kind[]): (config: JsonObject) => Record<Kind, Edits> {
+  return memoize((config) => {
+    const edits = kinds.map((kind) => [kind, mapValues(editsOf(config, kind), encodings[kind] ?? String)])
+    return Object.fromEntries(edits) as Record<Kind, Edits>
+  })
+}
+
+const encodings: Readonly<Record<string, (text: string) => string>> = { headers: headerValue }

@@ -1,12 +1,12 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
 
 import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
-import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
-import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { SignatureVerifier, unverifiable } from '../../plugins/hmac-auth/signature-verifier.ts'
+import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
 import { hmacauthCredential } from './hmac-auth-credential.ts'
+import { hideCredentialsField } from './shared-fields.ts'
 
 export const hmacAuth = definePlugin({
   name: 'hmac-auth',

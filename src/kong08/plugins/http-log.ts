@@ -2,10 +2,11 @@
 import type { Json } from '../../base/json.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
-import { connectionFields, connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { HttpSender } from '../../plugins/http-log/http-sender.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
-import { maskPath } from '../../tables/masks.ts'
+import { mask } from '../../tables/masks.ts'
+import { connectionFields } from './receiver-fields.ts'
 
 export const httpLog = definePlugin({
   name: 'http-log',
@@ -37,4 +38,10 @@ export const httpLog = definePlugin({
 
 function checkEndpoint(value: Json): FieldVerdict {
   return /^https?:\/\//i.test(String(value)) ? undefined : { error: 'Supported protocols are HTTP and HTTPS' }
+}
+
+/** Keeps scheme and host only, for URLs with a secret in the path. */
+function maskPath(url: Json): Json {
+  const { protocol, host } = URL.parse(String(url)) ?? {}
+  return host === undefined ? mask : `${protocol}//${host}/${mask}`
 }

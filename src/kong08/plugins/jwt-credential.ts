@@ -1,6 +1,6 @@
 import type { Json, Row } from '../../base/json.ts'
 import { isAlgorithm, oldAlgorithmNames, publicKeyKind } from '../../plugins/jwt/algorithms.ts'
-import { isPrivateKey, pemOf, readPublicKey } from '../../plugins/jwt/public-key.ts'
+import { pemOf, readPublicKey } from '../../plugins/jwt/public-key.ts'
 import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
 import { mask } from '../../tables/masks.ts'
 
@@ -60,4 +60,8 @@ function warnOfKey(value: Json, { algorithm }: Row): string | undefined {
 /** Returns undefined for an algorithm that uses the secret. */
 function keyKindOf(algorithm: Json | undefined): string | undefined {
   return isAlgorithm(algorithm) ? publicKeyKind(algorithm) : undefined
+}
+
+function isPrivateKey(text: string): boolean {
+  return pemOf(text).includes('PRIVATE KEY-----')
 }

@@ -1,5 +1,5 @@
-import { trimToken } from '../../plugin-kit/header-field.ts'
 import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
+import { trimToken } from './shared-fields.ts'
 
 /** API key of a consumer. */
 export const keyauthCredential = defineEntity({

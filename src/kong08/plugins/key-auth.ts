@@ -2,14 +2,14 @@
 
 import type { View } from '../../catalog/catalog.ts'
 import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
-import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
-import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { inHeaders, inQuery, type Key, takeKey } from '../../plugins/key-auth/key-places.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
+import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
 import { keyauthCredential } from './key-auth-credential.ts'
+import { hideCredentialsField } from './shared-fields.ts'
 import { splitAtBlanks } from './word-list.ts'
 
 export const keyAuth = definePlugin({

@@ -2,13 +2,13 @@
 import type { Json } from '../../base/json.ts'
 import { andThen, definePlugin, type PluginHost, Refusal } from '../../plugin-api/plugin.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
-import { challengeOf, unauthorized } from '../../plugin-kit/auth/challenge.ts'
-import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
 import { identifyByCredential } from '../../plugin-kit/auth/identity.ts'
-import { connectionFields, hostField, portField, warnOfHost } from '../../plugin-kit/logging/record-queues.ts'
 import { isAttributeType, isName } from '../../plugins/ldap-auth/distinguished-name.ts'
 import { LdapAuthenticator } from '../../plugins/ldap-auth/ldap-authenticator.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
+import { challengeOf, unauthorized } from './challenge.ts'
+import { connectionFields, hostField, portField, warnOfHost } from './receiver-fields.ts'
+import { hideCredentialsField } from './shared-fields.ts'
 
 export const ldapAuth = definePlugin({
   name: 'ldap-auth',

@@ -1,11 +1,12 @@
 // loggly as in Kong 0.8.
 import type { Json } from '../../base/json.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { hostField, portField, sendRecords, timeoutField } from '../../plugin-kit/logging/record-queues.ts'
-import { severityFields, syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
+import { syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import { faultOfKey, structuredData } from '../../plugins/loggly/loggly.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
+import { hostField, portField, severityFields, timeoutField } from './receiver-fields.ts'
 
 export const loggly = definePlugin({
   name: 'loggly',

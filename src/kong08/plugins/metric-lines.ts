@@ -1,8 +1,8 @@
 // The metrics of statsd and datadog as in Kong 0.8: lines `name:value|type`, with sizes and latencies as gauges.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
-import { hostField, portField, timeoutField } from '../../plugin-kit/logging/record-queues.ts'
 import type { Packing } from '../../plugin-kit/logging/udp-sender.ts'
 import type { TableFields } from '../../tables/define.ts'
+import { hostField, portField, timeoutField } from './receiver-fields.ts'
 
 /** Returns undefined if the record lacks the value. */
 type Metric = (passed: Passed) => string | undefined

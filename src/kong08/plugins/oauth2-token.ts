@@ -1,5 +1,5 @@
-import { trimToken } from '../../plugin-kit/header-field.ts'
 import { commonFields, defineEntity } from '../../tables/define.ts'
+import { trimToken } from './shared-fields.ts'
 
 /** An access token, usually with a refresh token. */
 export const oauth2Token = defineEntity({

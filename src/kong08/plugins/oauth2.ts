@@ -3,21 +3,22 @@
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { splitList } from '../../base/list.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
-import { hideCredentialsField } from '../../plugin-kit/auth/credentials.ts'
+import { andThen, definePlugin, type PluginRequest, type Refusal } from '../../plugin-api/plugin.ts'
 import { identifyOwner, setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
 import { isUsableClient } from '../../plugins/oauth2/client.ts'
 import { EndpointServer } from '../../plugins/oauth2/endpoint-server.ts'
 import type { Endpoint } from '../../plugins/oauth2/endpoints.ts'
 import type { OAuthModel } from '../../plugins/oauth2/model.ts'
 import { type PresentedToken, takeToken } from '../../plugins/oauth2/presented-token.ts'
-import { fault, tokenInvalid, tokenMissing } from '../../plugins/oauth2/responses.ts'
+import { fault } from '../../plugins/oauth2/responses.ts'
 import { type FieldVerdict, lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
+import { unauthorized } from './challenge.ts'
 import { oauth2AuthorizationCode } from './oauth2-code.ts'
 import { oauth2Credential } from './oauth2-credential.ts'
 import { migrations } from './oauth2-migrations.ts'
 import { oauth2Token } from './oauth2-token.ts'
+import { hideCredentialsField } from './shared-fields.ts'
 import { splitAtBlanks } from './word-list.ts'
 
 export const oauth2 = definePlugin({
@@ -158,4 +159,15 @@ function checkMandatory(value: Json, { scopes }: JsonObject): FieldVerdict {
   const isGiven = splitList([scopes ?? []].flat().join()).length > 0
   if (value !== true || isGiven) return undefined
   return { error: 'To set a mandatory scope you also need to create available scopes' }
+}
+
+function tokenMissing(): Refusal {
+  return unauthorized(fault('invalid_request', 'The access token is missing'), 'Bearer realm="service"')
+}
+
+function tokenInvalid(): Refusal {
+  const invalid = fault('invalid_token', 'The access token is invalid or has expired')
+  const { error, error_description } = invalid
+  const challenge = `Bearer realm="service" error="${error}" error_description="${error_description}"`
+  return unauthorized(invalid, challenge)
 }

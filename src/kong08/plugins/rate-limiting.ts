@@ -1,10 +1,10 @@
 // rate-limiting as in Kong 0.8: each API has its own counters, for all nodes unless configured.
 
 import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
-import { identifierOf, limitKeyFields, policyOf } from '../../plugin-kit/limits/limit-key.ts'
-import { faultOfLimits, limitFields, limitsOf } from '../../plugin-kit/limits/limits.ts'
+import { limitsOf } from '../../plugin-kit/limits/limits.ts'
 import { limitHeaders, limitRequests } from '../../plugins/rate-limiting/limiter.ts'
 import { metrics } from '../../plugins/rate-limiting/metrics.ts'
+import { faultOfLimits, identifierOf, limitFields, limitKeyFields, policyOf } from './limit-fields.ts'
 
 export const rateLimiting = definePlugin({
   name: 'rate-limiting',

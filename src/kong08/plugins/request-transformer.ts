@@ -1,8 +1,7 @@
 // request-transformer as in Kong 0.8: without templates, names and methods stay.
 import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
-import { editsBy } from '../../plugin-kit/editing/edits.ts'
 import { editBody, editHeaders, editQuery } from '../../plugins/request-transformer/request-edits.ts'
-import { editFields } from './edit-fields.ts'
+import { editFields, editsBy } from './edit-fields.ts'
 
 export const requestTransformer = definePlugin({
   name: 'request-transformer',

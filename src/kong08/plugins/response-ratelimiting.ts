@@ -1,11 +1,11 @@
 // response-ratelimiting as in Kong 0.8: counts for all nodes unless configured, and refuses if it cannot count.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { checkHeaderName, isFieldName } from '../../plugin-kit/header-field.ts'
-import { identifierOf, limitKeyFields, policyOf } from '../../plugin-kit/limits/limit-key.ts'
-import { faultOfLimits, limitFields } from '../../plugin-kit/limits/limits.ts'
+import { isFieldName } from '../../plugin-kit/header-field.ts'
 import { metrics } from '../../plugins/response-ratelimiting/metrics.ts'
 import { limitUsage, setLimitHeaders } from '../../plugins/response-ratelimiting/usage-limiter.ts'
+import { faultOfLimits, identifierOf, limitFields, limitKeyFields, policyOf } from './limit-fields.ts'
+import { checkHeaderName } from './shared-fields.ts'
 
 export const responseRatelimiting = definePlugin({
   name: 'response-ratelimiting',

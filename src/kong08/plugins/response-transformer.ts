@@ -1,8 +1,7 @@
 // response-transformer as in Kong 0.8: names stay, and new JSON values are texts.
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { editsBy } from '../../plugin-kit/editing/edits.ts'
 import { transformResponses } from '../../plugins/response-transformer/response-edits.ts'
-import { editFields } from './edit-fields.ts'
+import { editFields, editsBy } from './edit-fields.ts'
 
 export const responseTransformer = definePlugin({
   name: 'response-transformer',

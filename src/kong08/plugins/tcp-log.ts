@@ -1,13 +1,8 @@
 // tcp-log as in Kong 0.8: lines end in CRLF.
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import {
-  connectionFields,
-  connectionTimes,
-  hostField,
-  portField,
-  sendRecords,
-} from '../../plugin-kit/logging/record-queues.ts'
+import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { TcpSender } from '../../plugin-kit/logging/tcp-sender.ts'
+import { connectionFields, hostField, portField } from './receiver-fields.ts'
 
 export const tcpLog = definePlugin({
   name: 'tcp-log',

@@ -1,7 +1,8 @@
 // udp-log as in Kong 0.8.
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { hostField, portField, sendRecords, timeoutField } from '../../plugin-kit/logging/record-queues.ts'
+import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { hostField, portField, timeoutField } from './receiver-fields.ts'
 
 export const udpLog = definePlugin({
   name: 'udp-log',

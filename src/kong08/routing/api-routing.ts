@@ -1,6 +1,6 @@
 // Matches requests to APIs, with the plugins, headers, pages and log records of Kong 0.8.
 import { andThen } from '../../plugin-api/plugin.ts'
-import { PathAmbiguous, plainRefusal, refusalPage } from '../../proxy/http/errors.ts'
+import { PathAmbiguous, refusalPage } from '../../proxy/http/errors.ts'
 import { makeHeaderField } from '../../proxy/http/header-field.ts'
 import { encodeResponse } from '../../proxy/http/response-encoding.ts'
 import type { CertificateMatch, Dialect, Kong08Routing, RoutedRequest } from '../../proxy/pipeline/match.ts'
@@ -76,7 +76,7 @@ function dialectFor(product: string): Dialect {
     },
     encode: (response) => encodeResponse(response, product),
     refusalPage,
-    targetRefused: () => plainRefusal(400),
+    targetRefused: () => ({ status: 400, body: { message: 'Bad Request' } }),
     notFound: ({ target: { path }, headers }) =>
       isForRobots(path) ? robots : apiNotFound(path, hostsOf(headers)),
     refusal: ({ answer }) => answer,

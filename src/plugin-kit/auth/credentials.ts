@@ -1,12 +1,5 @@
 // Decodes credentials of requests: UTF-8, or else Latin-1, which many clients send (RFC 7617, B.3).
 import { isUtf8 } from 'node:buffer'
-import type { TableField } from '../../tables/define.ts'
-
-export const hideCredentialsField = {
-  type: 'boolean',
-  default: false,
-  help: 'keep the credentials from the upstream and from logs',
-} as const satisfies TableField
 
 /** Both are non-empty. */
 export interface Pair {

@@ -1,8 +1,6 @@
 // Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add, append.
 import type { JsonObject } from '../../base/json.ts'
-import { memoize } from '../../base/memoize.ts'
 import type { PluginHeaders } from '../../plugin-api/plugin.ts'
-import { headerValue } from '../auth/identity.ts'
 import { isFieldName, isFieldValue } from '../header-field.ts'
 
 export interface Editable<Value = string> {
@@ -79,16 +77,6 @@ export function mapValues<From, To>(edits: Edits<From>, change: (value: From) =>
   const { remove, rename, replace, add, append } = edits
   return { remove, rename, replace: mapped(replace), add: mapped(add), append: mapped(append) }
 }
-
-/** Returns the edits of each kind, parsed once per configuration. */
-export function editsBy<Kind extends string>(...kinds: Kind[]): (config: JsonObject) => Record<Kind, Edits> {
-  return memoize((config) => {
-    const edits = kinds.map((kind) => [kind, mapValues(editsOf(config, kind), encodings[kind] ?? String)])
-    return Object.fromEntries(edits) as Record<Kind, Edits>
-  })
-}
-
-const encodings: Readonly<Record<string, (text: string) => string>> = { headers: headerValue }
 
 /** The value starts after the first colon. */
 export function pairOf(text: string): Pair {

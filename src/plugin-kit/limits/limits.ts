@@ -5,11 +5,6 @@ import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, text } from '../../model/fields.ts'
 import type { Limits } from '../../plugin-api/plugin.ts'
-import type { TableFields } from '../../tables/define.ts'
-
-export const limitFields: TableFields = Object.fromEntries(
-  periods.map((period) => [period, { type: 'number', help: 'amount allowed in a window of this length' }]),
-)
 
 function limitPer(period: Period) {
   return described(
@@ -18,7 +13,6 @@ function limitPer(period: Period) {
   )
 }
 
-/** The same fields for routes. */
 export const periodFields = {
   second: limitPer('second'),
   minute: limitPer('minute'),
@@ -47,17 +41,7 @@ export const limitsOf = memoize((config: JsonObject): Limits => {
   return Object.fromEntries(set.map((period) => [period, Math.ceil(Number(config[period]))]))
 })
 
-/** Returns the error for missing limits, limits below one, and limits that a shorter period's limit exceeds. */
-export function faultOfLimits(config: JsonObject): string | undefined {
-  const set = Object.entries(limitsOf(config))
-  if (set.length === 0) return `You need to set at least one limit: ${periods.join(', ')}`
-  const nothing = set.find(([, limit]) => limit <= 0)
-  if (nothing) return `Value for ${nothing[0]} must be greater than zero`
-  const [longer, shorter] = findContradiction(limitsOf(config)) ?? []
-  return longer && `The limit for ${longer} cannot be lower than the limit for ${shorter}`
-}
-
-/** Like the last part of `faultOfLimits`, for routes. */
+/** Returns the fault of a limit that a shorter period's limit exceeds. */
 export function orderFault(config: JsonObject, article: 'The' | 'the'): Fault | undefined {
   const limits = limitsOf(config)
   const contradiction = findContradiction(limits)
@@ -67,7 +51,7 @@ export function orderFault(config: JsonObject, article: 'The' | 'the'): Fault | 
 }
 
 /** Returns a period whose limit is lower than that of a shorter one. */
-function findContradiction(limits: Limits): readonly [longer: Period, shorter: Period] | undefined {
+export function findContradiction(limits: Limits): readonly [longer: Period, shorter: Period] | undefined {
   const set = periods.filter((period) => limits[period] !== undefined)
   for (const [i, longer] of set.entries()) {
     const shorter = set.slice(0, i).find((period) => Number(limits[period]) > Number(limits[longer]))

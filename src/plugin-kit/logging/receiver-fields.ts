@@ -1,9 +1,10 @@
 // Fields of plugins for routes that send records to a server.
+
 import { parseHost } from '../../base/address.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, integer, text } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
-import { connectionFields, timeoutField } from './record-queues.ts'
+import { defaultKeepaliveMs, defaultTimeoutMs } from './record-queues.ts'
 
 const hostAlone: Format = (value) =>
   parseHost(value) === undefined
@@ -20,14 +21,14 @@ export function port<const Given extends object>(attributes: Given) {
 }
 
 export const timeout = described(
-  { type: 'number', default: timeoutField.default, check: positive },
+  { type: 'number', default: defaultTimeoutMs, check: positive },
   'Milliseconds to wait for the server.',
 )
 
 export const connectionTimeFields = {
   timeout,
   keepalive: described(
-    { type: 'number', default: connectionFields.keepalive.default },
+    { type: 'number', default: defaultKeepaliveMs },
     'Milliseconds for which an idle connection to the server stays open.',
   ),
 } as const

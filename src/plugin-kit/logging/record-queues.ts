@@ -1,39 +1,13 @@
-// What logging plugins share: configuration fields, and the queues of one worker.
-import { isPort, parseHost } from '../../base/address.ts'
+// What logging plugins share: the times of their connections, and the queues of one worker.
+import { parseHost } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { LogRecord, Phases, PluginHost } from '../../plugin-api/plugin.ts'
-import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 
-export const hostField = {
-  type: 'string',
-  check: (value) => ({ value: receiverHost(value) }),
-  warn: (value) => warnOfHost(value, 'port'),
-  help: 'name or address of the receiver',
-} as const satisfies TableField
-
-export const portField = {
-  type: 'number',
-  check: checkPort,
-  help: 'port of the receiver',
-} as const satisfies TableField
-
-export const timeoutField = {
-  type: 'number',
-  default: 10_000,
-  help: 'time limit of each step, in milliseconds',
-} as const satisfies TableField
-
-export const connectionFields = {
-  timeout: timeoutField,
-  keepalive: {
-    type: 'number',
-    default: 60_000,
-    help: 'time until an idle connection is closed, in milliseconds',
-  },
-} as const satisfies TableFields
+export const defaultTimeoutMs = 10_000
+export const defaultKeepaliveMs = 60_000
 
 export interface ConnectionTimes {
   readonly timeoutMs: number
@@ -43,8 +17,8 @@ export interface ConnectionTimes {
 /** Null stands for the default. */
 export function connectionTimes({ timeout, keepalive }: JsonObject): ConnectionTimes {
   return {
-    timeoutMs: boundedMs(timeout ?? timeoutField.default),
-    keepaliveMs: boundedMs(keepalive ?? connectionFields.keepalive.default),
+    timeoutMs: boundedMs(timeout ?? defaultTimeoutMs),
+    keepaliveMs: boundedMs(keepalive ?? defaultKeepaliveMs),
   }
 }
 
@@ -56,18 +30,6 @@ export function receiverHost(value: Json | undefined): string {
 /** Clamps to the range of a timer: 0 to 24 days. */
 export function boundedMs(ms: Json | undefined): number {
   return Math.min(Math.max(Number(ms), 0), 2 ** 31 - 1)
-}
-
-/** @param portField  named in the warning */
-export function warnOfHost(value: Json, portField: string): string | undefined {
-  if (parseHost(String(value)) !== undefined) return undefined
-  return `expected a name or an address alone, got '${value}'; the port goes into ${portField}`
-}
-
-function checkPort(value: Json): FieldVerdict {
-  const port = Number(value)
-  if (isPort(port)) return undefined
-  return { error: `port must be a whole number from 1 to 65535, got ${port}` }
 }
 
 /** Idle queues are closed when a new one opens, as configurations change. */

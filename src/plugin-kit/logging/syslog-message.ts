@@ -1,28 +1,21 @@
 // Formats records as syslog messages (RFC 5424).
+
 import { hostname } from 'node:os'
 import type { Clock } from '../../base/clock.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
 import { described, text } from '../../model/fields.ts'
-import type { TableField, TableFields } from '../../tables/define.ts'
 
 /** The index is the number of the severity. */
-const severities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const
+export const severities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const
+
+export const defaultSeverity = 'info'
 
 /** Facility "user" (1), shifted by three bits. */
 const facility = 1 * 8
 
-const severityField = { type: 'string', default: 'info', enum: severities } as const satisfies TableField
-
-export const severityFields = {
-  log_level: { ...severityField, help: 'least urgent severity that is sent' },
-  successful_severity: { ...severityField, help: 'severity of responses with a status below 400' },
-  client_errors_severity: { ...severityField, help: 'severity of responses with a status from 400 to 499' },
-  server_errors_severity: { ...severityField, help: 'severity of responses with a status of 500 or more' },
-} as const satisfies TableFields
-
-/** The same fields for routes. */
+/** The fields that choose the severity of a record, and the least urgent one that is sent. */
 export function severityTexts<const Given extends object>(attributes: Given) {
-  const severity = text({ default: 'info', one_of: severities.toReversed(), ...attributes })
+  const severity = text({ default: defaultSeverity, one_of: severities.toReversed(), ...attributes })
   return {
     log_level: described(severity, 'The least urgent severity that is sent.'),
     successful_severity: described(severity, 'The severity of requests with a status below 400.'),
@@ -54,12 +47,12 @@ export function syslogMessages(
 /** Returns undefined for a severity below `log_level`. */
 export function severityOf(record: JsonObject, config: JsonObject): number | undefined {
   const words: readonly string[] = severities
-  const numberOf = (name: string) => words.indexOf(String(config[name] ?? severityField.default))
+  const numberOf = (name: string) => words.indexOf(String(config[name] ?? defaultSeverity))
   const severity = numberOf(severityFieldOf(record))
   return severity > numberOf('log_level') ? undefined : severity
 }
 
-function severityFieldOf({ response }: JsonObject): keyof typeof severityFields {
+function severityFieldOf({ response }: JsonObject): keyof ReturnType<typeof severityTexts> {
   const status = isObject(response) ? Number(response.status) : 0
   if (status >= 500) return 'server_errors_severity'
   return status >= 400 ? 'client_errors_severity' : 'successful_severity'

@@ -7,7 +7,7 @@ import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender } from './record-queue.ts'
-import { boundedMs, receiverHost, timeoutField } from './record-queues.ts'
+import { boundedMs, defaultTimeoutMs, receiverHost } from './record-queues.ts'
 
 export interface UdpSenderOptions {
   readonly host: string
@@ -22,7 +22,7 @@ export function udpOptions({ host, port, timeout }: JsonObject): Omit<UdpSenderO
   return {
     host: receiverHost(host),
     port: Number(port),
-    timeoutMs: boundedMs(timeout ?? timeoutField.default),
+    timeoutMs: boundedMs(timeout ?? defaultTimeoutMs),
   }
 }
 

@@ -5,10 +5,6 @@ export function pemOf(text: string): Buffer {
   return Buffer.from(text, text.includes('-----BEGIN ') ? 'utf8' : 'base64')
 }
 
-export function isPrivateKey(text: string): boolean {
-  return pemOf(text).includes('PRIVATE KEY-----')
-}
-
 /** @returns the key with its type, or curve for EC keys; undefined for an invalid key */
 export function readPublicKey(pem: Buffer): { readonly key: KeyObject; readonly kind: string } | undefined {
   try {

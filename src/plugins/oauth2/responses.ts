@@ -1,7 +1,6 @@
 // Responses to clients, byte for byte as in Kong.
 
-import type { PluginAnswer, Refusal } from '../../plugin-api/plugin.ts'
-import { unauthorized } from '../../plugin-kit/auth/challenge.ts'
+import type { PluginAnswer } from '../../plugin-api/plugin.ts'
 
 /** Error response (RFC 6749, 4.1.2.1 and 5.2). */
 export interface OAuthError {
@@ -46,14 +45,3 @@ export function answer(
 
 /** For clients that authenticated by header. */
 export const clientChallenge = { 'WWW-Authenticate': 'Basic realm="OAuth2.0"' } as const
-
-export function tokenMissing(): Refusal {
-  return unauthorized(fault('invalid_request', 'The access token is missing'), 'Bearer realm="service"')
-}
-
-export function tokenInvalid(): Refusal {
-  const invalid = fault('invalid_token', 'The access token is invalid or has expired')
-  const { error, error_description } = invalid
-  const challenge = `Bearer realm="service" error="${error}" error_description="${error_description}"`
-  return unauthorized(invalid, challenge)
-}

@@ -136,11 +136,6 @@ export function statusOf(error: unknown): number {
   return error instanceof UpstreamFailed ? statusOfKind[error.kind] : 500
 }
 
-/** The message is the reason phrase of `status`. */
-export function plainRefusal(status: number): GatewayResponse {
-  return { status, body: { message: http.STATUS_CODES[status] ?? 'Error' } }
-}
-
 /**
  * Reasons to refuse a request or to close its connection, with the response; null where none is possible. These are
  * labels of a metric: add new ones, never remove any.

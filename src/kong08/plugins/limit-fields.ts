@@ -1,0 +1,44 @@
+// The fields of Kong 0.8's counting plugins: limits per period, and whose requests share them.
+import { periods } from '../../base/calendar.ts'
+import type { JsonObject } from '../../base/json.ts'
+import type { Counters, PluginRequest } from '../../plugin-api/plugin.ts'
+import { addressOr, type Subject, subjects } from '../../plugin-kit/limits/limit-key.ts'
+import { findContradiction, limitsOf } from '../../plugin-kit/limits/limits.ts'
+import type { TableFields } from '../../tables/define.ts'
+
+export const limitFields: TableFields = Object.fromEntries(
+  periods.map((period) => [period, { type: 'number', help: 'amount allowed in a window of this length' }]),
+)
+
+/** Returns the error for missing limits, limits below one, and limits that a shorter period's limit exceeds. */
+export function faultOfLimits(config: JsonObject): string | undefined {
+  const set = Object.entries(limitsOf(config))
+  if (set.length === 0) return `You need to set at least one limit: ${periods.join(', ')}`
+  const nothing = set.find(([, limit]) => limit <= 0)
+  if (nothing) return `Value for ${nothing[0]} must be greater than zero`
+  const [longer, shorter] = findContradiction(limitsOf(config)) ?? []
+  return longer && `The limit for ${longer} cannot be lower than the limit for ${shorter}`
+}
+
+const policies = ['local', 'cluster'] as const
+
+export const limitKeyFields = {
+  policy: {
+    type: 'string',
+    enum: policies,
+    help: 'one limit for all nodes, or one for each; `cluster` if not set',
+  },
+  limit_by: {
+    type: 'string',
+    enum: subjects,
+    help: 'requests that share a limit; `consumer` if not set',
+  },
+} as const satisfies TableFields
+
+export function policyOf(config: JsonObject): keyof Counters {
+  return (config.policy ?? 'cluster') as keyof Counters
+}
+
+export function identifierOf(request: PluginRequest, config: JsonObject): string {
+  return addressOr(request, (config.limit_by ?? 'consumer') as Subject)
+}

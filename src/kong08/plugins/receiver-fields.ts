@@ -1,0 +1,59 @@
+// The fields with which plugins of Kong 0.8 name a receiver, time their connections, and choose severities.
+import { isPort, parseHost } from '../../base/address.ts'
+import type { Json } from '../../base/json.ts'
+import { defaultKeepaliveMs, defaultTimeoutMs, receiverHost } from '../../plugin-kit/logging/record-queues.ts'
+import { defaultSeverity, severities } from '../../plugin-kit/logging/syslog-message.ts'
+import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'
+
+export const hostField = {
+  type: 'string',
+  check: (value) => ({ value: receiverHost(value) }),
+  warn: (value) => warnOfHost(value, 'port'),
+  help: 'name or address of the receiver',
+} as const satisfies TableField
+
+export const portField = {
+  type: 'number',
+  check: checkPort,
+  help: 'port of the receiver',
+} as const satisfies TableField
+
+export const timeoutField = {
+  type: 'number',
+  default: defaultTimeoutMs,
+  help: 'time limit of each step, in milliseconds',
+} as const satisfies TableField
+
+export const connectionFields = {
+  timeout: timeoutField,
+  keepalive: {
+    type: 'number',
+    default: defaultKeepaliveMs,
+    help: 'time until an idle connection is closed, in milliseconds',
+  },
+} as const satisfies TableFields
+
+/** @param portField  named in the warning */
+export function warnOfHost(value: Json, portField: string): string | undefined {
+  if (parseHost(String(value)) !== undefined) return undefined
+  return `expected a name or an address alone, got '${value}'; the port goes into ${portField}`
+}
+
+function checkPort(value: Json): FieldVerdict {
+  const port = Number(value)
+  if (isPort(port)) return undefined
+  return { error: `port must be a whole number from 1 to 65535, got ${port}` }
+}
+
+const severityField = {
+  type: 'string',
+  default: defaultSeverity,
+  enum: severities,
+} as const satisfies TableField
+
+export const severityFields = {
+  log_level: { ...severityField, help: 'least urgent severity that is sent' },
+  successful_severity: { ...severityField, help: 'severity of responses with a status below 400' },
+  client_errors_severity: { ...severityField, help: 'severity of responses with a status from 400 to 499' },
+  server_errors_severity: { ...severityField, help: 'severity of responses with a status of 500 or more' },
+} as const satisfies TableFields
