@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { type JWTPayload, SignJWT } from 'jose'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { LookupUnavailable } from '../../src/catalog/errors.ts'
-import { oldAlgorithmNames } from '../../src/plugins/jwt/algorithms.ts'
+import { kong08Algorithms } from '../../src/kong08/plugins/jwt-credential.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { ManualClock } from '../support/manual-clock.ts'
@@ -214,7 +214,7 @@ describe('jwt', () => {
     expect(told(await get('/', ...header, ...header))).deep.equal(twice)
   })
 
-  for (const algorithm of oldAlgorithmNames) {
+  for (const algorithm of kong08Algorithms) {
     const isShared = algorithm.startsWith('HS')
     it(`accepts a token that jose signed with ${algorithm}, and no other signature [contract 249, 258]`, async () => {
       const keys = isShared ? {} : { rsa_public_key: pemOf(pairOf(algorithm).publicKey) }

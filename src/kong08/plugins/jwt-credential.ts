@@ -1,8 +1,10 @@
 import type { Json, Row } from '../../base/json.ts'
-import { isAlgorithm, oldAlgorithmNames, publicKeyKind } from '../../plugins/jwt/algorithms.ts'
+import { algorithmNames, isAlgorithm, publicKeyKind } from '../../plugins/jwt/algorithms.ts'
 import { pemOf, readPublicKey } from '../../plugins/jwt/public-key.ts'
 import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
 import { mask } from '../../tables/masks.ts'
+
+export const kong08Algorithms = algorithmNames.filter((name) => /^(?:HS|RS|ES)/.test(name))
 
 /** Keys for the tokens of a consumer. */
 export const jwtSecret = defineEntity({
@@ -24,7 +26,7 @@ export const jwtSecret = defineEntity({
     algorithm: {
       type: 'string',
       default: 'HS256',
-      enum: oldAlgorithmNames,
+      enum: kong08Algorithms,
       warn: warnOfMissingKey,
       help: 'the only algorithm accepted in tokens of this credential',
     },

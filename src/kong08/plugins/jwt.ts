@@ -12,7 +12,7 @@ import { verifierOf } from '../../plugins/jwt/verifiers.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
-import { jwtSecret } from './jwt-credential.ts'
+import { jwtSecret, kong08Algorithms } from './jwt-credential.ts'
 import { splitAtBlanks } from './word-list.ts'
 
 export const jwt = definePlugin({
@@ -55,7 +55,7 @@ export const jwt = definePlugin({
     ),
   },
   open({ clock }) {
-    const tokens = new TokenCache()
+    const tokens = new TokenCache({ algorithms: kong08Algorithms, isAnyType: false })
     return {
       access(request, config, { catalog }) {
         const token = readToken(tokenOf(request, config), tokens)

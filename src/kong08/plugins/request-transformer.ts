@@ -17,7 +17,7 @@ export const requestTransformer = definePlugin({
       const { headers, querystring, body } = editsFor(config)
       return andThen(editBody(request, body), () => {
         editHeaders(request, headers)
-        editQuery(request, querystring)
+        editQuery(request, querystring, false)
         return undefined
       })
     },

@@ -43,7 +43,7 @@ export class ApiRouting implements Kong08Routing {
     if (!isReading && !isPlainPath(path)) {
       const isSame = (reading: string) => router.match(hosts, reading)?.api === found.api
       const isClear = (found.by !== 'path' || isReadAs(path, isSame)) && staysBelowUpstream(found, path)
-      if (!isClear) throw new PathAmbiguous(path)
+      if (!isClear) throw new PathAmbiguous(path, 'API')
     }
     return new ApiMatch(found, this.#plugins, this.dialect, isForRobots(path) ? robots : undefined)
   }

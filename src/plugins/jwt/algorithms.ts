@@ -30,9 +30,6 @@ const algorithms = {
 export type Algorithm = keyof typeof algorithms
 export const algorithmNames = Object.keys(algorithms) as readonly Algorithm[]
 
-/** Algorithms of Kong 0.8. */
-export const oldAlgorithmNames = algorithmNames.filter((name) => /^(?:HS|RS|ES)/.test(name))
-
 export function isAlgorithm(name: unknown): name is Algorithm {
   return typeof name === 'string' && Object.hasOwn(algorithms, name)
 }

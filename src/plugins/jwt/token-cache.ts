@@ -17,9 +17,9 @@ interface Known extends Token {
 /** Caches verified tokens, so that they are parsed and verified once. Each request checks the time claims itself. */
 export class TokenCache {
   readonly #known = new QuickLRU<string, Known>({ maxSize: tokensMax })
-  readonly #rules: TokenRules | undefined
+  readonly #rules: TokenRules
 
-  constructor(rules?: TokenRules) {
+  constructor(rules: TokenRules) {
     this.#rules = rules
   }
 

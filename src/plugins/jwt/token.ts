@@ -2,7 +2,7 @@
 // differently.
 import { isUtf8 } from 'node:buffer'
 import { isObject, type JsonObject } from '../../base/json.ts'
-import { type Algorithm, isAlgorithm, oldAlgorithmNames, type Verify } from './algorithms.ts'
+import { type Algorithm, isAlgorithm, type Verify } from './algorithms.ts'
 
 export interface Token {
   readonly text: string
@@ -20,13 +20,11 @@ export interface TokenRules {
 /** Plain tokens, access tokens (RFC 9068, 2.1) and any compact signature; `application/` is optional (RFC 7515, 4.1.9). */
 const usualTypes = /^(?:application\/)?(?:jwt|at\+jwt|jose)$/i
 
-const oldRules: TokenRules = { algorithms: oldAlgorithmNames, isAnyType: false }
-
 /** The token is malformed, or its algorithm is not supported. */
 export class BadToken extends Error {}
 
 /** @throws {BadToken} with the reason */
-export function parseToken(text: string, rules = oldRules): Token {
+export function parseToken(text: string, rules: TokenRules): Token {
   const parts = text.split('.')
   const [header = '', claims = '', signature = ''] = parts
   if (parts.length !== 3) throw new BadToken(`${parts.length} parts instead of 3`)

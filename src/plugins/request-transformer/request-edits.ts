@@ -38,7 +38,7 @@ export function editHeaders(request: PluginRequest, edits: Edits): void {
 }
 
 /** @param isSorted  sorts a changed query by name, as upstreams of Kong 3 get it */
-export function editQuery(request: PluginRequest, edits: Edits, isSorted = false): void {
+export function editQuery(request: PluginRequest, edits: Edits, isSorted: boolean): void {
   if (isEmpty(edits)) return
   const query = new Parameters(request.query)
   edit(query, edits)

@@ -2,7 +2,6 @@
 // traffic.
 
 import { codeOf, TroopError } from '../../base/errors.ts'
-import { http } from '../../base/http.ts'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
@@ -114,7 +113,7 @@ export class PathAmbiguous extends TroopError {
   /** What the path leaves. */
   readonly left: 'API' | 'match' | 'service'
 
-  constructor(path: string, left: PathAmbiguous['left'] = 'API') {
+  constructor(path: string, left: PathAmbiguous['left']) {
     const shown = path.length > 200 ? `${path.slice(0, 200)}…` : path
     super('path-ambiguous', `decoded and normalized, the path ${shown} leaves its ${left}`)
     this.left = left

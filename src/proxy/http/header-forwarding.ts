@@ -15,7 +15,7 @@ export function clientHeaders(
   { headers, remoteAddress }: IncomingRequest,
   peerTrust: PeerTrust,
   claimFlags: number,
-  dropped = notForUpstream,
+  dropped: number,
 ): Headers {
   const fields = without(headers.fields, dropped)
   let seen = 0

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import type { Verify } from '../../../src/plugins/jwt/algorithms.ts'
+import { algorithmNames, type Verify } from '../../../src/plugins/jwt/algorithms.ts'
 import { BadToken } from '../../../src/plugins/jwt/token.ts'
 import { TokenCache } from '../../../src/plugins/jwt/token-cache.ts'
 import { signedToken } from '../../support/token.ts'
@@ -19,7 +19,7 @@ describe('TokenCache', () => {
   const isSigned = (token: string, verify: Verify) => tokens.isSigned(tokens.read(token), verify)
 
   beforeEach(() => {
-    tokens = new TokenCache()
+    tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: false })
     verified = []
   })
 
