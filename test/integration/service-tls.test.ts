@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
+import { parseUpstreamUrl } from '../../src/kong08/entities/upstream-url.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
-import type { ServiceConnection } from '../../src/proxy/http/upstream.ts'
+import type { ServiceConnection, UpstreamUrl } from '../../src/proxy/http/upstream.ts'
 import { HttpOutbound } from '../../src/proxy/outbound/http-outbound.ts'
-import { parseUpstreamUrl, type UpstreamUrl } from '../../src/tables/upstream-url.ts'
 import { certificate, certificateKey, chain, chainKey, rootCertificate } from '../support/certificate.ts'
 
 const defaults: ServiceConnection = {

@@ -1,6 +1,6 @@
 // The service and the routes that serve what an API serves, before and after it is deleted.
 import type { Json, JsonObject, Row } from '../../base/json.ts'
-import { parseUpstreamUrl } from '../../tables/upstream-url.ts'
+import { parseUpstreamUrl } from '../entities/upstream-url.ts'
 
 /** Of the settings `proxy.*_timeout`, in milliseconds. */
 export interface Timeouts {

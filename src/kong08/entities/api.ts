@@ -1,7 +1,7 @@
 import type { Json, Row } from '../../base/json.ts'
 import { coreFields, defineEntity, type FieldVerdict } from '../../tables/define.ts'
 import { maskUrl } from '../../tables/masks.ts'
-import { parseUpstreamUrl } from '../../tables/upstream-url.ts'
+import { parseUpstreamUrl } from './upstream-url.ts'
 
 /** Matches requests by host or path, and names their upstream. */
 export const api = defineEntity({

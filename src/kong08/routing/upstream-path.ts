@@ -1,7 +1,8 @@
 // The upstream of an API, and the path that it gets. Nothing is decoded or normalised.
 import type { Row } from '../../base/json.ts'
+import type { UpstreamUrl } from '../../proxy/http/upstream.ts'
 import { staysBelow } from '../../proxy/pipeline/path-readings.ts'
-import { parseUpstreamUrl, type UpstreamUrl } from '../../tables/upstream-url.ts'
+import { parseUpstreamUrl } from '../entities/upstream-url.ts'
 import type { FoundApi } from './router.ts'
 
 const upstreams = new WeakMap<Row, UpstreamUrl | undefined>()

@@ -1,6 +1,20 @@
 import type { TargetAddress } from '../../balancing/target-address.ts'
-import type { UpstreamUrl } from '../../tables/upstream-url.ts'
 import type { UpstreamFailed } from './errors.ts'
+
+export interface UpstreamUrl {
+  /** gRPC servers support only HTTP/2. */
+  readonly isGrpc: boolean
+  readonly encrypted: boolean
+  /** Host name or address, IPv6 without brackets. */
+  readonly host: string
+  readonly port: number
+  /** Host and port as written, for the `Host` header. */
+  readonly authority: string
+  /** Path without one trailing `/`, in UTF-8 with one character per byte. */
+  readonly path: string
+  /** Encoded like `path`; undefined without `?`. */
+  readonly query: string | undefined
+}
 
 /** Where requests go. Upstreams are compared by identity: the same object finds its connections. */
 export interface Upstream extends UpstreamUrl {

@@ -1,5 +1,5 @@
 // Request targets, split and joined byte by byte: nothing is decoded or normalised.
-import type { UpstreamUrl } from '../../tables/upstream-url.ts'
+import type { UpstreamUrl } from './upstream.ts'
 
 /** The parts of a request target. */
 export interface Target {

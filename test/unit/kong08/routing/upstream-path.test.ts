@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { upstreamOf, upstreamPath } from '../../../../src/kong08/routing/upstream-path.ts'
+import type { UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
 import { parseTarget, type Target, upstreamTarget } from '../../../../src/proxy/http/url.ts'
-import type { UpstreamUrl } from '../../../../src/tables/upstream-url.ts'
 
 function sent(upstream_url: string, request_path: string, strip: boolean, request: string): string {
   const api: Row = { upstream_url, request_path, strip_request_path: strip }

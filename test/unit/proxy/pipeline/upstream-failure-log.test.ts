@@ -1,8 +1,9 @@
 import { expect } from 'chai'
 import type { LogFields } from '../../../../src/base/logger.ts'
+import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../../../../src/proxy/http/errors.ts'
+import type { UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
 import { UpstreamFailureLog } from '../../../../src/proxy/pipeline/upstream-failure-log.ts'
-import { parseUpstreamUrl, type UpstreamUrl } from '../../../../src/tables/upstream-url.ts'
 import { collect } from '../../../support/gateway.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 

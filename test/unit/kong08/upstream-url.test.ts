@@ -1,8 +1,8 @@
 import http from 'node:http'
 import { expect } from 'chai'
 import fc from 'fast-check'
+import { parseUpstreamUrl } from '../../../src/kong08/entities/upstream-url.ts'
 import { coerce } from '../../../src/tables/coerce.ts'
-import { parseUpstreamUrl } from '../../../src/tables/upstream-url.ts'
 
 describe('parseUpstreamUrl', () => {
   it('returns the parts as written, without credentials and fragment', () => {

@@ -1,19 +1,5 @@
 // Parses `upstream_url`. Admin API and proxy share this function, so every accepted URL can be proxied.
-
-export interface UpstreamUrl {
-  /** gRPC servers support only HTTP/2. */
-  readonly isGrpc: boolean
-  readonly encrypted: boolean
-  /** Host name or address, IPv6 without brackets. */
-  readonly host: string
-  readonly port: number
-  /** Host and port as written, for the `Host` header. */
-  readonly authority: string
-  /** Path without one trailing `/`, in UTF-8 with one character per byte. */
-  readonly path: string
-  /** Encoded like `path`; undefined without `?`. */
-  readonly query: string | undefined
-}
+import type { UpstreamUrl } from '../../proxy/http/upstream.ts'
 
 /** Returns undefined for a URL that can't be connected to or sent. */
 export function parseUpstreamUrl(url: string): UpstreamUrl | undefined {
