@@ -1,4 +1,4 @@
-// Certificates in PEM, as the TLS library judges them.
+// Certificates in PEM: whether the TLS library accepts them, what they are called, and when they end.
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import { describeError } from './errors.ts'
@@ -21,9 +21,38 @@ export function certificateName({
   readonly id?: string
   readonly certificate: string
 }): string {
+  // A certificate that has only alternative names has no subject.
+  return id ?? readCertificate(certificate)?.subject?.replaceAll('\n', ', ') ?? 'without valid PEM'
+}
+
+export interface Validity {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+/** Leaves time to order another certificate by hand. */
+const warningMs = 14 * 24 * 60 * 60 * 1000
+/** Short-lived certificates are renewed when a third of their life is left, so at a sixth the renewal has failed. */
+const warningShare = 1 / 6
+
+/** Reads the first certificate of a chain in PEM. Returns undefined if there is none. */
+export function validityOf(pem: string): Validity | undefined {
+  const read = readCertificate(pem)
+  return read && { fromMs: read.validFromDate.getTime(), toMs: read.validToDate.getTime() }
+}
+
+/** Returns the warning about a certificate that has ended, or ends soon. */
+export function describeEnd({ fromMs, toMs }: Validity, nowMs: number): string | undefined {
+  if (toMs - nowMs > Math.min(warningMs, (toMs - fromMs) * warningShare)) return undefined
+  const time = new Date(toMs).toISOString().replace('.000Z', 'Z')
+  return toMs <= nowMs ? `the certificate has expired at ${time}` : `the certificate expires at ${time}`
+}
+
+/** Returns the first certificate of a chain, or undefined if the text has none. */
+function readCertificate(pem: string): X509Certificate | undefined {
   try {
-    return id ?? new X509Certificate(certificate).subject.replaceAll('\n', ', ')
+    return new X509Certificate(pem)
   } catch {
-    return 'without valid PEM'
+    return undefined
   }
 }

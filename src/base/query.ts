@@ -7,15 +7,16 @@ export function parseQuery(query: string | undefined): { [name: string]: Json } 
   for (const part of query.split('&')) {
     if (part === '') continue
     const mark = part.indexOf('=')
-    const name = decode(mark < 0 ? part : part.slice(0, mark))
-    const value = mark < 0 ? true : decode(part.slice(mark + 1))
+    const name = decodeParameter(mark < 0 ? part : part.slice(0, mark))
+    const value = mark < 0 ? true : decodeParameter(part.slice(mark + 1))
     const before = values[name]
     values[name] = before === undefined ? value : Array.isArray(before) ? [...before, value] : [before, value]
   }
   return values
 }
 
-function decode(text: string): string {
+/** Decodes a name or a value. Text that is no valid percent-encoding stays as it is. */
+export function decodeParameter(text: string): string {
   try {
     return decodeURIComponent(text.replaceAll('+', ' '))
   } catch {

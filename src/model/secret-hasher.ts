@@ -8,14 +8,15 @@ import type { Entity, HashedField } from './schema.ts'
 export type Hashes = ReadonlyMap<string, string>
 
 /** File access and DNS lookups use the same four threads. */
-const atOnce = 2
+const usualAtOnce = 2
 
 export class SecretHasher {
   readonly #random: Random
-  readonly #limiter = new ConcurrencyLimiter(atOnce)
+  readonly #limiter: ConcurrencyLimiter
 
-  constructor(random: Random) {
+  constructor(random: Random, atOnce = usualAtOnce) {
     this.#random = random
+    this.#limiter = new ConcurrencyLimiter(atOnce)
   }
 
   /** Hashes the secret of an input, before any row is locked. */
@@ -38,7 +39,7 @@ export class SecretHasher {
     return { ...row, [hashed.name]: hashes.get(text) ?? (await this.hash(hashed, text)) }
   }
 
-  hash({ hash }: HashedField, secret: string): Promise<string> {
+  hash({ hash }: Pick<HashedField, 'hash'>, secret: string): Promise<string> {
     return this.#limiter.run(() => hash(secret, this.#random))
   }
 

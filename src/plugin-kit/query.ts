@@ -1,4 +1,5 @@
 // Reads and edits a query string or form; untouched parameters keep their bytes. Each character is one byte.
+import { decodeParameter } from '../base/query.ts'
 
 /** Returns the decoded values of a parameter; undefined for `?name` without `=`. */
 export function queryValues(query: string | undefined, name: string): (string | undefined)[] {
@@ -103,12 +104,6 @@ function parts(query: string | undefined): string[] {
   return query === undefined || query === '' ? [] : query.split('&')
 }
 
-/** Returns text as is if it is not valid percent-encoding. */
-function decode(text: string): string {
-  const utf8 = Buffer.from(text, 'latin1').toString('utf8')
-  try {
-    return decodeURIComponent(utf8.replaceAll('+', ' '))
-  } catch {
-    return utf8
-  }
+function decode(bytes: string): string {
+  return decodeParameter(Buffer.from(bytes, 'latin1').toString('utf8'))
 }

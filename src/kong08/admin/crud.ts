@@ -12,12 +12,13 @@ import { codeOf } from '../../base/errors.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { isStorable } from '../../base/text.ts'
+import { SecretHasher } from '../../model/secret-hasher.ts'
 import type { Filter, Store, WriteResult } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
 import { ValidationError } from '../../tables/errors.ts'
 import { isUuid, notUuid } from '../../tables/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../tables/validate.ts'
-import { applySeals, Sealer, type Seals } from './attribute-hashing.ts'
+import { applySeals, type Seals, sealAttributes, sealsAtOnce } from './attribute-hashing.ts'
 import { nestAttributes } from './attributes.ts'
 import { nextUrl, parseListing } from './listing.ts'
 import { toReply } from './row-reply.ts'
@@ -57,12 +58,12 @@ export interface Crud {
 
 export function createCrud(options: CrudOptions): Crud {
   const { store, random } = options
-  const sealer = new Sealer(random)
+  const hasher = new SecretHasher(random, sealsAtOnce)
 
   const draft = async (ctx: RouterContext, { entity }: Collection): Promise<Draft> => {
     const sent = await readParameters(ctx.req, ctx.querystring)
     const input = nestAttributes(sent, entity.fields)
-    return { sent, input, seals: await sealer.sealAttributes(entity, input) }
+    return { sent, input, seals: await sealAttributes(entity, input, hasher) }
   }
 
   const check = (collection: Collection, { sent, input, seals }: Draft, mode: WriteMode): Row => {

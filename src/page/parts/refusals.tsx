@@ -7,6 +7,7 @@ import { nodeName } from '../words/node-name.ts'
 import { counted, listed, whole } from '../words/numbers.ts'
 import { causeOf } from '../words/request-failure.ts'
 import { Failure, Section, Time } from './reading.tsx'
+import { TableHead } from './table-head.tsx'
 
 type Refusal = RefusalList['data'][number]
 
@@ -50,7 +51,7 @@ export function Refusals({ routes }: { readonly routes?: readonly string[] }) {
       {data && rows.length === 0 && <p class="soft">None.</p>}
       {rows.length > 0 && (
         <table class="list fixed refusals" {...events}>
-          <RefusalHead />
+          <TableHead heads={heads} />
           <tbody>
             {rows.map(([kind, alike]) => (
               <RefusalRow key={kind} alike={alike} />
@@ -70,20 +71,6 @@ const heads = {
   Route: 'wide c-short',
   Node: 'wide old c-node',
   Times: 'n c-status',
-}
-
-function RefusalHead() {
-  return (
-    <thead>
-      <tr>
-        {Object.entries(heads).map(([title, classes]) => (
-          <th key={title} scope="col" class={classes}>
-            {title}
-          </th>
-        ))}
-      </tr>
-    </thead>
-  )
 }
 
 /** @param alike  newest first */

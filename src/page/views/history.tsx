@@ -15,6 +15,7 @@ import {
 import { readChange } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
+import { TableHead } from '../parts/table-head.tsx'
 import { read } from '../state/admin-client.ts'
 import { nodes, revision } from '../state/cluster.ts'
 import { useHeld, useLoad } from '../state/loading.ts'
@@ -81,7 +82,7 @@ export function HistoryView() {
         return (
           <Section key={day} title={day} note={counted(changes.length, 'change')} end={more}>
             <table class="list fixed history">
-              <HistoryHead />
+              <TableHead heads={heads} />
               <tbody {...events}>
                 {changes.map((one) => (
                   <HistoryRow
@@ -267,20 +268,6 @@ const heads = {
   By: 'wide c-short',
   Nodes: 'n wide c-time',
   'Last node after': 'n wide c-short',
-}
-
-function HistoryHead() {
-  return (
-    <thead>
-      <tr>
-        {Object.entries(heads).map(([title, classes]) => (
-          <th key={title} scope="col" class={classes}>
-            {title}
-          </th>
-        ))}
-      </tr>
-    </thead>
-  )
 }
 
 function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isChosen: boolean }) {
