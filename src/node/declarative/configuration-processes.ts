@@ -90,15 +90,13 @@ class ConfigurationProcess {
     // Calls after the end fail as well, which `rpc.abort` would not see to.
     const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
     rpc.notify('open', setup)
+    const remote = rpc.forward(['plan', 'apply', 'export', 'exportApis', 'errorFields'], untilEnd)
     this.service = {
-      plan: (request) => untilEnd(rpc.call('plan', request)),
+      ...remote,
       apply: (...args) =>
-        untilEnd(rpc.call('apply', ...args)).catch((error) => {
+        remote.apply(...args).catch((error) => {
           throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
         }),
-      export: (tags, format) => untilEnd(rpc.call('export', tags, format)),
-      exportApis: () => untilEnd(rpc.call('exportApis')),
-      errorFields: (...args) => untilEnd(rpc.call('errorFields', ...args)),
     }
   }
 

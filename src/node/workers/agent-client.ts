@@ -24,13 +24,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
   const agent = new ThreadRpc<AgentMethods>(port, methods, toError)
   return {
     count: (requests) => agent.call('count', requests),
-    writer: byEntity({
-      read: (...args) => agent.call('read', ...args),
-      update: (...args) => agent.call('update', ...args),
-      insert: (...args) => agent.call('insert', ...args),
-      exchange: (...args) => agent.call('exchange', ...args),
-      remove: (...args) => agent.call('remove', ...args),
-    }),
+    writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
     log: (line) => agent.notify('log', line),
   }
 }

@@ -64,6 +64,21 @@ export class ThreadRpc<Remote extends Methods<keyof Remote>> {
     return pending.promise as Promise<Awaited<ReturnType<Remote[Name]>>>
   }
 
+  /**
+   * Returns asynchronous methods of the other thread as functions of this one.
+   * @param around  wraps the result of each call
+   */
+  forward<Name extends keyof Remote & string>(
+    names: readonly Name[],
+    around = (result: Promise<unknown>) => result,
+  ): Pick<Remote, Name> {
+    const methodOf =
+      (name: Name) =>
+      (...args: Parameters<Remote[Name]>) =>
+        around(this.call(name, ...args))
+    return Object.fromEntries(names.map((name) => [name, methodOf(name)])) as unknown as Pick<Remote, Name>
+  }
+
   /** Calls a method without waiting for it. @throws if the arguments can't be cloned */
   notify<Name extends keyof Remote & string>(method: Name, ...args: Parameters<Remote[Name]>): void {
     this.#port.postMessage({ method, args } satisfies Call)
