@@ -2,19 +2,20 @@
 import { extname } from 'node:path'
 import { Command, Errors, Flags } from '@oclif/core'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
+import { listeningProcess, processName } from '../base/os/process.ts'
 import { configurationPath, type LoadedConfig, loadConfig } from '../config/config.ts'
 import { ConfigurationInvalid, describeFaults } from '../config/errors.ts'
 import { shellWord } from '../dev/shell.ts'
 import { launch } from '../node/host/background-launch.ts'
-import { CouldNotStart, FilesRefused } from '../node/host/errors.ts'
+import { CouldNotStart, FilesRefused, type TakenPort } from '../node/host/errors.ts'
 import { NodeClient } from '../node/host/node-client.ts'
 import { type AdminAccess, adminOf, namedAdmin } from './admin-client.ts'
 import { printErrors, withRemedy } from './config/error-list.ts'
 import { NotRunning } from './errors.ts'
 import { startedLines, viewNode } from './node-report.ts'
-import { takenPortLines } from './port-report.ts'
 import { isTerminal, Printer } from './printer.ts'
 import { Progress } from './progress.ts'
+import { tableLines } from './table.ts'
 
 export const configFlag = Flags.string({
   char: 'c',
@@ -167,4 +168,30 @@ export abstract class TroopCommand extends Command {
     const hint = error instanceof TroopError ? error.hint : undefined
     this.printer.line('error', start + describeError(error), hint === undefined ? [] : [hint])
   }
+}
+
+/**
+ * Says who uses the ports that a node needs.
+ * @param path  of the configuration file
+ */
+async function takenPortLines(ports: readonly TakenPort[], path: string | undefined): Promise<string[]> {
+  const rows = await Promise.all(
+    ports.map(async ({ setting, address, code }) => {
+      const pid =
+        code === 'EADDRINUSE' ? await listeningProcess(Number(address.split(':').at(-1))) : undefined
+      const program = pid === undefined ? undefined : await processName(pid)
+      return { setting, address, program, user: program ? `${program}, process ${pid}` : code }
+    }),
+  )
+  const programs = new Set(rows.flatMap(({ program }) => program ?? []))
+  const columns = (['setting', 'address', 'user'] as const).map((name) => ({
+    title: '',
+    cell: (row: (typeof rows)[number]) => row[name],
+  }))
+  return [
+    `${ports.length === 1 ? '1 address is' : `${ports.length} addresses are`} in use.`,
+    '',
+    ...tableLines(rows, columns, { heading: false }).map((line) => `  ${line}`),
+    `  Stop ${[...programs].join(' and ') || 'what listens there'}, or set other addresses${path ? ` in ${path}` : ''}`,
+  ]
 }

@@ -24,8 +24,8 @@ import { type FileFault, FileInvalid, NotInFile, NotSupported } from './errors.t
 import { exportGateway } from './export.ts'
 import type { StoredRows } from './matching.ts'
 import { describeOmissions } from './omissions.ts'
-import { type Change, type Plan, planChanges, writesOf } from './plan.ts'
-import { conflictFault } from './plan-faults.ts'
+import { placeOf } from './places.ts'
+import { type Change, type Conflict, type Plan, planChanges, writesOf } from './plan.ts'
 import { hashSecrets } from './secrets.ts'
 
 export interface ConfigurationOptions extends ModelContext {
@@ -282,4 +282,17 @@ export function refusal(errors: readonly ReportedError[]): ConfigurationReport {
 
 function errorOf(given: Partial<ReportedError> & Pick<ReportedError, 'code' | 'message'>): ReportedError {
   return { hint: null, file: null, line: null, entity: null, field: null, ...given }
+}
+
+/**
+ * Returns what prevents a plan, with its place in the files.
+ * @param file  for a conflict that no entry causes
+ */
+function conflictFault({ entry, field, message }: Conflict, file: string): FileFault {
+  if (!entry) return new FileInvalid(message, { file })
+  return new FileInvalid(message, {
+    ...placeOf(entry.source),
+    entity: labelOf(entry),
+    ...(field && { field }),
+  })
 }

@@ -5,21 +5,22 @@ import { readParameters, type SentParameters } from '../../admin/server/body.ts'
 import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../../admin/server/entity-tag.ts'
 import { badRequest, notFound } from '../../admin/server/errors.ts'
+import { type Parameter, parseName } from '../../admin/server/form.ts'
+import { nest } from '../../admin/server/parameters.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf, addressOf, parametersOf } from '../../admin/server/request.ts'
 import { sendWarnings } from '../../admin/server/warning-header.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { JsonObject, Row } from '../../base/json.ts'
+import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { isStorable } from '../../base/text.ts'
 import { SecretHasher } from '../../model/secret-hasher.ts'
 import type { Filter, Store, WriteResult } from '../../store/store.ts'
-import type { Table } from '../../tables/define.ts'
+import type { Table, TableField, TableFields } from '../../tables/define.ts'
 import { ValidationError } from '../../tables/errors.ts'
 import { isUuid, notUuid } from '../../tables/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../tables/validate.ts'
 import { applySeals, type Seals, sealAttributes, sealsAtOnce } from './attribute-hashing.ts'
-import { nestAttributes } from './attributes.ts'
 import { nextUrl, parseListing } from './listing.ts'
 import { toReply } from './row-reply.ts'
 import { findWarnings } from './warnings.ts'
@@ -185,4 +186,32 @@ export async function whereNamed(store: Store, entity: Table, name: string): Pro
 export function whereId(id: string, attribute = 'id'): Filter {
   if (!isUuid(id)) throw new ValidationError({ [attribute]: notUuid(id) })
   return { id }
+}
+
+/**
+ * Nests the parameters of a write. Whether a repeated form field adds to a list or overrides a value depends on its type.
+ * @param fields  tell which attributes are lists
+ */
+function nestAttributes({ query, form, json }: SentParameters, fields: TableFields): JsonObject {
+  return nest([...joinLists(query, fields), ...joinLists(form, fields)], json)
+}
+
+/** Turns `a=1&a=2` into `a=1,2` if `a` is a list. Of other attributes, the last value stays. */
+function joinLists(parameters: readonly Parameter[], fields: TableFields): Parameter[] {
+  const values = new Map<string, Json>()
+  for (const [name, value] of parameters) {
+    const earlier = values.get(name)
+    const isJoined = typeof earlier === 'string' && typeof value === 'string' && isList(name, fields)
+    values.set(name, isJoined ? `${earlier},${value}` : value)
+  }
+  return [...values]
+}
+
+function isList(name: string, fields: TableFields): boolean {
+  let field: TableField | undefined = { type: 'table', fields }
+  for (const segment of parseName(name)) {
+    // A table with free keys has the same fields under each of them.
+    field = field?.each ? { type: 'table', fields: field.each } : field?.fields?.[segment.name]
+  }
+  return field?.type === 'array'
 }

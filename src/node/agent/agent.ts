@@ -2,7 +2,7 @@
 
 import type { Address } from '../../base/address.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
-import type { Position } from '../../base/stamp.ts'
+import type { Position, Stamp } from '../../base/stamp.ts'
 import { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { Cluster, type ClusterOptions } from '../../cluster/cluster.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
@@ -16,7 +16,6 @@ import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
 import { EventFeed } from './event-feed.ts'
-import { observedStore } from './observed-store.ts'
 
 export interface AgentOptions {
   readonly datastore: AgentDatastore
@@ -208,5 +207,33 @@ export class Agent {
 
   get reachability(): Reachability {
     return this.#pull.reachability()
+  }
+}
+
+interface HeadObserver {
+  applied(): Stamp
+  checkHead(sentAt: Stamp, answered: Stamp, path: 'write'): void
+}
+
+/**
+ * Returns a store that reports the head of the log after each write. So a replaced datastore is detected at the next write
+ * instead of the next poll: its head is lower than what this node has applied, or has another digest.
+ */
+function observedStore(store: Store, observer: HeadObserver): Store {
+  return {
+    find: (entity, lookup, keys, source) => store.find(entity, lookup, keys, source),
+    scan: (entities, take) => store.scan(entities, take),
+    page: (entity, page) => store.page(entity, page),
+    read: (entity, where) => store.read(entity, where),
+    listById: (entity, page) => store.listById(entity, page),
+    list: (entity, where, page) => store.list(entity, where, page),
+    count: (entity) => store.count(entity),
+    distinct: (entity, column) => store.distinct(entity, column),
+    async write(actor, work, options) {
+      const sentAt = observer.applied()
+      const written = await store.write(actor, work, options)
+      observer.checkHead(sentAt, written.stamp, 'write')
+      return written
+    },
   }
 }

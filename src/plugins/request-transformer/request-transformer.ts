@@ -16,11 +16,11 @@ import {
   pairs,
 } from '../../plugin-kit/editing/edit-schema.ts'
 import { type Edits, editsOf, headerEditsOf, mapValues } from '../../plugin-kit/editing/edits.ts'
+import { queryValues } from '../../plugin-kit/query.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { maskUrl } from '../../tables/masks.ts'
 import type { Tables } from './lua-expression.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
-import { requestTables } from './request-tables.ts'
 import { encodeForUri, parseTemplate, type Template, warnOfTemplate } from './template.ts'
 
 const template = { format: faultOfTemplate, warn: warnOfTemplate }
@@ -133,4 +133,24 @@ function path(uri: string): ReturnType<Format> {
 
 function method(name: string): ReturnType<Format> {
   return name === 'CONNECT' ? new Fault('plugin', 'CONNECT opens a tunnel, which no service has') : undefined
+}
+
+/** Returns the parts of a request that templates can read. */
+function requestTables(request: PluginRequest): Tables {
+  const { headers, incoming, query, captures } = request
+  const header = (name: string) => {
+    const values = (name.toLowerCase() === 'host' ? incoming.headers : headers).all(name)
+    // Fields are bytes; several of one name are a list (RFC 9110, 5.3).
+    return values.length === 0 ? undefined : Buffer.from(values.join(', '), 'latin1').toString()
+  }
+  return {
+    // Lua names have no hyphens, so nginx takes `user_agent` for `user-agent`.
+    headers: (name) => header(name) ?? (name.includes('_') ? header(name.replaceAll('_', '-')) : undefined),
+    query_params(name) {
+      const values = queryValues(query, name)
+      // `?flag` is true.
+      return values.length === 0 ? undefined : (values[0] ?? true)
+    },
+    uri_captures: (name) => captures?.[name],
+  }
 }

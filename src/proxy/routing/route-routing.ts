@@ -2,8 +2,9 @@
 // more exact, so that a new route can't take requests past the API's plugins.
 import type { Clock } from '../../base/clock.ts'
 import { comparedName } from '../../base/host-name.ts'
+import type { Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
-import { andThen } from '../../plugin-api/plugin.ts'
+import { andThen, type KeyPair } from '../../plugin-api/plugin.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import { PathAmbiguous } from '../http/errors.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
@@ -18,7 +19,6 @@ import type {
 } from '../pipeline/match.ts'
 import { isPlainPath, isReadAs, staysBelow } from '../pipeline/path-readings.ts'
 import type { PluginChains } from '../pipeline/plugin-chains.ts'
-import { certificatePair } from './certificate-pair.ts'
 import { MatchedRoute } from './matched-route.ts'
 import { protocolAnswer } from './protocol-answer.ts'
 import { hostAttributes, type RequestAttributes } from './request-attributes.ts'
@@ -192,4 +192,26 @@ function serverNameOf({ encrypted, connection }: IncomingRequest): string | unde
   if (!encrypted) return undefined
   const { servername } = connection as { readonly servername?: string | false }
   return comparedName(servername || '')
+}
+
+const pairs = new WeakMap<Row, KeyPair>()
+
+/**
+ * Returns the same object for the same row, as TLS contexts are cached by it. Undefined if a vault lacks the certificate or
+ * its key.
+ */
+function certificatePair(certificate: Row): KeyPair | undefined {
+  if (!certificate.cert || !certificate.key) return undefined
+  let pair = pairs.get(certificate)
+  if (!pair) {
+    const { cert, key, cert_alt, key_alt } = certificate
+    pair = {
+      id: String(certificate.id),
+      certificate: String(cert),
+      key: String(key),
+      ...(cert_alt && key_alt && { alternative: { certificate: String(cert_alt), key: String(key_alt) } }),
+    }
+    pairs.set(certificate, pair)
+  }
+  return pair
 }
