@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { requireProgram } from '../support/program.ts'
 import { root } from '../support/sources.ts'
 import { benchmarks, runBenchmark } from './bench.ts'
 
@@ -9,18 +10,20 @@ import { benchmarks, runBenchmark } from './bench.ts'
 const left = ['balancing', 'cluster', 'files', 'flood', 'memory', 'page', 'scale']
 
 describe('benchmarks', () => {
+  before(function () {
+    for (const program of ['nginx', 'wrk']) requireProgram(this, program)
+  })
+
   it('runs every benchmark at toy size', async () => {
     const names = await benchmarks()
     expect(names).to.have.members([...left, 'changes', 'config-file', 'log', 'plugins', 'proxy', 'routing'])
     for (const name of names.filter((one) => !left.includes(one)))
       expect(await runBenchmark(name, { toy: true }), name)
         .to.be.a('string')
-        .and.not.equal('')
+        .and.not.match(/^$|nothing was measured/)
   })
 
   it('compares two checkouts', async () => {
-    expect(await runBenchmark('proxy', { toy: true, against: root })).match(
-      /GET, no plugin|nothing was measured/,
-    )
+    expect(await runBenchmark('proxy', { toy: true, against: root })).match(/GET, no plugin/)
   })
 })
