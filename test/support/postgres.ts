@@ -5,13 +5,10 @@ import { once } from 'node:events'
 import { chmod, mkdtemp, readFile, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Kysely, PostgresDialect } from 'kysely'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { EmbeddedServer } from '../../src/database/embedded/embedded-server.ts'
-import { migrateUp, ownModules } from '../../src/database/migrate.ts'
-import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 
 export interface TestDatabase {
   readonly host: string
@@ -173,6 +170,10 @@ interface ServerAddress {
 }
 
 async function makeTemplate(address: ServerAddress): Promise<void> {
+  // These are hundreds of modules, which a process with a prepared server does not need.
+  const { Kysely, PostgresDialect } = await import('kysely')
+  const { migrateUp, ownModules } = await import('../../src/database/migrate.ts')
+  const { kong08Plugins } = await import('../../src/kong08/plugins/plugins.ts')
   await asAdministrator(address, `create database ${template}`)
   const pool = new pg.Pool({ ...address, database: template, max: 2 })
   pool.on('error', () => {})

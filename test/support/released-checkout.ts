@@ -1,8 +1,9 @@
 // The source of a released version, from the history.
 import { execFile } from 'node:child_process'
-import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { root } from './sources.ts'
 
@@ -27,9 +28,30 @@ export async function checkOutRelease(context: Mocha.Context, commit: string): P
   const dir = await mkdtemp(join(tmpdir(), 'troop-released-'))
   await git('archive', '--format=tar', '-o', join(dir, 'release.tar'), commit)
   await run('tar', ['-xf', 'release.tar'], { cwd: dir })
-  if (await hasDependenciesOf(dir)) await symlink(join(root, 'node_modules'), join(dir, 'node_modules'))
-  else await run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: dir })
+  const installation = (await hasDependenciesOf(dir)) ? root : await installOnce(commit, dir)
+  await symlink(join(installation, 'node_modules'), join(dir, 'node_modules'))
   return { dir, remove: () => rm(dir, { recursive: true, force: true }) }
+}
+
+/** Returns a directory with the dependencies of the release in `dir`. It is kept for later runs. */
+async function installOnce(commit: string, dir: string): Promise<string> {
+  const kept = join(root, 'node_modules', '.cache', 'released', commit)
+  if (existsSync(kept)) return kept
+  await mkdir(dirname(kept), { recursive: true })
+  const incomplete = await mkdtemp(`${kept}-`)
+  try {
+    for (const file of ['package.json', 'package-lock.json'])
+      await copyFile(join(dir, file), join(incomplete, file))
+    const flags = ['--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund']
+    await run('npm', ['ci', ...flags], { cwd: incomplete })
+    await rename(incomplete, kept)
+  } catch (error) {
+    // Another test file may have installed the same release meanwhile.
+    if (!existsSync(kept)) throw error
+  } finally {
+    await rm(incomplete, { recursive: true, force: true })
+  }
+  return kept
 }
 
 /** Tells whether this checkout has each package of the one in `dir`, in the same version. */

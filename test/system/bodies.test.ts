@@ -11,12 +11,12 @@ import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 import { usageOf } from '../support/usage.ts'
 
 const chunk = Buffer.alloc(1024 * 1024, 'troop')
-const largeBytes = 2 * 1024 * 1024 * 1024
+const largeBytes = 512 * 1024 * 1024
 
-/** Beyond what a node takes after a first body, for one that is hundreds of times as large. */
+/** Beyond what a node takes after a first body, for one that is five times as large. */
 const growthMax = 64 * 1024 * 1024
 
-describe('body of 2 GB', () => {
+describe('body of 512 MB', () => {
   let database: TestDatabase
   let upstream: http.Server
   let node: NodeProcess

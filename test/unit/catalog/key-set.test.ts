@@ -31,12 +31,15 @@ describe('KeySet', () => {
 
   it('takes 9 to 15 bytes per key and finds no other keys', () => {
     const set = KeySet.create(secret)
+    let least = Number.POSITIVE_INFINITY
     let most = 0
     for (let n = 1; n <= 200_000; n++) {
       set.add(`key ${n}`)
-      if (n > 10_000) most = Math.max(most, set.buffer.byteLength / n)
-      if (n > 10_000) expect(set.buffer.byteLength / n).to.be.at.least(9)
+      if (n <= 10_000) continue
+      least = Math.min(least, set.buffer.byteLength / n)
+      most = Math.max(most, set.buffer.byteLength / n)
     }
+    expect(least).to.be.at.least(9)
     expect(most).to.be.at.most(15)
     const found = Array.from({ length: 20_000 }, (_, n) => set.has(`other ${n}`)).filter(Boolean)
     expect(found).to.have.length(0)
