@@ -36,7 +36,7 @@ const mistakes = {
   },
 }
 
-/** What is searched: the bounds of the pages, or in `npm test` those that take seconds. */
+/** What is searched: the bounds of the pages, or by default those that take seconds. */
 const bounds = {
   delivery: process.env.MODEL_FULL ? ['WRITES=2'] : [],
   fill: process.env.MODEL_FULL ? ['LAST=3'] : ['LAST=2'],

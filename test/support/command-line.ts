@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
+import { troopProgram } from './bundle.ts'
 import { type DatastoreAddress, patientCluster } from './node-process.ts'
-import { root } from './sources.ts'
 
 export interface Ran {
   /** The exit code. */
@@ -15,7 +15,6 @@ export interface Ran {
   readonly stderr: string
 }
 
-const program = join(root, 'src', 'bin.ts')
 const anyPort = '127.0.0.1:0'
 
 export class CommandLine {
@@ -55,7 +54,7 @@ export class CommandLine {
 
   /** Runs `troop` with `input` on standard input. */
   run(words: readonly string[], input = ''): Promise<Ran> {
-    return this.#spawn(process.execPath, [program, ...words], input)
+    return this.#spawn(process.execPath, [troopProgram, ...words], input)
   }
 
   /** Runs a command on this configuration in a terminal of 80 columns. What it erased is left out. */
@@ -69,7 +68,7 @@ export class CommandLine {
   }
 
   async #onTerminal(words: readonly string[], typed?: string): Promise<Pick<Ran, 'code' | 'stdout'>> {
-    const command = ['stty cols 80;', process.execPath, program, ...words].join(' ')
+    const command = ['stty cols 80;', process.execPath, troopProgram, ...words].join(' ')
     const { code, stdout } = await this.#spawn('script', ['-qefc', command, '/dev/null'], '', typed)
     return { code, stdout: (stdout.split('\u001b[J').at(-1) ?? '').replaceAll('\r\n', '\n') }
   }

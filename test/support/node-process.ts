@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
+import { troopProgram } from './bundle.ts'
 import { root } from './sources.ts'
 
 /** Connection settings, e.g. a TestDatabase. */
@@ -153,8 +154,9 @@ export class NodeProcess {
 
   /** @param openFilesMax  limit of open files; default: that of the tests */
   async launch(openFilesMax?: number): Promise<void> {
-    const { checkout = root } = this.how
-    const args = [join(checkout, 'src', 'bin.ts'), 'start', '--foreground', '-c', this.configPath]
+    const { checkout } = this.how
+    const program = checkout === undefined ? troopProgram : join(checkout, 'src', 'bin.ts')
+    const args = [program, 'start', '--foreground', '-c', this.configPath]
     const limit = openFilesMax === undefined ? '' : `ulimit -n ${openFilesMax}; `
     // One pipe keeps log lines and messages in order.
     const words = [

@@ -1,42 +1,40 @@
-// Runs all checks and tests; with the argument `clients`, the tests with third-party programs. Several mocha processes run
-// at once. Failures are repeated at the end, and the last line has the totals.
+// Runs the checks and the everyday tests, or the suite that the argument names (jobs.ts). Several mocha processes run at
+// once. The times of the jobs and the failures are repeated at the end, and the last line has the totals.
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { bundleProgram } from './bundle.ts'
+import { type Job, jobsOf } from './jobs.ts'
 import { prepareServer } from './postgres.ts'
 import { root } from './sources.ts'
 
 /** Twice the cores of the smallest machine, as most tests wait for other processes. */
 const jobsAtOnce = 4
 
-const onlyClients = process.argv[2] === 'clients'
+/** The tests of the other suites compile and download programs, so they get more time than .mocharc.json gives. */
+const patience = ['--timeout', '900000']
 
-/** Long jobs start first, so that the run does not end with one of them. */
-const jobs: readonly (readonly string[])[] = onlyClients
-  ? halves(testsIn('clients'))
-  : [
-      ['test/unit/**/*.test.ts'],
-      ...halves(testsIn('integration')),
-      ['test/simulation/**/*.test.ts'],
-      ['test/model/*.test.ts', 'test/fuzz/*.test.ts', 'test/soak/*.test.ts'],
-      ['test/bench/*.test.ts', 'test/*.test.ts'],
-      ...testsIn('system').map((file) => [file]),
-    ]
+const suite = process.argv[2]
+const isEveryday = suite === undefined
+const jobs = jobsOf(suite)
 
-/** Shares compiled code between processes, which saves a third of a node's start time. */
-const compileCache = mkdtempSync(join(tmpdir(), 'troop-compiled-'))
-process.once('exit', () => rmSync(compileCache, { recursive: true, force: true }))
+const bundleDir = mkdtempSync(join(tmpdir(), 'troop-bundle-'))
+process.once('exit', () => rmSync(bundleDir, { recursive: true, force: true }))
 
-/** Saves each process the initialisation of a server and its migrations. */
-const prepared = await prepareServer()
+/** The server saves each process an initialisation and the migrations. */
+const [server, bundle] = await Promise.all([prepareServer(), bundleProgram(bundleDir)])
 
-const env = { ...process.env, ...prepared, NODE_COMPILE_CACHE: compileCache }
+/** The program keeps its compiled code here too, so all processes and later runs share it. */
+const compileCache = join(root, 'node_modules', '.cache', 'compiled')
+
+const env = { ...process.env, ...server, ...bundle, NODE_COMPILE_CACHE: compileCache }
 
 const total = { passed: 0, failed: 0, skipped: 0, ended: 0 }
 const failures: string[] = []
+const times: { readonly job: string; readonly seconds: number }[] = []
 
-const checked = onlyClients ? undefined : check()
+const checked = isEveryday ? check() : undefined
 await warmUp()
 const queue: (() => Promise<void> | undefined)[] = [() => checked, ...jobs.map((files) => () => run(files))]
 await Promise.all(
@@ -44,19 +42,21 @@ await Promise.all(
     for (let job = queue.shift(); job; job = queue.shift()) await job()
   }),
 )
+printTimes()
 process.stdout.write(failures.map((failure) => `\n${failure}`).join(''))
 const skipped = total.skipped > 0 ? `, ${total.skipped} skipped` : ''
 process.stdout.write(`\n${total.passed} passed, ${total.failed} failed${skipped}\n`)
 process.exitCode = total.failed === 0 && total.ended === 0 ? 0 : 1
 
-function testsIn(folder: string): string[] {
-  const files = readdirSync(join(root, 'test', folder)).filter((name) => name.endsWith('.test.ts'))
-  return files.sort().map((name) => `test/${folder}/${name}`)
+function printTimes(): void {
+  process.stdout.write(`\n${Math.round(process.uptime())} s in all, with ${jobsAtOnce} jobs at once:\n`)
+  for (const { job, seconds } of times.toSorted((a, b) => b.seconds - a.seconds))
+    process.stdout.write(`${String(seconds).padStart(6)} s  ${job}\n`)
 }
 
-/** Alternates files, as neighbouring ones take similar time. */
-function halves(files: readonly string[]): string[][] {
-  return [0, 1].map((half) => files.filter((_, i) => i % 2 === half))
+function noteTime(job: string, seconds: number): void {
+  times.push({ job, seconds })
+  process.stdout.write(`${seconds} s: ${job}\n`)
 }
 
 /** Fills the compile cache before many processes need it. */
@@ -70,7 +70,7 @@ async function warmUp(): Promise<void> {
     total.ended++
     failures.push(`${output}\nthe first node: ended with ${code}\n`)
   }
-  process.stdout.write(`${seconds} s: the first node\n`)
+  noteTime('the first node', seconds)
 }
 
 /** Checks lint, types and layers. Its output is shown if it fails. */
@@ -80,25 +80,27 @@ async function check(): Promise<void> {
     total.ended++
     failures.push(`${output}\nnpm run check: ended with ${code}\n`)
   }
-  process.stdout.write(`${seconds} s: npm run check${code === 0 ? '' : ', which failed'}\n`)
+  noteTime(`npm run check${code === 0 ? '' : ', which failed'}`, seconds)
 }
 
 /** Adds a job's results to the totals, and counts a bad exit without a failed test as a failure. */
-async function run(files: readonly string[]): Promise<void> {
+async function run(files: Job): Promise<void> {
   const mocha = join(root, 'node_modules', 'mocha', 'bin', 'mocha.js')
-  const { output, code, seconds } = await outcomeOf(process.execPath, [mocha, ...files], env)
+  const words = [mocha, ...(isEveryday ? [] : patience), ...files]
+  const { output, code, seconds } = await outcomeOf(process.execPath, words, env)
   const counts = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/m.exec(output)
   total.passed += Number(counts?.[1] ?? 0)
   total.failed += Number(counts?.[2] ?? 0)
   total.skipped += Number(counts?.[3] ?? 0)
   const failed = Number(counts?.[2] ?? 0)
-  const job = files.length > 1 ? `${files[0]} and others` : files[0]
+  const job = files.length > 1 ? `${files[0]} and ${files.length - 1} others` : String(files[0])
   if (failed > 0) failures.push(`${job}:\n${/^.*\d+ failing[\s\S]*/m.exec(output)?.[0]}`)
   if (code !== 0 && failed === 0) {
     total.ended++
     failures.push(`${output.slice(-2000)}\n${files.join(' ')}: ended with ${code}\n`)
   }
-  process.stdout.write(`${output}${seconds} s: ${job}\n`)
+  process.stdout.write(output)
+  noteTime(job, seconds)
 }
 
 async function outcomeOf(program: string, words: readonly string[], env: NodeJS.ProcessEnv) {

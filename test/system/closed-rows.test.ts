@@ -6,10 +6,10 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
+import { troopProgram } from '../support/bundle.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../support/released-checkout.ts'
-import { root } from '../support/sources.ts'
 
 const dayMs = 24 * 60 * 60 * 1000
 const working = `import { definePlugin } from 'troop'
@@ -46,7 +46,7 @@ describe('a datastore of 0.2.0 with rows that cannot run', () => {
   const problems = async (): Promise<JsonObject[]> =>
     (await node.askGateway('GET', '/cluster/problems')).body.data
   const troop = async (...words: string[]) => {
-    const args = [join(root, 'src', 'bin.ts'), ...words, '-c', node.configPath]
+    const args = [troopProgram, ...words, '-c', node.configPath]
     return (await promisify(execFile)(process.execPath, args)).stdout
   }
 

@@ -2,23 +2,20 @@
 // returns, or it says where not.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Upstream } from '../../src/testing/upstream.ts'
+import { troopProgram } from '../support/bundle.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 import type { TestDatabase } from '../support/postgres.ts'
-import { root } from '../support/sources.ts'
-
-const bin = join(root, 'src', 'bin.ts')
 
 /** Runs the command line to its end. */
 function troop(...words: string[]): Promise<{ code: number; stdout: string; stderr: string }> {
   const env = { ...process.env, NO_COLOR: '1' }
-  return promisify(execFile)(process.execPath, [bin, ...words], { env }).then(
+  return promisify(execFile)(process.execPath, [troopProgram, ...words], { env }).then(
     (ran) => ({ code: 0, ...ran }),
     (failed) => failed,
   )
@@ -208,7 +205,14 @@ describe('cluster', () => {
       for (const node of nodes) expect((await node.call('/listed')).body.url).to.include('/elsewhere')
       expect(await ofOne('verify')).to.include({ code: 0 })
 
-      const watching = spawn(process.execPath, [bin, 'cluster', 'members', '--watch', '-c', one.configPath])
+      const watching = spawn(process.execPath, [
+        troopProgram,
+        'cluster',
+        'members',
+        '--watch',
+        '-c',
+        one.configPath,
+      ])
       let seen = ''
       watching.stdout.setEncoding('utf8').on('data', (text) => {
         seen += text

@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
+import { troopProgram } from '../support/bundle.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess, patientCluster } from '../support/node-process.ts'
@@ -50,7 +51,7 @@ describe('custom plugin in its own folder', () => {
   }
 
   async function reload(): Promise<{ code: number; stdout: string }> {
-    const args = [join(root, 'src', 'bin.ts'), 'reload', '-c', node.configPath]
+    const args = [troopProgram, 'reload', '-c', node.configPath]
     const ran = promisify(execFile)(process.execPath, args, { env: { ...process.env, NO_COLOR: '1' } })
     return ran.then(
       ({ stdout }) => ({ code: 0, stdout }),

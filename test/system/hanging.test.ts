@@ -9,12 +9,11 @@ import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { exchange } from '../support/raw-http.ts'
-import { root } from '../support/sources.ts'
 
 /** A plugin that does to its thread what the request asks for. */
 const holding = `
   import { execFileSync } from 'node:child_process'
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
+  import { definePlugin } from 'troop'
   import { isMainThread } from 'node:worker_threads'
   if (isMainThread) process.on('SIGUSR2', () => { throw new Error('as asked') })
   const wait = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)

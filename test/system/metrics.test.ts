@@ -8,12 +8,11 @@ import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { ask, exchange } from '../support/raw-http.ts'
-import { root } from '../support/sources.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
 /** A plugin that ends its thread when a request says so. */
 const fragile = `
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
+  import { definePlugin } from 'troop'
   export const plugin = definePlugin({
     name: 'fragile',
     phases: {

@@ -8,11 +8,10 @@ import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { type Answer, NodeProcess } from '../support/node-process.ts'
 import { type TestDatabase, type TestServer, testServer } from '../support/postgres.ts'
-import { root } from '../support/sources.ts'
 
 /** Ends the thread that it runs on when a request says so. */
 const fragile = `
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
+  import { definePlugin } from 'troop'
   export const plugin = definePlugin({
     name: 'fragile',
     phases: {

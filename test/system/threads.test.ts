@@ -9,11 +9,10 @@ import type { Upstream } from '../../src/testing/upstream.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess } from '../support/node-process.ts'
-import { root } from '../support/sources.ts'
 
 /** A plugin that marks requests, and ends its thread when a request says so. */
 const fragile = (mark: string) => `
-  import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
+  import { definePlugin } from 'troop'
   export const plugin = definePlugin({
     name: ${JSON.stringify(mark)},
     phases: {

@@ -1,0 +1,74 @@
+// The program as a few files of JavaScript, which start much faster than its sources. suite.ts builds them once per run,
+// in the layout of the package. A test file that runs by itself starts the sources.
+import { copyFile, readFile, symlink } from 'node:fs/promises'
+import { join, relative, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Plugin } from 'esbuild'
+import { root } from './sources.ts'
+
+const bundleVariable = 'BUNDLED_PROGRAM'
+
+/** The file that `node` runs as `troop`. */
+export const troopProgram = process.env[bundleVariable] ?? join(root, 'src', 'bin.ts')
+
+/** Modules that are loaded by their path: by `node`, by oclif, as a thread, as a child process and by plugins. */
+const entryPoints = [
+  'src/bin.ts',
+  'commands/index.ts',
+  'src/node/workers/worker.ts',
+  'src/node/declarative/configuration-child.ts',
+  'src/index.ts',
+  'src/testing/testing.ts',
+]
+
+/** These packages look for files of their own, or are CommonJS and loaded by `import()`, which loses their names in a bundle. */
+const external = ['@oclif/core', '@prometheus-io/client', 'ioredis', 'pg-format', 'pg-native', 'protobufjs']
+
+/** Packages in CommonJS need `require` for Node's modules. */
+const banner = `import { createRequire as requireAt } from 'node:module'
+const require = requireAt(import.meta.url)`
+
+/**
+ * Builds the program in the empty directory `dir`.
+ * @returns  environment variables for the processes that are to use it
+ */
+export async function bundleProgram(dir: string): Promise<Record<string, string>> {
+  const { build } = await import('esbuild')
+  const outdir = join(dir, 'dist')
+  await build({
+    absWorkingDir: root,
+    entryPoints,
+    outbase: root,
+    outdir,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    // Errors are named after their classes.
+    keepNames: true,
+    external,
+    banner: { js: banner },
+    plugins: [keepPlaces(outdir)],
+    logLevel: 'error',
+  })
+  await copyFile(join(root, 'package.json'), join(dir, 'package.json'))
+  for (const path of ['node_modules', 'dist/page']) await symlink(join(root, path), join(dir, path))
+  return { [bundleVariable]: join(outdir, 'src', 'bin.js') }
+}
+
+/** Modules find other files from their own place, so each is told the place that it has in the package. */
+function keepPlaces(outdir: string): Plugin {
+  return {
+    name: 'keep-places',
+    setup(build) {
+      build.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+        if (path.includes(`${sep}node_modules${sep}`)) return undefined
+        const place = join(outdir, relative(root, path)).replace(/\.ts$/, '.js')
+        const contents = (await readFile(path, 'utf8'))
+          .replaceAll('import.meta.url', JSON.stringify(pathToFileURL(place)))
+          .replaceAll('import.meta.filename', JSON.stringify(place))
+        return { contents, loader: 'ts' }
+      })
+    },
+  }
+}
