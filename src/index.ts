@@ -28,6 +28,8 @@ export {
   type PluginResponse,
   Refusal,
   type ResponseObserver,
+  type SeriesMetric,
+  type SeriesWriter,
   type Tally,
   type Where,
   type Writer,

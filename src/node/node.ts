@@ -538,6 +538,7 @@ class Node implements RunningNode {
       version: this.#version,
       upstreams: this.#upstreams,
       problems: this.#problems,
+      plugins: () => this.#plugins,
       cacheBytesMax: cacheBytesOf(this.#config),
       startedAtMs: this.#startedAtMs,
       clock: systemClock,

@@ -54,6 +54,8 @@ export interface Plugin {
   readonly gatewayEntities?: readonly Entity[]
   /** Run after the core's migrations, under the plugin's name. Each entity's table gets the trigger `log_changes`. */
   readonly migrations: Readonly<Record<string, Migration>>
+  /** What the plugin counts with `host.series`. `GET /metrics` shows these, and no others. */
+  readonly metrics?: readonly SeriesMetric[]
   /** Called once per worker thread; `stop` releases the resources that it opens. */
   readonly open: (host: PluginHost) => Phases
 }
@@ -67,7 +69,7 @@ export interface PluginHost {
   readonly writer: Writer
   /** The tables of the `gatewayEntities` of all plugins that run beside this one. */
   readonly tables?: readonly Table[]
-  /** Metrics of shipped plugins; undefined where nobody asks for them. */
+  /** Counts for the plugin's `metrics`; undefined where nobody asks for them. */
   readonly series?: SeriesWriter
   /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */
   readonly responseCache?: SharedCache
@@ -92,6 +94,8 @@ export interface SeriesMetric {
   readonly name: string
   readonly help: string
   readonly labels: readonly string[]
+  /** Labels with few values. Once a node has 10,000 series, further ones have `other` in all labels but these. */
+  readonly keptLabels?: readonly string[]
   /** Upper bounds of the buckets of a histogram; a metric without them is a counter. */
   readonly bounds?: readonly number[]
 }

@@ -6,6 +6,7 @@ import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { isObject } from '../base/json.ts'
 import { gatewayTables, tableOf } from '../model/stored.ts'
 import { fingerprintOf, foldersOf } from '../plugin-api/fingerprint.ts'
+import { faultOfMetrics } from '../plugin-api/metric-checks.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from '../plugin-api/module-hooks.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
 import { coercions } from '../tables/coerce.ts'
@@ -157,6 +158,8 @@ export function joinPlugins(shipped: readonly Plugin[], custom: readonly NamedPl
     const known = [...plugins.values()].flatMap(({ entities }) => entities.map((entity) => entity.name))
     const twin = plugin.entities.find((own) => isTaken(own) || known.includes(own.name))
     if (twin) throw broken(name, `there is an entity ${twin.name} already`)
+    const wrongPart = faultOfMetrics(plugin.metrics, [...plugins.values()])
+    if (wrongPart) throw broken(name, wrongPart)
     plugins.set(plugin.name, plugin)
   }
   return [...plugins.values()]

@@ -6,6 +6,7 @@ import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'
 import { LocalCounters, localCountersBuffer } from '../node/counters/local-counters.ts'
 import { routePlugins } from '../node/host/plugins.ts'
+import { SeriesTable } from '../node/workers/series-table.ts'
 import {
   type Counters,
   definePlugin,
@@ -14,7 +15,6 @@ import {
   type PluginHost,
   type Writer,
 } from '../plugin-api/plugin.ts'
-import { SeriesTable } from '../plugins/prometheus/series-table.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'
 import type { ClientLimits } from '../proxy/inbound/limits.ts'

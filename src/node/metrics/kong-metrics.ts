@@ -1,12 +1,11 @@
 // Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at grafana.com.
 import { kongVersion } from '../../admin/kong3/routes/information.ts'
 import type { Health } from '../../balancing/monitored-upstream.ts'
-import { Histogram } from '../../base/histogram.ts'
-import type { SeriesMetric } from '../../plugin-api/plugin.ts'
-import { seriesMetrics } from '../../plugins/prometheus/metrics.ts'
+import { gatewayPlugins } from '../../plugins/plugins.ts'
 import type { Counter } from '../../proxy/stats/proxy-counters.ts'
 import { nodeIdOf } from '../host/node-id.ts'
 import type { Family, FamilyGroup, MetricsSnapshot } from './metrics-snapshot.ts'
+import { pluginFamilies } from './plugin-families.ts'
 
 const healths: readonly Health[] = ['HEALTHCHECKS_OFF', 'HEALTHY', 'UNHEALTHY', 'DNS_ERROR']
 
@@ -27,7 +26,7 @@ const dictionary = { shared_dict: 'kong_db_cache', kong_subsystem: 'http' }
 export const kongMetrics: FamilyGroup = {
   title: 'Names of Kong',
   families: [
-    ...seriesMetrics.map(ofPlugin),
+    ...pluginFamilies(gatewayPlugins),
     {
       name: 'kong_upstream_target_health',
       type: 'gauge',
@@ -95,23 +94,6 @@ export const kongMetrics: FamilyGroup = {
       ({ heaps }) => heaps.workers?.usedBytes,
     ),
   ],
-}
-
-/** Counted for the requests that the plugin prometheus is configured for. */
-function ofPlugin(metric: SeriesMetric): Family {
-  const { name, help, labels, bounds } = metric
-  return {
-    name,
-    help: `${help} Needs the plugin prometheus.`,
-    labels,
-    isInMs: true,
-    type: bounds ? 'histogram' : 'counter',
-    read: ({ series }) =>
-      series.read(metric).map(({ labels: values, numbers }) => ({
-        labels: Object.fromEntries(labels.map((label, i) => [label, values[i] ?? ''])),
-        value: bounds ? new Histogram(bounds, numbers) : numbers[0],
-      })),
-  }
 }
 
 /** A gauge of the node itself. */

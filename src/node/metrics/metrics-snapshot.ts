@@ -10,10 +10,10 @@ import type { TransportStats } from '../../cluster/transport/transport.ts'
 import type { PoolUse } from '../../database/connection-pool.ts'
 import type { DeliveryPath } from '../../event-log/event-log.ts'
 import type { FollowerStats } from '../../event-log/follower.ts'
-import type { SeriesTable } from '../../plugins/prometheus/series-table.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CertificateEnd } from '../problems/findings.ts'
+import type { SeriesTable } from '../workers/series-table.ts'
 
 /** State of a node. Histograms are in ms. */
 export interface MetricsSnapshot {

@@ -9,13 +9,15 @@ import { Histogram } from '../../base/histogram.ts'
 import { openFiles, openFilesMax } from '../../base/os/open-files.ts'
 import type { MemberStatus } from '../../cluster/membership/member.ts'
 import type { Database } from '../../database/database.ts'
-import { SeriesTable } from '../../plugins/prometheus/series-table.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
 import type { Agent } from '../agent/agent.ts'
 import type { ProblemMonitor } from '../problems/problem-monitor.ts'
 import { LoopDelay, loopDelayBoundsMs } from '../workers/loop-delay.ts'
+import { SeriesTable } from '../workers/series-table.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
 import { familyGroups } from './metric-families.ts'
 import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
+import { pluginFamilies } from './plugin-families.ts'
 
 export interface MetricsDeps {
   readonly agent: Agent
@@ -23,6 +25,8 @@ export interface MetricsDeps {
   readonly workers: WorkerPool
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
+  /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
+  readonly plugins: () => readonly Plugin[]
   readonly version: string
   /** Limit of the caches of the node and its workers. */
   readonly cacheBytesMax: number
@@ -60,7 +64,7 @@ export class Metrics {
     // Awaited first, so that all other values are from the same moment.
     const [workers] = await Promise.all([this.#workerHeaps(), this.#deps.workers.collectSeries(this.#series)])
     const heaps = { agent: heapUse([getHeapStatistics()]), workers }
-    return exposition({ ...this.#read(), heaps })
+    return exposition({ ...this.#read(), heaps }, pluginFamilies(this.#deps.plugins()))
   }
 
   #read(): Omit<MetricsSnapshot, 'heaps'> {
@@ -108,14 +112,13 @@ export class Metrics {
   }
 }
 
-/** Includes families without series. */
-export async function exposition(snapshot: MetricsSnapshot): Promise<string> {
+/** Includes families without series. @param custom  the families of custom plugins */
+export async function exposition(snapshot: MetricsSnapshot, custom: readonly Family[] = []): Promise<string> {
   // Imported on demand, to keep the start short.
   const { Registry } = await import('@prometheus-io/client')
   const registry = new Registry()
-  for (const { families } of familyGroups) {
-    for (const family of families) registry.registerMetric(metricOf(family, snapshot))
-  }
+  const shipped = familyGroups.flatMap(({ families }) => families)
+  for (const family of [...shipped, ...custom]) registry.registerMetric(metricOf(family, snapshot))
   return registry.metrics()
 }
 

@@ -6,13 +6,13 @@ import type { LinkEnd } from '../../catalog/worker-link.ts'
 import type { PublicConfig } from '../../config/config.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 import type { PluginVersions } from '../../plugins/plugins.ts'
-import type { SeriesGrowth } from '../../plugins/prometheus/series-table.ts'
 import type { UpstreamTlsContextOptions } from '../../proxy/outbound/upstream-tls-context.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import type { SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CountsEntry } from '../../proxy/stats/traffic-counts.ts'
 import type { RefusedRequest } from '../../reports/cluster-activity.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
+import type { SeriesGrowth } from './series-table.ts'
 
 export interface ProxyAddresses {
   readonly plain: Address

@@ -8,7 +8,6 @@ import { threadTimes } from '../../base/os/process.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../catalog/worker-link.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
-import type { SeriesTable } from '../../plugins/prometheus/series-table.ts'
 import {
   type PluginActivity,
   PluginActivityTracker,
@@ -20,6 +19,7 @@ import { WorkerFailed } from '../host/errors.ts'
 import type { AgentMethods } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import type { RowWriter } from './row-writer.ts'
+import type { SeriesTable } from './series-table.ts'
 import { stackOf } from './stack.ts'
 import { ThreadRpc } from './thread-rpc.ts'
 import type { ThreadSample, WatchedThread } from './watchdog.ts'

@@ -4,7 +4,7 @@ import { workspace } from '../../model/logged-row.ts'
 import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
 import { recordMember } from '../../plugin-kit/logging/record-member.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
-import { bandwidthBytes, latencies, requestsTotal } from './metrics.ts'
+import { bandwidthBytes, latencies, requestsTotal, seriesMetrics } from './metrics.ts'
 
 const off = { type: 'boolean', default: false } as const
 
@@ -27,6 +27,7 @@ export const prometheus = definePlugin({
       }),
     },
   },
+  metrics: seriesMetrics,
   open: ({ series }) => ({
     log(record, config) {
       if (!series || !record.route) return

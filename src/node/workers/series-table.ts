@@ -3,7 +3,6 @@
 import type { Clock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
 import type { SeriesMetric, SeriesWriter } from '../../plugin-api/plugin.ts'
-import { seriesMetrics } from './metrics.ts'
 
 /** Some 15 MB in the agent, if most are histograms. Prometheus would take minutes for many more. */
 const seriesMax = 10_000
@@ -11,12 +10,9 @@ const seriesMax = 10_000
 /** Series that have not grown for so long make room for others. Prometheus sees a restart of the counter if they come back. */
 const idleMs = 3_600_000
 
-/** These labels have any number of values. Series beyond the limit are summed with `other` in their place. */
-const summedLabels = ['service', 'route', 'consumer']
-
 /** The increment of one series. */
 export interface SeriesGrowth {
-  readonly metric: string
+  readonly metric: SeriesMetric
   readonly labels: readonly string[]
   /** The sum of a counter, or the numbers of a histogram (base/histogram.ts). */
   readonly numbers: Float64Array
@@ -27,10 +23,19 @@ interface CountedSeries extends SeriesGrowth {
   grownAt: number
 }
 
+/** A metric whose declaration changes at a reload is another one, since its old numbers may not fit its buckets. */
+interface KnownMetric {
+  readonly id: number
+  /** A copy of the declaration that can be sent to another thread. */
+  readonly metric: SeriesMetric
+}
+
 export class SeriesTable implements SeriesWriter {
   readonly #clock: Clock
   readonly #max: number
   readonly #series = new Map<string, CountedSeries>()
+  readonly #metricsByText = new Map<string, KnownMetric>()
+  readonly #metricsByObject = new WeakMap<SeriesMetric, KnownMetric>()
   #sweptAt = Number.NEGATIVE_INFINITY
   #summed = 0
 
@@ -45,7 +50,8 @@ export class SeriesTable implements SeriesWriter {
   }
 
   add(metric: SeriesMetric, labels: readonly string[], value: number): void {
-    const { numbers } = this.#find(metric, labels) ?? this.#insert(metric, labels)
+    const known = this.#identify(metric)
+    const { numbers } = this.#find(known, labels) ?? this.#insert(known, labels)
     if (metric.bounds) new Histogram(metric.bounds, numbers).observe(value)
     else numbers[0] = (numbers[0] as number) + value
   }
@@ -58,37 +64,50 @@ export class SeriesTable implements SeriesWriter {
   }
 
   merge(growths: readonly SeriesGrowth[]): void {
-    for (const { metric: name, labels, numbers: added } of growths) {
-      const metric = metricsByName.get(name)
-      if (!metric) continue
-      const series = this.#find(metric, labels) ?? this.#insert(metric, labels)
+    for (const { metric, labels, numbers: added } of growths) {
+      const known = this.#identify(metric)
+      const series = this.#find(known, labels) ?? this.#insert(known, labels)
       series.grownAt = this.#clock.monotonic()
       const { numbers } = series
       for (const [i, number] of added.entries()) numbers[i] = (numbers[i] as number) + number
     }
   }
 
-  read({ name }: SeriesMetric): readonly SeriesGrowth[] {
-    return [...this.#series.values()].filter(({ metric }) => metric === name)
+  read(declared: SeriesMetric): readonly SeriesGrowth[] {
+    const known = this.#identify(declared)
+    return [...this.#series.values()].filter(({ metric }) => metric === known.metric)
   }
 
-  #find({ name }: SeriesMetric, labels: readonly string[]): CountedSeries | undefined {
-    return this.#series.get(keyOf(name, labels))
+  #identify(metric: SeriesMetric): KnownMetric {
+    const seen = this.#metricsByObject.get(metric)
+    if (seen) return seen
+    const text = JSON.stringify(metric)
+    const known = this.#metricsByText.get(text) ?? { id: this.#metricsByText.size, metric: JSON.parse(text) }
+    this.#metricsByText.set(text, known)
+    this.#metricsByObject.set(metric, known)
+    return known
   }
 
-  #insert(metric: SeriesMetric, labels: readonly string[]): CountedSeries {
+  #find(known: KnownMetric, labels: readonly string[]): CountedSeries | undefined {
+    return this.#series.get(keyOf(known, labels))
+  }
+
+  #insert(known: KnownMetric, labels: readonly string[]): CountedSeries {
+    const { metric } = known
     const now = this.#clock.monotonic()
     if (this.#series.size >= this.#max) this.#sweep(now)
-    let kept = labels
+    let kept = labels.map(String)
     if (this.#series.size >= this.#max) {
       this.#summed++
-      kept = labels.map((label, i) => (summedLabels.includes(metric.labels[i] as string) ? 'other' : label))
-      const sum = this.#find(metric, kept)
+      kept = kept.map((label, i) =>
+        metric.keptLabels?.includes(metric.labels[i] as string) ? label : 'other',
+      )
+      const sum = this.#find(known, kept)
       if (sum) return sum
     }
     const length = metric.bounds ? Histogram.lengthFor(metric.bounds) : 1
-    const series = { metric: metric.name, labels: kept, numbers: new Float64Array(length), grownAt: now }
-    this.#series.set(keyOf(metric.name, kept), series)
+    const series = { metric, labels: kept, numbers: new Float64Array(length), grownAt: now }
+    this.#series.set(keyOf(known, kept), series)
     return series
   }
 
@@ -100,10 +119,6 @@ export class SeriesTable implements SeriesWriter {
   }
 }
 
-const metricsByName: ReadonlyMap<string, SeriesMetric> = new Map(
-  seriesMetrics.map((metric) => [metric.name, metric]),
-)
-
-function keyOf(metric: string, labels: readonly string[]): string {
-  return `${metric}\0${labels.join('\0')}`
+function keyOf({ id }: KnownMetric, labels: readonly string[]): string {
+  return `${id}\0${labels.join('\0')}`
 }

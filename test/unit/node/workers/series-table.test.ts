@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { latencies, requestsTotal } from '../../../src/plugins/prometheus/metrics.ts'
-import { SeriesTable } from '../../../src/plugins/prometheus/series-table.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { SeriesTable } from '../../../../src/node/workers/series-table.ts'
+import { latencies, requestsTotal } from '../../../../src/plugins/prometheus/metrics.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
 
 const labels = (consumer: string, code = '200') => ['s', 'r', code, 'service', 'default', consumer]
 
@@ -50,6 +50,26 @@ describe('SeriesTable', () => {
       'other',
     ])
     expect(table.summed).equal(2)
+  })
+
+  it('sums all labels of a metric that keeps none', () => {
+    const metric = { name: 'visits_total', help: 'Visits.', labels: ['page'] }
+    const table = new SeriesTable(clock, 1)
+    for (const page of ['a', 'b', 'c']) table.add(metric, [page], 1)
+    expect(table.read(metric).map(({ labels, numbers }) => [labels, numbers[0]])).deep.equal([
+      [['a'], 1],
+      [['other'], 2],
+    ])
+  })
+
+  it('begins anew with a metric whose buckets have changed', () => {
+    const before = { name: 'waits_ms', help: 'Waits.', labels: [], bounds: [1] }
+    const after = { ...before, bounds: [1, 10, 100] }
+    const table = new SeriesTable(clock)
+    table.add(before, [], 5)
+    table.add(after, [], 50)
+    const filled = table.read(after).map(({ numbers }) => [...numbers].filter((number) => number > 0))
+    expect(filled).deep.equal([[1, 50]])
   })
 
   it('makes room by removing series that have not grown for an hour', () => {

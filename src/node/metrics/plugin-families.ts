@@ -1,0 +1,25 @@
+// The metrics that plugins declare. Their values are in the node's table of series.
+import { Histogram } from '../../base/histogram.ts'
+import type { Plugin, SeriesMetric } from '../../plugin-api/plugin.ts'
+import type { Family } from './metrics-snapshot.ts'
+
+export function pluginFamilies(plugins: readonly Plugin[]): readonly Family[] {
+  return plugins.flatMap(({ name, metrics = [] }) => metrics.map((metric) => familyOf(metric, name)))
+}
+
+function familyOf(metric: SeriesMetric, plugin: string): Family {
+  const { name, help, labels, bounds } = metric
+  return {
+    name,
+    help: `${help} Needs the plugin ${plugin}.`,
+    labels,
+    // Values are shown in the unit that the plugin has counted in.
+    isInMs: true,
+    type: bounds ? 'histogram' : 'counter',
+    read: ({ series }) =>
+      series.read(metric).map(({ labels: values, numbers }) => ({
+        labels: Object.fromEntries(labels.map((label, i) => [label, values[i] ?? ''])),
+        value: bounds ? new Histogram(bounds, numbers) : numbers[0],
+      })),
+  }
+}
