@@ -8,6 +8,12 @@ export type { View } from './catalog/catalog.ts'
 export type { ConfigOf } from './plugin-api/config-type.ts'
 export {
   type AccessTools,
+  type AdminHost,
+  type AdminReply,
+  type AdminRequest,
+  type AdminResponse,
+  type AdminRoute,
+  type Answer,
   type Ask,
   andThen,
   type BodyChange,
@@ -19,6 +25,7 @@ export {
   type KeyPair,
   type Limits,
   type LogRecord,
+  type NodeAnswers,
   type Phases,
   type Plugin,
   type PluginAnswer,

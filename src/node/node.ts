@@ -48,10 +48,10 @@ import { PostgresRowSearch } from '../store/row-search.ts'
 import { readSuspects } from '../store/suspect-rows.ts'
 import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin/admin-apis.ts'
 import { explain } from './admin/explain.ts'
+import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
 import { Agent } from './agent/agent.ts'
 import { postgresDatastore } from './agent/agent-datastore.ts'
 import { probeTls } from './agent/probe-tls.ts'
-import { StoredResponses } from './agent/stored-responses.ts'
 import { Sweeper } from './agent/sweeper.ts'
 import { TargetMarks } from './agent/target-marks.ts'
 import { UpstreamFeed } from './agent/upstream-feed.ts'
@@ -87,7 +87,7 @@ import { Metrics } from './metrics/metrics.ts'
 import { activityAnswers, NodeActivity } from './metrics/node-activity.ts'
 import { ProblemMonitor, type ProblemSources } from './problems/problem-monitor.ts'
 import { problemSources, readinessDetails } from './problems/problem-sources.ts'
-import { rowWriter } from './workers/row-writer.ts'
+import { byEntity, type RowWriter, rowWriter } from './workers/row-writer.ts'
 import { WorkerPool } from './workers/worker-pool.ts'
 import type { ProxySetup } from './workers/worker-protocol.ts'
 
@@ -166,11 +166,6 @@ class Node implements RunningNode {
   #ending: Promise<void> | undefined
   readonly #admins = new AdminApis()
   readonly #targetMarks = new TargetMarks(() => this.#upstreams)
-  readonly #storedResponses = new StoredResponses(
-    () => this.#workers.responseCache,
-    () => this.#agent.cluster,
-    systemClock,
-  )
   /** As text. Workers start before this node has a name, and read it here. */
   readonly #nodeId = new SharedArrayBuffer(36)
   readonly #configurationProcesses = new ConfigurationProcesses(() => ({
@@ -197,6 +192,7 @@ class Node implements RunningNode {
   /** Undefined without files to apply. */
   #files: FileApplier | undefined
   #workers!: WorkerPool
+  #pluginHosts!: PluginHosts
   #activity: NodeActivity | undefined
   #cacheView!: CacheView
   #metrics!: Metrics
@@ -374,7 +370,7 @@ class Node implements RunningNode {
         staleness: this.#staleness,
         answers: {
           ...this.#targetMarks.answers,
-          ...this.#storedResponses.answers,
+          ...pluginAnswers(() => this.#pluginHosts),
           ...activityAnswers(() => this.#activity),
         },
         load: () => this.#activity?.load(),
@@ -417,6 +413,15 @@ class Node implements RunningNode {
   }
 
   async #startAgent(): Promise<void> {
+    // Other nodes can ask plugins as soon as the agent listens.
+    this.#pluginHosts = new PluginHosts({
+      cluster: this.#agent.cluster,
+      plugins: () => this.#plugins,
+      writer: byEntity(this.#rowWriter()),
+      responseCache: this.#workers.responseCache,
+      logger: this.#services.logger,
+      clock: this.#services.clock,
+    })
     this.#addListener('cluster_listen', await this.#agent.start(this.#resources))
     const sweeper = new Sweeper({
       ...this.#services,
@@ -481,13 +486,7 @@ class Node implements RunningNode {
       countBatch: (asks) => this.#counters.count(asks),
       stallLimitMs: config.worker_timeout,
       apisMax: config['metrics.apis_max'],
-      rowWriter: rowWriter({
-        store: this.#agent.store,
-        entities: () => entitiesOf(this.#plugins),
-        publish: (written, waitMs) => this.#agent.publish(written, waitMs),
-        ackTimeoutMs: () => this.#config['cluster.ack_timeout'],
-        logger: this.#services.logger.scope('node'),
-      }),
+      rowWriter: this.#rowWriter(),
       setup: {
         cacheBytes: (cacheBytesOf(config) * (1 - agentCacheShare)) / count,
         nodeId: this.#nodeId,
@@ -501,6 +500,16 @@ class Node implements RunningNode {
     })
     this.#resources.use('workers', this.#workers)
     this.#workers.launch()
+  }
+
+  #rowWriter(): RowWriter {
+    return rowWriter({
+      store: this.#agent.store,
+      entities: () => entitiesOf(this.#plugins),
+      publish: (written, waitMs) => this.#agent.publish(written, waitMs),
+      ackTimeoutMs: () => this.#config['cluster.ack_timeout'],
+      logger: this.#services.logger.scope('node'),
+    })
   }
 
   async #openWorkers(): Promise<void> {
@@ -658,10 +667,11 @@ class Node implements RunningNode {
     return changed
   }
 
-  /** Migrates tables of new plugins, and checks that no plugin in use goes. */
+  /** Migrates tables of new plugins, and checks that their Admin routes are free and that no plugin in use goes. */
   async #applyPlugins(plugins: readonly Plugin[]): Promise<void> {
     const differing = this.#agent.catalog.findChangedLookups(entitiesOf(plugins))
     if (differing !== undefined) throw new LookupsChanged(differing)
+    this.#admins.check(this.#adminOptions(plugins))
     await migrateDatastore(this.#datastore, plugins, this.#services, () => undefined)
     const missing = await findMissingPlugins(plugins, this.#agent.store)
     const dropped = this.#plugins.find(({ name }) => missing.includes(name))
@@ -686,7 +696,7 @@ class Node implements RunningNode {
     }
   }
 
-  #adminOptions(): AdminApisOptions {
+  #adminOptions(plugins = this.#plugins): AdminApisOptions {
     const config = this.#config
     const { admin_api_token: token } = config
     const { clock, random, logger } = this.#services
@@ -695,7 +705,7 @@ class Node implements RunningNode {
       name: this.#agent.cluster.name,
       pair: this.#adminPair,
       store: this.#agent.store,
-      plugins: this.#plugins,
+      plugins,
       publish: (written, waitMs) => this.#agent.publish(written, waitMs),
       ackTimeoutMs: config['cluster.ack_timeout'],
       runApart: this.#configurationProcesses.run,
@@ -714,7 +724,7 @@ class Node implements RunningNode {
         health: (upstream) => this.#upstreams.find(upstream),
         mark: (mark) => this.#targetMarks.set(this.#agent.cluster, mark),
       },
-      responseCache: this.#storedResponses,
+      pluginRoutes: this.#pluginHosts.routesOf(plugins),
       status: () => ({
         connections_active: this.#workers.count('active'),
         connections_reading: this.#workers.count('reading'),

@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { isObject } from '../base/json.ts'
 import { gatewayTables, tableOf } from '../model/stored.ts'
+import { faultOfAdminParts } from '../plugin-api/admin-checks.ts'
 import { fingerprintOf, foldersOf } from '../plugin-api/fingerprint.ts'
 import { faultOfMetrics } from '../plugin-api/metric-checks.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from '../plugin-api/module-hooks.ts'
@@ -158,7 +159,9 @@ export function joinPlugins(shipped: readonly Plugin[], custom: readonly NamedPl
     const known = [...plugins.values()].flatMap(({ entities }) => entities.map((entity) => entity.name))
     const twin = plugin.entities.find((own) => isTaken(own) || known.includes(own.name))
     if (twin) throw broken(name, `there is an entity ${twin.name} already`)
-    const wrongPart = faultOfMetrics(plugin.metrics, [...plugins.values()])
+    const wrongPart =
+      faultOfAdminParts(plugin.adminRoutes, plugin.answers) ??
+      faultOfMetrics(plugin.metrics, [...plugins.values()])
     if (wrongPart) throw broken(name, wrongPart)
     plugins.set(plugin.name, plugin)
   }

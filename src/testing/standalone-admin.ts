@@ -1,11 +1,17 @@
 // Admin API options without a node: a cluster without other members and an empty log.
 import type { GatewayAdminOptions } from '../admin/kong3/admin.ts'
+import type { PluginRoute } from '../admin/kong3/routes/plugin-routes.ts'
 import type { LogView } from '../admin/server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
+import { describeError } from '../base/errors.ts'
 import { silentLogger } from '../base/logger.ts'
 import { systemRandom } from '../base/random.ts'
+import { SharedCache, sharedCacheBuffer } from '../base/shared-cache.ts'
 import type { Kong08AdminOptions } from '../kong08/admin/admin.ts'
+import { PluginHosts, pluginAnswers } from '../node/admin/plugin-hosts.ts'
+import type { Plugin } from '../plugin-api/plugin.ts'
 import { figuresOf } from '../proxy/stats/traffic-counts.ts'
+import { noWriter } from './data-plane.ts'
 
 const emptyLog: LogView = {
   read: async () => ({ events: [], until: 0, head: emptyLog.applied(), firstKept: 0, digest: null }),
@@ -39,8 +45,33 @@ const noActivity: Kong08AdminOptions['activity'] = {
   targets: async () => ({ ...(await noRows()), nodes: 1 }),
 }
 
+/** Returns the Admin routes of the shipped plugins and of `plugins`, which ask a cluster of one node. */
+export function standalonePluginRoutes(
+  plugins: readonly Plugin[],
+  writer = noWriter,
+): readonly PluginRoute[] {
+  const name = 'gw-1'
+  const answers = pluginAnswers(() => hosts)
+  const replyTo = async (method: string, params: unknown) => {
+    try {
+      return { value: await answers[method]?.(params) }
+    } catch (error) {
+      return { error: describeError(error) }
+    }
+  }
+  const hosts: PluginHosts = new PluginHosts({
+    cluster: { name, ask: async (method, params) => new Map([[name, await replyTo(method, params)]]) },
+    plugins: () => plugins,
+    writer,
+    responseCache: new SharedCache(sharedCacheBuffer(1024)),
+    logger: silentLogger,
+    clock: systemClock,
+  })
+  return hosts.routesOf(plugins)
+}
+
 export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams'> &
-  Pick<GatewayAdminOptions, 'explain' | 'targetHealth' | 'responseCache' | 'rowSearch'> = {
+  Pick<GatewayAdminOptions, 'explain' | 'targetHealth' | 'pluginRoutes' | 'rowSearch'> = {
   log: emptyLog,
   plugins: [],
   publish: async () => ({ applied: 1, of: 1, lagging: [] }),
@@ -50,10 +81,7 @@ export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams
   rowSearch: { search: async () => ({ rows: [], total: 0 }), countTags: async () => [] },
   explain: () => Promise.reject(new Error('there is no worker')),
   targetHealth: { health: () => undefined, mark: async () => ({ applied: 1, of: 1, lagging: [] }) },
-  responseCache: {
-    read: () => undefined,
-    purge: async () => ({ applied: 1, of: 1, lagging: [], isFound: false }),
-  },
+  pluginRoutes: standalonePluginRoutes([]),
   cache: { read: () => undefined, apis: () => undefined, drop() {}, purge() {} },
   status: () => ({
     connections_active: 1,

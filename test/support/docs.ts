@@ -162,11 +162,12 @@ Counters end in \`_total\`. They continue when a worker is replaced, and restart
 ${groups.join('\n')}`
 }
 
-/** Inserts the source text of one example. The page links to the others. */
+/** Inserts the source text of two examples. The page links to the others. */
 function writingPage(): string {
-  const path = 'test/examples/badges/badges.ts'
-  const code = `\`\`\`ts\n${readFileSync(join(root, path), 'utf8')}\`\`\``
-  return fillBlock(readFileSync(join(root, 'docs/writing-plugins.md'), 'utf8'), path, code)
+  const paths = ['test/examples/pulse/pulse.ts', 'test/examples/badges/badges.ts']
+  const codeOf = (path: string) => `\`\`\`ts\n${readFileSync(join(root, path), 'utf8')}\`\`\``
+  const page = readFileSync(join(root, 'docs/writing-plugins.md'), 'utf8')
+  return paths.reduce((filled, path) => fillBlock(filled, path, codeOf(path)), page)
 }
 
 /** The page with the priorities of plugins for APIs. */

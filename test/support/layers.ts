@@ -26,7 +26,16 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'plugin-kit': ['base', 'tables', 'catalog (types)', 'model', 'plugin-api'],
   plugins: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
   proxy: ['base', 'reports', 'tables', 'catalog', 'balancing', 'model', 'plugin-api/plugin.ts'],
-  admin: ['base', 'reports', 'tables', 'event-log (types)', 'store', 'model', 'declarative'],
+  admin: [
+    'base',
+    'reports',
+    'tables',
+    'event-log (types)',
+    'store',
+    'model',
+    'declarative',
+    'plugin-api/plugin.ts',
+  ],
   kong08: [
     'base',
     'reports',
@@ -40,6 +49,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'proxy',
     'admin',
   ],
+  // A plugin is one folder: `node` and `testing` know only the list of plugins, and `admin` is handed what it needs of them.
   node: [
     'base',
     'reports',
@@ -58,7 +68,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'declarative',
     'plugin-api',
     'plugin-kit',
-    'plugins',
+    'plugins/plugins.ts',
     'proxy',
     'admin',
     'kong08',
@@ -73,7 +83,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'catalog',
     'model',
     'plugin-api',
-    'plugins',
+    'plugins/plugins.ts',
     'proxy',
     'admin',
     'kong08',

@@ -31,7 +31,7 @@ import { otherMethod, refuse } from './refusal.ts'
 import { configurationRoutes } from './routes/configuration.ts'
 import { type Explain, explainRoute } from './routes/explain.ts'
 import { informationRoutes, type NodeInformation, withEndpoints } from './routes/information.ts'
-import { type ResponseCache, responseCacheRoutes } from './routes/response-cache.ts'
+import { type PluginRoute, requireFreePaths, routeOfPlugin } from './routes/plugin-routes.ts'
 import { schemaRoutes } from './routes/schemas.ts'
 import { tagRoutes } from './routes/tags.ts'
 import { type TargetHealthSource, upstreamHealthRoutes } from './routes/upstream-health.ts'
@@ -49,18 +49,22 @@ export interface GatewayAdminOptions
   readonly cluster: ClusterView
   readonly explain: Explain
   readonly targetHealth: TargetHealthSource
-  readonly responseCache: ResponseCache
+  readonly pluginRoutes: readonly PluginRoute[]
   /** Returns the node's metrics in Prometheus' text format. */
   readonly metrics: () => Promise<string>
 }
 
-/** @throws {AdminExposed} if other machines can reach the listener and no token is set */
+/**
+ * @throws {AdminExposed} if other machines can reach the listener and no token is set
+ * @throws {TroopError} `plugin-broken` if the path of a plugin's route is taken
+ */
 export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
   const app = createAdminServer(options, servePage(packageFile('dist/page/')))
   app.use(serveRobots)
   app.use(checkPath)
   app.use(parseWait)
   const routes = createRoutes(options)
+  requireFreePaths(routes)
   const largeRoutes = routes.filter(({ bodyBytesMax }) => bodyBytesMax !== undefined)
   app.use(dispatch(routerOf(routes), answerOtherMethod, largeRoutes))
   return app
@@ -78,7 +82,7 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     ...tagRoutes(store, options.rowSearch, entities.values()),
     ...configurationRoutes({ ...options, model }),
     explainRoute(options.explain),
-    ...responseCacheRoutes(options.responseCache),
+    ...options.pluginRoutes.map(routeOfPlugin),
     ...probeRoutes(options),
     ...cacheRoutes(options.cache),
     ...clusterRoutes(options.cluster, options.activity),

@@ -80,6 +80,11 @@ export class AdminApis {
     }
   }
 
+  /** @throws {TroopError} `plugin-broken` if the path of a plugin's route is taken */
+  check(options: AdminApisOptions): void {
+    for (const [api, server] of this.#servers) server.check(setupOf(api, options))
+  }
+
   reload(options: AdminApisOptions): void {
     for (const [api, server] of this.#servers) server.reload(setupOf(api, options), options.pair)
   }

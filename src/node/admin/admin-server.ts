@@ -70,6 +70,11 @@ export class AdminServer {
     return listen(this.#tlsServer as TlsServer, address, this.#logger)
   }
 
+  /** Throws what `reload` would throw, and changes nothing. */
+  check(setup: AdminSetup): void {
+    this.#createApp(setup)
+  }
+
   /** Applies to the next request, and `pair` to the next handshake. */
   reload(setup: AdminSetup, pair?: KeyPair): void {
     this.#app = this.#createApp(setup)

@@ -13,9 +13,11 @@ import {
 } from '../../plugin-api/plugin.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../plugin-kit/schema-fields.ts'
+import { adminRoutes } from './admin-routes.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
 import { cacheKeyOf, headerText, resourceOf } from './cache-key.ts'
 import { type CachedResponse, readResponse } from './cached-response.ts'
+import { answers } from './purges.ts'
 import { configuredFreshness, ResponseRecorder, usualTtl } from './response-recorder.ts'
 
 /** Enough for a single thread. */
@@ -99,6 +101,8 @@ export const proxyCache = definePlugin({
     },
     entity_checks: [{ custom_entity_check: { field_sources: ['config'] }, check: checkMemory }],
   },
+  adminRoutes,
+  answers,
   open: ({ clock, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
     access(request, config, { plugin }) {
       const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives

@@ -1,0 +1,116 @@
+// Turns the Admin routes that plugins declare into routes of this API, and checks that their paths are free.
+import type { RouterContext } from '@koa/router'
+import { TroopError } from '../../../base/errors.ts'
+import type { JsonObject } from '../../../base/json.ts'
+import {
+  type AdminHost,
+  type AdminReply,
+  type AdminResponse,
+  type AdminRoute,
+  Refusal,
+} from '../../../plugin-api/plugin.ts'
+import { nameNodes } from '../../server/delivery.ts'
+import { AdminError } from '../../server/errors.ts'
+import { send } from '../../server/reply.ts'
+import {
+  jsonResponse,
+  pathParameter,
+  type Route,
+  type RouteResponse,
+  type Schema,
+  schemaRef,
+} from '../../server/route.ts'
+import { readInput } from '../input.ts'
+import { queryOf } from '../listing.ts'
+
+export interface PluginRoute {
+  /** The name of the plugin that declares it. */
+  readonly plugin: string
+  readonly declared: AdminRoute
+  readonly host: AdminHost
+}
+
+const anyObject: Schema = { type: 'object' }
+
+export function routeOfPlugin({ plugin, declared, host }: PluginRoute): Route {
+  const { method, path, summary, parameters = {}, responses = { 200: summary } } = declared
+  const takesBody = method !== 'get' && method !== 'delete'
+  const names = path.match(/(?<=:)\w+/g) ?? []
+  const described = Object.entries(responses).map(([status, one]) => [status, describe(Number(status), one)])
+  return {
+    plugin,
+    method,
+    path,
+    summary,
+    parameters: names.map((name) => pathParameter(name, parameters[name] ?? name)),
+    ...(takesBody && { body: { json: anyObject, form: anyObject } }),
+    responses: Object.fromEntries(described),
+    async handle(ctx) {
+      const body = takesBody ? (await readInput(ctx)).input : {}
+      try {
+        sendReply(ctx, await declared.handle({ params: ctx.params, query: queryOf(ctx), body }, host))
+      } catch (error) {
+        throw error instanceof Refusal ? adminErrorOf(error) : error
+      }
+    },
+  }
+}
+
+function describe(status: number, response: string | AdminResponse): RouteResponse {
+  if (typeof response === 'string') return describe(status, { description: response })
+  const { description, namesNodes, schema = status < 400 ? anyObject : schemaRef('Error') } = response
+  const headers = namesNodes ? (['X-Troop-Applied', 'X-Troop-Lagging'] as const) : []
+  return status === 204 ? { description, headers } : jsonResponse(description, schema, headers)
+}
+
+function sendReply(ctx: RouterContext, { status, body, nodes }: AdminReply): void {
+  if (nodes) {
+    const applied = Object.keys(nodes.answers).length
+    nameNodes(ctx, { applied, of: applied + nodes.unanswered.length, lagging: nodes.unanswered })
+  }
+  if (body === undefined) {
+    // Koa would send the name of the status as the body. It sets 204 for null, so the status comes after.
+    ctx.body = null
+    ctx.status = status
+  } else {
+    send(ctx, status, body)
+  }
+}
+
+function adminErrorOf({ answer }: Refusal): AdminError {
+  return new AdminError(answer.status, answer.body as JsonObject, answer.headers)
+}
+
+/**
+ * @param routes  all routes of the API, those of custom plugins after those of shipped ones
+ * @throws {TroopError} `plugin-broken` if a request for a plugin's route could also be meant for another route
+ */
+export function requireFreePaths(routes: readonly Route[]): void {
+  for (const route of routes.filter(({ plugin }) => plugin !== undefined).toReversed()) {
+    const other = routes.find((one) => one !== route && collide(route, one))
+    if (!other) continue
+    const owner = other.plugin === undefined ? 'Troop' : `the plugin ${other.plugin}`
+    const why = `its Admin route ${nameOf(route)} collides with ${nameOf(other)} of ${owner}`
+    throw new TroopError('plugin-broken', `the plugin ${route.plugin} cannot be used: ${why}`, {
+      hint: `give the route another path, such as one below /${route.plugin}`,
+    })
+  }
+}
+
+/** The first pattern that matches a path decides on all of its methods, so another method does not end a collision. */
+function collide(one: Route, other: Route): boolean {
+  if (one.plugin !== other.plugin) return overlap(one.path, other.path)
+  if (one.path === other.path) return one.method === other.method
+  // A plugin may put `/badges/expired` before `/badges/:code`.
+  return one.path.replaceAll(/:\w+/g, ':') === other.path.replaceAll(/:\w+/g, ':')
+}
+
+function overlap(path: string, otherPath: string): boolean {
+  const [segments, others] = [path.split('/'), otherPath.split('/')]
+  const agree = (one: string, other = '') => one === other || one.startsWith(':') || other.startsWith(':')
+  return segments.length === others.length && segments.every((segment, i) => agree(segment, others[i]))
+}
+
+function nameOf({ method, path }: Route): string {
+  return `${method.toUpperCase()} ${path}`
+}
