@@ -9,7 +9,7 @@ import { systemRandom } from '../base/random.ts'
 import { SharedCache, sharedCacheBuffer } from '../base/shared-cache.ts'
 import type { Kong08AdminOptions } from '../kong08/admin/admin.ts'
 import { PluginHosts, pluginAnswers } from '../node/admin/plugin-hosts.ts'
-import type { Plugin } from '../plugin-api/plugin.ts'
+import type { AdminHost, Plugin } from '../plugin-api/plugin.ts'
 import { figuresOf } from '../proxy/stats/traffic-counts.ts'
 import { noWriter } from './data-plane.ts'
 
@@ -48,7 +48,7 @@ const noActivity: Kong08AdminOptions['activity'] = {
 /** Returns the Admin routes of the shipped plugins and of `plugins`, which ask a cluster of one node. */
 export function standalonePluginRoutes(
   plugins: readonly Plugin[],
-  writer = noWriter,
+  services: Partial<Pick<AdminHost, 'writer' | 'logger' | 'clock'>> = {},
 ): readonly PluginRoute[] {
   const name = 'gw-1'
   const answers = pluginAnswers(() => hosts)
@@ -62,10 +62,11 @@ export function standalonePluginRoutes(
   const hosts: PluginHosts = new PluginHosts({
     cluster: { name, ask: async (method, params) => new Map([[name, await replyTo(method, params)]]) },
     plugins: () => plugins,
-    writer,
+    writer: noWriter,
     responseCache: new SharedCache(sharedCacheBuffer(1024)),
     logger: silentLogger,
     clock: systemClock,
+    ...services,
   })
   return hosts.routesOf(plugins)
 }

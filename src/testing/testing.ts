@@ -19,7 +19,7 @@ import { type BenchModel, kong08Model, routeModel } from './bench-models.ts'
 import { captureLines, type Line, shownLine } from './captured-lines.ts'
 import { DataPlane } from './data-plane.ts'
 import { MemoryStore } from './memory-store.ts'
-import { standaloneAdminOptions } from './standalone-admin.ts'
+import { standaloneAdminOptions, standalonePluginRoutes } from './standalone-admin.ts'
 import { Upstream } from './upstream.ts'
 
 export type { BenchClock, Line, Upstream }
@@ -119,6 +119,11 @@ export class Bench {
       ...standaloneAdminOptions,
       store: this.#store,
       plugins: this.#plugins,
+      pluginRoutes: standalonePluginRoutes(this.#plugins, {
+        writer: byEntity(writer),
+        logger,
+        clock: this.clock,
+      }),
       logger,
       clock: this.clock,
     }

@@ -6,6 +6,7 @@ import { type AdminRoute, definePlugin, Refusal } from '../../src/plugin-api/plu
 import { joinPlugins } from '../../src/plugins/plugins.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { standalonePluginRoutes } from '../../src/testing/standalone-admin.ts'
+import { startBench } from '../../src/testing/testing.ts'
 import { type GatewayAdmin, startGatewayAdmin } from '../support/gateway-admin.ts'
 
 const token = 'a-token-for-this-test'
@@ -77,6 +78,21 @@ describe('Admin routes of plugins', () => {
     expect([summary, parameters[0].name]).deep.equal(['A route', 'word'])
     expect(responses).include.keys('200', '401')
     expect(await new Validator().validate(specification)).deep.equal({ valid: true })
+  })
+
+  it('serves them on a bench, which is a cluster of one node', async () => {
+    const asking = route('get', '/echo', async (_, { askAll }) => ({
+      status: 200,
+      body: (await askAll('twice', { n: 2 })).answers,
+    }))
+    const plugin = definePlugin({
+      name: 'echo',
+      phases: {},
+      adminRoutes: [asking],
+      answers: { twice: ({ n }) => 2 * Number(n) },
+    })
+    await using bench = await startBench({ plugins: [plugin], routes: true })
+    expect((await bench.admin('GET', '/echo')).body).deep.equal({ 'gw-1': 4 })
   })
 
   it('refuses a route whose requests could be meant for another', async () => {
