@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import { troopProgram } from '../support/bundle.ts'
 import { Exposition } from '../support/exposition.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
@@ -35,7 +36,7 @@ describe('Admin routes and metrics of custom plugins', () => {
   const writeNotes = (path: string) => writeFile(join(folder, 'notes.ts'), notes(path))
 
   function reload(): Promise<{ code?: number; stdout: string }> {
-    const args = [join(root, 'src', 'bin.ts'), 'reload', '-c', node.configPath]
+    const args = [troopProgram, 'reload', '-c', node.configPath]
     const env = { ...process.env, NO_COLOR: '1' }
     return promisify(execFile)(process.execPath, args, { env }).catch((error) => error)
   }
