@@ -88,7 +88,7 @@ export const settings = {
     type: 'list',
     default: [],
     reload: true,
-    help: 'Additional plugins: names of installed modules, or paths relative to the configuration file.',
+    help: 'Additional plugins: names of installed modules, or paths. A relative path begins with `./` or `../`, and starts at the folder of the configuration file.',
   },
   memory_cache_size: {
     type: 'number',
