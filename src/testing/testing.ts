@@ -8,12 +8,11 @@ import { systemClock } from '../base/clock.ts'
 import { http } from '../base/http.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import { systemRandom } from '../base/random.ts'
-import { kong08Plugins } from '../kong08/plugins/plugins.ts'
-import { entitiesOf } from '../node/host/plugins.ts'
+import { entitiesOf, shippedParts } from '../node/host/plugins.ts'
 import { makeSelfSigned } from '../node/host/self-signed.ts'
 import { byEntity, rowWriter } from '../node/workers/row-writer.ts'
 import type { KeyPair, LogRecord, Plugin } from '../plugin-api/plugin.ts'
-import { joinPlugins } from '../plugins/plugins.ts'
+import { joinPlugins } from '../plugin-api/plugin-loader.ts'
 import { BenchClock } from './bench-clock.ts'
 import { type BenchModel, kong08Model, routeModel } from './bench-models.ts'
 import { captureLines, type Line, shownLine } from './captured-lines.ts'
@@ -88,7 +87,7 @@ export class Bench {
       if (line.level === 'error') print(shownLine(line))
     })
     this.#plugins = joinPlugins(
-      kong08Plugins,
+      shippedParts,
       plugins.map((plugin) => ({ name: plugin?.name, plugin })),
     )
     const entities = entitiesOf(this.#plugins)

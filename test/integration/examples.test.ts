@@ -4,9 +4,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
-import { pluginTypes } from '../../src/node/host/plugins.ts'
-import { loadPlugins } from '../../src/plugins/plugins.ts'
+import { pluginTypes, shippedParts } from '../../src/node/host/plugins.ts'
+import { loadPlugins } from '../../src/plugin-api/plugin-loader.ts'
 import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import { startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { root } from '../support/sources.ts'
@@ -25,7 +24,7 @@ describe('example plugins of the documentation', () => {
   })
 
   it('keeps one allowance for each consumer of routes on Postgres', async () => {
-    const plugins = await loadPlugins([], [join(folder, 'allowances/allowances.ts')], root)
+    const plugins = await loadPlugins(shippedParts, [join(folder, 'allowances/allowances.ts')], root)
     const admin = await startGatewayAdminOnPostgres({ plugins: pluginTypes(plugins) }, plugins)
     const post = async (path: string, form: Record<string, string>) =>
       (await fetch(`${admin.origin}${path}`, { method: 'POST', body: new URLSearchParams(form) })).status
@@ -42,7 +41,7 @@ describe('example plugins of the documentation', () => {
   describe('example plugins on Postgres', () => {
     let admin: TestAdmin
     before(async () => {
-      admin = await startAdminOnPostgres({ plugins: await loadPlugins(kong08Plugins, files, root) })
+      admin = await startAdminOnPostgres({ plugins: await loadPlugins(shippedParts, files, root) })
       await admin.json('POST', '/consumers', { username: 'bob' })
       await admin.json('POST', '/consumers', { username: 'eve' })
     })

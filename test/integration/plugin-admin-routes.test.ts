@@ -1,9 +1,9 @@
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect } from 'chai'
 import { describeError } from '../../src/base/errors.ts'
-import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
+import { shippedParts } from '../../src/node/host/plugins.ts'
 import { type AdminRoute, definePlugin, Refusal } from '../../src/plugin-api/plugin.ts'
-import { joinPlugins } from '../../src/plugins/plugins.ts'
+import { joinPlugins } from '../../src/plugin-api/plugin-loader.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { standalonePluginRoutes } from '../../src/testing/standalone-admin.ts'
 import { startBench } from '../../src/testing/testing.ts'
@@ -123,7 +123,7 @@ describe('Admin routes of plugins', () => {
       [{ metrics: [{ ...metric, bounds: [2, 1] }] }, 'needs rising numbers'],
     ] as const) {
       const plugin = { ...definePlugin({ name: 'echo', phases: {} }), ...parts }
-      expect(() => joinPlugins(kong08Plugins, [{ name: 'echo', plugin }])).throw(said)
+      expect(() => joinPlugins(shippedParts, [{ name: 'echo', plugin }])).throw(said)
     }
   })
 })

@@ -3,8 +3,8 @@ import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { createCredentialTable, credentialFields, defineEntity, definePlugin } from '../../src/index.ts'
-import { pluginTypes } from '../../src/node/host/plugins.ts'
-import { joinPlugins } from '../../src/plugins/plugins.ts'
+import { pluginTypes, shippedParts } from '../../src/node/host/plugins.ts'
+import { joinPlugins } from '../../src/plugin-api/plugin-loader.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 
 const card = defineEntity({
@@ -153,7 +153,9 @@ describe('entities of a custom plugin for the consumers of routes', () => {
 
   it('refuses an entity that the model has already, or that lacks a common field', () => {
     const plugin = definePlugin({ name: 'twin', entities: [{ ...card, name: 'routes' }], phases: {} })
-    expect(() => joinPlugins([], [{ name: 'twin', plugin }])).to.throw('there is an entity routes already')
+    expect(() => joinPlugins(shippedParts, [{ name: 'twin', plugin }])).to.throw(
+      'there is an entity routes already',
+    )
     const { tags: _, ...fields } = card.fields
     expect(() => defineEntity({ ...card, fields })).to.throw('lacks tags')
   })

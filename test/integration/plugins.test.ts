@@ -6,7 +6,8 @@ import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
 import { codeOf, describeError, type TroopError } from '../../src/base/errors.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
-import { loadPlugins } from '../../src/plugins/plugins.ts'
+import { shippedParts } from '../../src/node/host/plugins.ts'
+import { loadPlugins } from '../../src/plugin-api/plugin-loader.ts'
 
 describe('plugin loader', () => {
   let directory: string
@@ -39,7 +40,7 @@ describe('plugin loader', () => {
 
   after(() => rm(directory, { recursive: true, force: true }))
 
-  const load = (...names: string[]) => loadPlugins(kong08Plugins, names, directory)
+  const load = (...names: string[]) => loadPlugins(shippedParts, names, directory)
   const names = async (...custom: string[]) => (await load(...custom)).map(({ name }) => name)
   const shipped = kong08Plugins.map(({ name }) => name)
   const failure = (...custom: string[]) =>
@@ -65,6 +66,10 @@ describe('plugin loader', () => {
         `The following plugin has been enabled in the configuration but it is not installed on the system: ${custom.at(-1)}`,
       )
     }
+  })
+
+  it('says how to write a path that is read as the name of a package', async () => {
+    expect(await failure('good.mjs')).to.include({ hint: 'write ./good.mjs: a path begins with ./ or /' })
   })
 
   it('names a broken plugin with the cause', async () => {

@@ -8,17 +8,16 @@ import { GatewayConfiguration } from '../../declarative/configuration.ts'
 import { type ConfigurationService, serviceOf } from '../../declarative/configuration-service.ts'
 import { convertApis } from '../../kong08/conversion/conversion.ts'
 import { copyTokens } from '../../kong08/conversion/tokens.ts'
-import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import { GatewayModel } from '../../model/model.ts'
-import { loadPlugins } from '../../plugins/plugins.ts'
+import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { PostgresStore } from '../../store/postgres-store.ts'
-import { pluginTypes } from '../host/plugins.ts'
+import { pluginTypes, shippedParts } from '../host/plugins.ts'
 import { portOf, ThreadRpc } from '../workers/thread-rpc.ts'
 import type { ChildMethods, ConfigurationSetup } from './configuration-processes.ts'
 
 async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts } = setup
-  const plugins = await loadPlugins(kong08Plugins, customPlugins, pluginDir, pluginVersions)
+  const plugins = await loadPlugins(shippedParts, customPlugins, pluginDir, pluginVersions)
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
   const store = new PostgresStore(new Database({ ...database, poolSize: 1 }, { logger: silentLogger }))
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })

@@ -7,7 +7,7 @@ import type { DatabaseOptions } from '../../database/database.ts'
 import { OutcomeUnknown } from '../../database/errors.ts'
 import type { ConfigurationService, RunApart } from '../../declarative/configuration-service.ts'
 import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
-import type { PluginVersions } from '../../plugins/plugins.ts'
+import type { PluginVersions } from '../../plugin-api/plugin-loader.ts'
 import { WorkerFailed } from '../host/errors.ts'
 import { portOf, ThreadRpc } from '../workers/thread-rpc.ts'
 

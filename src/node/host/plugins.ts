@@ -7,15 +7,15 @@ import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
-import { pluginTypeOf } from '../../plugin-api/plugin-type.ts'
 import {
-  gatewayPlugins,
   loadPlugins as load,
   type PluginVersions,
   pluginFolders,
-  storedEntities,
+  type Shipped,
   versionsOf,
-} from '../../plugins/plugins.ts'
+} from '../../plugin-api/plugin-loader.ts'
+import { pluginTypeOf } from '../../plugin-api/plugin-type.ts'
+import { gatewayPlugins, storedEntities } from '../../plugins/plugins.ts'
 import type { Store } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
 
@@ -35,6 +35,8 @@ const reservedForRoutes: ReadonlySet<string> = new Set([
   'standard-webhooks',
 ])
 
+export const shippedParts: Shipped = { plugins: kong08Plugins, tables: storedEntities }
+
 /** Relative paths in `custom_plugins` start at the configuration file. */
 export function pluginDirOf(configPath: string | undefined): string {
   return configPath === undefined ? process.cwd() : dirname(configPath)
@@ -49,7 +51,7 @@ export function loadPlugins(
   configPath: string | undefined,
   versions?: PluginVersions,
 ): Promise<readonly Plugin[]> {
-  return load(kong08Plugins, custom, pluginDirOf(configPath), versions)
+  return load(shippedParts, custom, pluginDirOf(configPath), versions)
 }
 
 export interface LoadedPlugins {

@@ -11,12 +11,11 @@ import { SharedCache } from '../../base/shared-cache.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
 import type { PublicConfig } from '../../config/config.ts'
 import { api } from '../../kong08/entities/api.ts'
-import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
 import { Router } from '../../kong08/routing/router.ts'
 import type { Counters, Writer } from '../../plugin-api/plugin.ts'
+import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
-import { loadPlugins } from '../../plugins/plugins.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
@@ -38,7 +37,7 @@ import {
 import { BusiestCounts } from '../../proxy/stats/traffic-counts.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { LocalCounters } from '../counters/local-counters.ts'
-import { routePlugins } from '../host/plugins.ts'
+import { routePlugins, shippedParts } from '../host/plugins.ts'
 import { createAgentClient } from './agent-client.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
 import { type SeriesGrowth, SeriesTable } from './series-table.ts'
@@ -183,7 +182,7 @@ class ProxyWorker implements WorkerMethods {
     const heldBytesMax = config['proxy.held_body_max']
     const logger = this.#logger
     const freshness = this.#setup.freshness && new Deadline(this.#setup.freshness, systemClock)
-    const plugins = await loadPlugins(kong08Plugins, config.custom_plugins, pluginDir, pluginVersions)
+    const plugins = await loadPlugins(shippedParts, config.custom_plugins, pluginDir, pluginVersions)
     // Creating one is slow, so a reload keeps it unless its options changed.
     if (!this.#upstreamTls.hasOptions(upstreamTls)) this.#upstreamTls = new UpstreamTlsContext(upstreamTls)
     return createProxy({
