@@ -129,7 +129,7 @@ A plugin for Troop.
   \`troop/testing\` are those of the Troop that runs the plugin.
 * \`custom_plugins: [ /the/path/to/${name}.${language} ]\` in the configuration of a node, or \`TROOP_CUSTOM_PLUGINS\` in its environment,
   makes it known there. \`troop reload\` takes changed code anew.
-* A node does not start without a plugin that is configured somewhere: delete those configurations first.
+* A node without the plugin answers 503 wherever it is configured, so delete those configurations before you remove it.
 ${language === 'ts' ? forEditors : ''}`
 }
 
