@@ -57,7 +57,8 @@ export class Explain extends TroopCommand {
     const [method, url] = args.url === undefined ? [undefined, args.method] : [args.method, args.url]
     const { data, consumer, from } = flags
     const question = questionOf({
-      ...{ method: method?.toUpperCase(), url: url && /^https?:/i.test(url) ? url : `http://${url ?? ''}` },
+      method: method?.toUpperCase(),
+      url: url && /^https?:/i.test(url) ? url : `http://${url ?? ''}`,
       headers: headersOf(flags.header ?? []),
       body: data,
       consumer,

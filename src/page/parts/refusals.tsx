@@ -21,7 +21,9 @@ export function readRefusals(): Promise<RefusalList> {
 export function explainLink(refusal: RefusedRequest): string {
   const { at, method, scheme, host, path, status, plugin, reason, address, route, consumer } = refusal
   return href('/explain', {
-    ...{ method, url: `${scheme}://${host}${path}`, consumer: consumer?.name ?? consumer?.id },
+    method,
+    url: `${scheme}://${host}${path}`,
+    consumer: consumer?.name ?? consumer?.id,
     at,
     got: status,
     by: plugin,
