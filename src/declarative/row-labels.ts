@@ -19,7 +19,8 @@ export class RowLabels {
   }
 
   nameOf(kind: string, id: string): string | undefined {
-    const { key = 'name' } = this.#entities.get(kind) as Entity
+    const { key = 'name', secrets } = this.#entities.get(kind) as Entity
+    if (secrets?.includes(key)) return undefined
     return (this.#index(kind).get(id)?.[key] ?? undefined) as string | undefined
   }
 

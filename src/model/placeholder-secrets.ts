@@ -60,6 +60,8 @@ function findInRecord(
 /** Whether the secrets of a row let callers in. */
 export function admits(entity: Entity, row: Row): boolean {
   if (entity.name === 'plugins') return admittingPlugins.includes(row.name)
+  // The fields of a custom plugin's table do not mean what those of jwt and oauth2 mean.
+  if (entity.table) return true
   return ('consumer' in entity.fields || entity.name === 'oauth2_tokens') && needsSecret(row)
 }
 

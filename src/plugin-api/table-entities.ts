@@ -60,7 +60,8 @@ function modelField(field: TableField, siblings: readonly string[]): Field {
   const { references = '', restricts, required = false, unique, default: usual } = field
   if (references.startsWith('gateway_') || siblings.includes(references))
     return to(references.replace(/^gateway_/, ''), { required, ...(!restricts && { on_delete: 'cascade' }) })
-  const derived = { ...fieldOf(field), ...(unique && { unique }) }
+  // The hash of a vault reference would make its text the secret, so a sealed field refuses one as all secrets do.
+  const derived = { ...fieldOf(field), ...(unique && { unique }), ...(field.seal && { encrypted: true }) }
   if (typeof usual !== 'function') return derived
   return { ...derived, auto: true, generate: (values, random) => usual({ values, random }) ?? null }
 }

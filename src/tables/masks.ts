@@ -28,8 +28,8 @@ export function maskTable(fields: TableFields, row: JsonObject): JsonObject {
   ])
 }
 
-function maskValue({ secret, redact, fields, each }: TableField, value: Json): Json {
-  if (secret) return mask
+function maskValue({ secret, seal, redact, fields, each }: TableField, value: Json): Json {
+  if (secret || seal) return mask
   if (redact) return redact(value)
   if (!fields && !each) return value
   // The value does not fit its field table, so it may hold anything.

@@ -5,6 +5,7 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { createCredentialTable, credentialFields, defineEntity, definePlugin } from '../../src/index.ts'
 import { pluginTypes, shippedParts } from '../../src/node/host/plugins.ts'
 import { joinPlugins } from '../../src/plugin-api/plugin-loader.ts'
+import { maskTable } from '../../src/tables/masks.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 
 const card = defineEntity({
@@ -33,9 +34,20 @@ const visit = defineEntity({
   issued: true,
 })
 
+const lock = defineEntity({
+  name: 'locks',
+  fields: {
+    ...credentialFields,
+    card: { type: 'id', references: 'cards' },
+    algorithm: { type: 'string', default: 'sha256' },
+    seed: { type: 'string', secret: true },
+  },
+  lookups: [],
+})
+
 const doors = definePlugin({
   name: 'doors',
-  entities: [card, visit],
+  entities: [card, visit, lock],
   migrations: {
     '0001_cards': createCredentialTable('cards', {
       columns: { code: 'text not null', door: 'text', pin: 'text' },
@@ -43,6 +55,9 @@ const doors = definePlugin({
     }),
     '0002_visits': createCredentialTable('visits', {
       columns: { card: 'uuid references cards on delete cascade', expires_at: 'bigint' },
+    }),
+    '0003_locks': createCredentialTable('locks', {
+      columns: { card: 'uuid references cards on delete cascade', algorithm: 'text', seed: 'text' },
     }),
   },
   phases: {},
@@ -149,6 +164,28 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect(config).not.to.include('visits')
     await apply(config, { prune: true })
     expect((await ask('GET', '/door-cards/one/visits')).body.data).to.have.length(1)
+  })
+
+  it('refuses a vault reference in a sealed field, whose hash would make its text the secret', async () => {
+    const { status, body } = await ask('POST', '/consumers/bob/card', { pin: '{vault://env/pin}' })
+    expect([status, Object.keys(body.fields ?? {})]).to.deep.equal([400, ['pin']])
+  })
+
+  it('refuses a placeholder as a secret, whatever the other fields are called', async () => {
+    const report = await apply(fileOf('[{username: ann, locks: [{seed: "$(SEED)"}]}]'))
+    expect(report.outcome).to.equal('refused')
+    expect(JSON.stringify(report.errors)).to.include('seed')
+  })
+
+  it('masks the hash of a sealed field for events', () => {
+    expect(maskTable(card.fields, { pin: hash('sha256', '1234') })).to.deep.equal({ pin: '******' })
+  })
+
+  it('does not call a row by its secret alias where a plan shows a reference to it', async () => {
+    const { body: made } = await ask('POST', '/consumers/bob/card', { code: 'sesame' })
+    const report = await apply(fileOf(`[{username: bob, locks: [{card: ${made.id}}]}]`))
+    expect(report).to.include({ outcome: 'saved', create: 1 })
+    expect(JSON.stringify(report)).not.to.include('sesame')
   })
 
   it('refuses an entity that the model has already, or that lacks a common field', () => {
