@@ -49,6 +49,8 @@ export async function writeChanges(
     await setConstraints('deferred')
     for (const [entity, rows] of batches(inserted)) await insertRows(db, entity, rows)
     for (const [entity, rows] of batches(updated)) await updateRows(db, entity, rows)
+    const replaced = deleted.filter(({ after }) => after)
+    for (const [entity, rows] of batches(replaced)) await moveReferences(db, entity, rows, entities)
     for (const [entity, rows] of batches(deleted.toReversed()))
       await sql`delete from ${sql.table(entity.name)} where id = any(${idsOf(rows)}::uuid[])`.execute(db)
     await setConstraints('immediate')
@@ -137,6 +139,35 @@ async function updateRows(db: Kysely<Tables>, entity: Table, changes: readonly R
   await sql`
     update ${sql.table(entity.name)} entity set ${sql.join(assignments)}
     from ${recordsOf(entity, changes)} given where entity.id = given.id`.execute(db)
+}
+
+/**
+ * Makes rows of custom plugins refer to the new ids of `replaced`, since they would be deleted with the old ones. A plan
+ * lacks such rows if they are issued, or if this node does not have their plugin, so only Postgres knows all of their tables.
+ *
+ * @param planned  the tables whose rows the changes take care of
+ */
+async function moveReferences(
+  db: Kysely<Tables>,
+  entity: Table,
+  replaced: readonly RowChange[],
+  planned: readonly Table[],
+): Promise<void> {
+  const { rows: references } = await sql<{ table: string; column: string }>`
+    select relname as table, attname as column
+    from pg_constraint
+      join pg_class on pg_class.oid = conrelid
+      join pg_attribute on attrelid = conrelid and conkey = array[attnum]
+    where contype = 'f' and confrelid = quote_ident(${entity.name})::regclass and atttypid = 'uuid'::regtype
+      and pg_table_is_visible(conrelid) and not starts_with(relname, 'gateway_')`.execute(db)
+  const newIds = replaced.map(({ after }) => after?.id)
+  for (const { table, column } of references) {
+    if (planned.some(({ name }) => name === table)) continue
+    await sql`
+      update ${sql.id(table)} entity set ${sql.id(column)} = moved.new_id
+      from unnest(${idsOf(replaced)}::uuid[], ${newIds}::uuid[]) moved (old_id, new_id)
+      where ${sql.id('entity', column)} = moved.old_id`.execute(db)
+  }
 }
 
 function recordsOf({ name }: Table, changes: readonly RowChange[]): RawBuilder<unknown> {

@@ -188,6 +188,13 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect(JSON.stringify(report)).not.to.include('sesame')
   })
 
+  it('takes rows that no plan has along when their consumer gets another id', async () => {
+    const { body: made } = await ask('POST', '/consumers/bob/visits', {})
+    const id = '00000000-0000-4000-8000-000000000002'
+    expect(await apply(fileOf(`[{username: bob, id: ${id}}]`))).to.include({ outcome: 'saved', delete: 0 })
+    expect((await ask('GET', '/visits')).body.data).to.deep.equal([{ ...made, consumer: { id } }])
+  })
+
   it('refuses an entity that the model has already, or that lacks a common field', () => {
     const plugin = definePlugin({ name: 'twin', entities: [{ ...card, name: 'routes' }], phases: {} })
     expect(() => joinPlugins(shippedParts, [{ name: 'twin', plugin }])).to.throw(
