@@ -51,6 +51,8 @@ export interface TableField {
   readonly references?: string
   /** The row that the ID refers to can't be deleted. By default, this row is deleted with it. */
   readonly restricts?: boolean
+  /** Marks `consumer` of `credentialFields`. A table with a field of its own by that name is no credential. */
+  readonly ownsCredential?: boolean
   /** Attributes of a `table` with fixed keys. PATCH merges it key by key. */
   readonly fields?: TableFields
   /** Attributes of each value of a `table` with free keys. PATCH replaces the table. */
@@ -195,7 +197,7 @@ function faultForRoutes({ fields, expires = 'expires_at' }: Table): string | und
 
 /** Whether the rows of a custom plugin belong to the consumers of routes. The Admin API at `admin_listen` has them then. */
 export function isForRoutes({ fields }: Table): boolean {
-  return fields.consumer?.references === credentialFields.consumer.references
+  return fields.consumer?.ownsCredential === true
 }
 
 /** Whether rows belong to APIs of Kong 0.8 or to their consumers. */
@@ -219,7 +221,7 @@ export const credentialFields = {
   id: { type: 'id', help: 'UUID, generated unless it is given' },
   created_at: { type: 'number', help: 'seconds since 1970' },
   tags: { type: 'array' },
-  consumer: { type: 'id', required: true, references: 'gateway_consumers' },
+  consumer: { type: 'id', required: true, references: 'gateway_consumers', ownsCredential: true },
 } as const satisfies TableFields
 
 /** Refers to a consumer of Kong 0.8's APIs. For routes, see `credentialFields`. */

@@ -2,7 +2,13 @@
 import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { createCredentialTable, credentialFields, defineEntity, definePlugin } from '../../src/index.ts'
+import {
+  commonFields,
+  createCredentialTable,
+  credentialFields,
+  defineEntity,
+  definePlugin,
+} from '../../src/index.ts'
 import { pluginTypes, shippedParts } from '../../src/node/host/plugins.ts'
 import { joinPlugins } from '../../src/plugin-api/plugin-loader.ts'
 import { maskTable } from '../../src/tables/masks.ts'
@@ -193,6 +199,13 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     const id = '00000000-0000-4000-8000-000000000002'
     expect(await apply(fileOf(`[{username: bob, id: ${id}}]`))).to.include({ outcome: 'saved', delete: 0 })
     expect((await ask('GET', '/visits')).body.data).to.deep.equal([{ ...made, consumer: { id } }])
+  })
+
+  it('leaves a table alone whose own field `consumer` refers to the consumers of routes', () => {
+    const consumer = { type: 'id', references: 'gateway_consumers' } as const
+    const note = defineEntity({ name: 'notes', fields: { ...commonFields, consumer }, lookups: [] })
+    const plugin = definePlugin({ name: 'notes', entities: [note], phases: {} })
+    expect(pluginTypes([plugin]).at(-1)).to.deep.include({ name: 'notes', entities: [] })
   })
 
   it('refuses an entity that the model has already, or that lacks a common field', () => {
