@@ -7,10 +7,11 @@ const methods: readonly unknown[] = ['get', 'post', 'put', 'patch', 'delete']
 const pathPattern = /^\/[\w-]+(\/([\w-]+|:[a-zA-Z]\w*))*$/
 
 /** Returns the first error in the members `adminRoutes` and `answers` of a plugin. */
-export function faultOfAdminParts(routes: unknown = [], answers: unknown = {}): string | undefined {
+export function faultOfAdminParts(routes: readonly unknown[], answers: unknown = {}): string | undefined {
+  // Only the handlers of routes ask questions.
+  if (routes.length === 0) return undefined
   if (!isObject(answers) || Object.values(answers).some((answer) => typeof answer !== 'function'))
     return 'its answers must be a table of functions'
-  if (!Array.isArray(routes)) return 'its adminRoutes must be a list'
   for (const [i, route] of routes.entries()) {
     const fault = isObject(route) ? faultOfRoute(route) : 'it must be an object'
     if (fault) return `adminRoutes[${i}]: ${fault}`

@@ -1,5 +1,6 @@
 // Checks the metrics that a custom plugin declares: a single wrong name makes Prometheus reject a whole scrape.
 import { isObject } from '../base/json.ts'
+import { declaredMetrics } from './declared-parts.ts'
 import type { Plugin } from './plugin.ts'
 
 const namePattern = /^[a-zA-Z]\w*$/
@@ -8,10 +9,8 @@ const namePattern = /^[a-zA-Z]\w*$/
 const reservedPattern = /^(troop|kong)_/
 
 /** Returns the first error in the member `metrics` of a plugin. @param others  the plugins that are loaded already */
-export function faultOfMetrics(metrics: unknown, others: readonly Plugin[]): string | undefined {
-  if (metrics === undefined) return undefined
-  if (!Array.isArray(metrics)) return 'its metrics must be a list'
-  const taken = others.flatMap((other) => other.metrics ?? []).map(({ name }) => name)
+export function faultOfMetrics(metrics: readonly unknown[], others: readonly Plugin[]): string | undefined {
+  const taken = others.flatMap(declaredMetrics).map(({ name }) => name)
   for (const metric of metrics) {
     if (!isObject(metric) || !isName(metric.name)) return 'each metric needs a name of letters, digits and _'
     const fault = taken.includes(metric.name) ? 'exists already' : faultOfMetric(metric.name, metric)

@@ -8,6 +8,7 @@ import { isObject } from '../base/json.ts'
 import { coercions } from '../tables/coerce.ts'
 import { isForRoutes, type Table } from '../tables/define.ts'
 import { faultOfAdminParts } from './admin-checks.ts'
+import { declaredMetrics, declaredRoutes } from './declared-parts.ts'
 import { fingerprintOf, foldersOf } from './fingerprint.ts'
 import { faultOfMetrics } from './metric-checks.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from './module-hooks.ts'
@@ -92,8 +93,8 @@ export function joinPlugins(shipped: Shipped, custom: readonly NamedPlugin[]): r
     const twin = plugin.entities.find((own) => isTaken(own, shipped) || known.includes(own.name))
     if (twin) throw broken(name, `there is an entity ${twin.name} already`)
     const wrongPart =
-      faultOfAdminParts(plugin.adminRoutes, plugin.answers) ??
-      faultOfMetrics(plugin.metrics, [...plugins.values()])
+      faultOfAdminParts(declaredRoutes(plugin), plugin.answers) ??
+      faultOfMetrics(declaredMetrics(plugin), [...plugins.values()])
     if (wrongPart) throw broken(name, wrongPart)
     plugins.set(plugin.name, plugin)
   }

@@ -115,7 +115,10 @@ describe('Admin routes of plugins', () => {
       [{ adminRoutes: [{ ...route('get', '/echo'), method: 'GET' }] }, 'the method must be one of get'],
       [{ adminRoutes: [route('get', '/:anything')] }, 'adminRoutes[0]: expected a path like'],
       [{ adminRoutes: [route('get', '/echo/*rest')] }, 'expected a path like'],
-      [{ answers: { size: 1 } }, 'its answers must be a table of functions'],
+      [
+        { adminRoutes: [route('get', '/echo')], answers: { size: 1 } },
+        'its answers must be a table of functions',
+      ],
       [{ metrics: [{ ...metric, name: 'echo-es' }] }, 'each metric needs a name'],
       [{ metrics: [{ ...metric, name: 'troop_info' }] }, 'must not begin with troop_'],
       [{ metrics: [metric, metric] }, 'the metric echoes_total exists already'],

@@ -20,6 +20,7 @@ describe('plugin loader', () => {
       'good.mjs': `${make}export default definePlugin({ name: 'good', phases: {} })`,
       'named.mjs': `${make}export const plugin = definePlugin({ name: 'named', phases: {} })`,
       'taken.mjs': `${make}export default definePlugin({ name: 'key-auth', phases: {} })`,
+      'own.mjs': `${make}export default definePlugin({ name: 'own', phases: {}, metrics: { hits: 0 }, answers: ['yes'], adminRoutes: ['/a'] })`,
       'throws.mjs': 'throw new Error("no such luck")',
       'imports.mjs': 'import "not-there-either"',
       'empty.mjs': 'export const nothing = 1',
@@ -66,6 +67,10 @@ describe('plugin loader', () => {
         `The following plugin has been enabled in the configuration but it is not installed on the system: ${custom.at(-1)}`,
       )
     }
+  })
+
+  it('loads a plugin that has members of its own under the names of later additions', async () => {
+    expect(await names('./own.mjs')).deep.equal([...shipped, 'own'])
   })
 
   it('says how to write a path that is read as the name of a package', async () => {

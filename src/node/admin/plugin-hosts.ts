@@ -4,6 +4,7 @@ import type { PluginRoute } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
+import { declaredRoutes } from '../../plugin-api/declared-parts.ts'
 import type { AdminHost, NodeAnswers, Plugin } from '../../plugin-api/plugin.ts'
 import { gatewayPlugins } from '../../plugins/plugins.ts'
 import { routePlugins } from '../host/plugins.ts'
@@ -42,7 +43,7 @@ export class PluginHosts {
   /** Returns the Admin routes of shipped and custom plugins. @param plugins  the plugins for APIs */
   routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] {
     return routePlugins(plugins).flatMap((plugin) =>
-      (plugin.adminRoutes ?? []).map((declared) => ({
+      declaredRoutes(plugin).map((declared) => ({
         plugin: plugin.name,
         declared,
         host: this.#hostOf(plugin),

@@ -1,10 +1,11 @@
 // The metrics that plugins declare. Their values are in the node's table of series.
 import { Histogram } from '../../base/histogram.ts'
+import { declaredMetrics } from '../../plugin-api/declared-parts.ts'
 import type { Plugin, SeriesMetric } from '../../plugin-api/plugin.ts'
 import type { Family } from './metrics-snapshot.ts'
 
 export function pluginFamilies(plugins: readonly Plugin[]): readonly Family[] {
-  return plugins.flatMap(({ name, metrics = [] }) => metrics.map((metric) => familyOf(metric, name)))
+  return plugins.flatMap((plugin) => declaredMetrics(plugin).map((metric) => familyOf(metric, plugin.name)))
 }
 
 function familyOf(metric: SeriesMetric, plugin: string): Family {
