@@ -369,7 +369,9 @@ describe('decK', () => {
     ]
     for (const name of names) {
       it(`syncs ${name}`, async function () {
-        await expectSynced(await readFile(requireShared(this, join(samples, name)), 'utf8'))
+        const file = await readFile(requireShared(this, join(samples, name)), 'utf8')
+        // One file is meant for envsubst, and a placeholder is refused as a key.
+        await expectSynced(file.replace(/\$\{DECK_TEA_KEY\}/, 'tea'))
       })
     }
 

@@ -17,7 +17,7 @@ describe('forms of the page', () => {
     cluster = await PageCluster.start(requireProgram(this, 'chromium'))
     await cluster.apply({
       services: [{ name: 'orders', url: cluster.group.upstream.url }],
-      routes: ['orders', 'shared', 'doomed'].map((name) => ({
+      routes: ['orders', 'shared', 'keyed'].map((name) => ({
         name,
         service: 'orders',
         paths: [`/${name}`],
@@ -168,12 +168,12 @@ describe('forms of the page', () => {
   })
 
   it('add a plugin to a route, and a consumer with a key that passes it', async () => {
-    const page = await cluster.open('/routes/doomed')
+    const page = await cluster.open('/routes/keyed')
     await field(page, 'Plugin to add').selectOption('key-auth')
     await button(page, 'Add the plugin').click()
     await page.getByText('1 change.').waitFor()
     await save(page)
-    expect((await cluster.nodes[1].call('/doomed')).status).to.equal(401)
+    expect((await cluster.nodes[1].call('/keyed')).status).to.equal(401)
 
     await link(page, 'Routes').click()
     await link(page, 'Consumers').click()
@@ -185,7 +185,7 @@ describe('forms of the page', () => {
     await page.getByText('A new key.').waitFor()
     await save(page)
     const key = await row(page, 'Key').locator('ins').innerText()
-    expect((await cluster.nodes[2].call(`/doomed?apikey=${key}`)).status).to.equal(200)
+    expect((await cluster.nodes[2].call(`/keyed?apikey=${key}`)).status).to.equal(200)
     await page.getByText(`curl -i -H 'apikey: ${key}'`).waitFor()
     await inspect(page, 'key-saved')
     await link(page, 'Open the consumer').click()
@@ -366,7 +366,10 @@ describe('forms of the page', () => {
   })
 
   it('ask before they delete, and say why a row cannot be deleted', async () => {
-    const page = await cluster.open('/services/orders?remove=true')
+    // The page links to five routes, and the service orders has more by now.
+    await cluster.ask('POST /services', { name: 'lone', url: cluster.group.upstream.url })
+    await cluster.ask('POST /services/lone/routes', { name: 'doomed', paths: ['/doomed'] })
+    const page = await cluster.open('/services/lone?remove=true')
     await link(page.getByRole('region', { name: 'Delete' }), 'doomed').waitFor()
     expect(await button(page, /^Delete/).count()).to.equal(0)
     await page.goto(`${cluster.nodes[0].gatewayAdmin}/#/routes/doomed`)
