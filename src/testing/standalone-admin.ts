@@ -5,6 +5,7 @@ import type { LogView } from '../admin/server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
 import { silentLogger } from '../base/logger.ts'
+import { packageVersion } from '../base/os/version.ts'
 import { systemRandom } from '../base/random.ts'
 import { SharedCache, sharedCacheBuffer } from '../base/shared-cache.ts'
 import type { Kong08AdminOptions } from '../kong08/admin/admin.ts'
@@ -102,7 +103,7 @@ export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams
   }),
   metrics: async () => '',
   configuration: { admin_api_listen: '127.0.0.1:8001', postgres: { password: '******' } },
-  version: '0.1.0',
+  version: packageVersion(),
   hostname: 'gw-1',
   listens: [{ host: '127.0.0.1', port: 0 }],
   tokens: [],

@@ -5,6 +5,7 @@ import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
 import type { Json, Row } from '../../src/base/json.ts'
 import { silentLogger } from '../../src/base/logger.ts'
+import { packageVersion } from '../../src/base/os/version.ts'
 import { DatastoreAway, DatastoreError, OutcomeUnknown } from '../../src/database/errors.ts'
 import { createKong08Admin, type Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import type { ApiCache } from '../../src/kong08/admin/api-table.ts'
@@ -37,7 +38,10 @@ describe('Admin API', () => {
       const { status, body } = await admin.get('/')
       expect(status).to.equal(200)
       expect(body).to.deep.include({
-        ...{ tagline: 'Welcome to kong', version: '0.8.3', troop: { version: '0.1.0' }, hostname: 'gw-1' },
+        tagline: 'Welcome to kong',
+        version: '0.8.3',
+        troop: { version: packageVersion() },
+        hostname: 'gw-1',
         configuration: { admin_api_listen: '127.0.0.1:8001', postgres: { password: '******' } },
       })
       expect(body.timers).to.have.keys('running', 'pending')

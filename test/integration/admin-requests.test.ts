@@ -4,6 +4,7 @@ import { type IncomingMessage, request } from 'node:http'
 import { connect } from 'node:net'
 import { expect } from 'chai'
 import { bodyBytesMax } from '../../src/admin/server/body.ts'
+import { packageVersion } from '../../src/base/os/version.ts'
 import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
 import type { TestDatabase } from '../support/postgres.ts'
 
@@ -93,7 +94,7 @@ describe('admin requests', () => {
       for (const path of ['/', '/apis', '/unknown', '/apis/unknown']) {
         const reply = await admin.get(path)
         expect(reply.headers.get('content-type')).to.equal('application/json; charset=utf-8')
-        expect(reply.headers.get('server')).to.equal('troop/0.1.0')
+        expect(reply.headers.get('server')).to.equal(`troop/${packageVersion()}`)
         expect(reply.headers.has('via')).to.equal(false)
         expect(reply.text.at(-1)).to.equal('\n')
       }
