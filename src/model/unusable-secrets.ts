@@ -17,6 +17,9 @@ export interface UnusableSecret {
 /**
  * The columns in which a reference can be seen, by the name that the tables of both models have without `gateway_`. A hash
  * hides it; the plugins refuse its text when a client sends it.
+ *
+ * The list does not follow from the fields that are declared secret, because it states how these plugins behave. A custom
+ * plugin may accept such a text, or work without that secret, so a report that its row lets nobody in could be false.
  */
 export const secretColumns: Readonly<Record<string, readonly string[]>> = {
   keyauth_credentials: ['key'],
