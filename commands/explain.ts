@@ -26,7 +26,7 @@ interface Answer {
 export class Explain extends TroopCommand {
   static override summary = 'Show which route takes a request, and why'
   static override description =
-    'Nothing is sent, and no limit counts it. It can also stand before a curl command: -X, -H, -d, -u, -A, -b and -I count, other flags are ignored.'
+    'Nothing is sent, and no limit counts it. It can also stand before a curl command: -X, -H, -d, -F, -T, -G, -u, -A, -b and -I count, other flags are ignored.'
   static override examples = [
     'troop explain https://api.example.com/v1/orders/7',
     'troop explain POST https://api.example.com/v1/orders --consumer acme-mobile',

@@ -74,7 +74,14 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'kong08',
   ],
   // Runs in the browser, so it takes only files without imports of Node.
-  page: ['base (types)', 'reports (types)', 'reports/cluster-activity.ts', 'base/json.ts', 'base/text.ts'],
+  page: [
+    'base (types)',
+    'reports (types)',
+    'reports/cluster-activity.ts',
+    'base/curl-command.ts',
+    'base/json.ts',
+    'base/text.ts',
+  ],
   dev: ['base', 'reports', 'config', 'control', 'node'],
   testing: [
     'base',

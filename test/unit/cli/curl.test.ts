@@ -36,6 +36,13 @@ describe('a curl command', () => {
         ...['--header', 'Cookie: a=1', '--consumer', 'ann', '--exit-code'],
       ],
     ],
+    ['-F file=@a.png https://a.test', ['POST', 'https://a.test']],
+    ['-sT a.png a.test', ['PUT', 'a.test']],
+    ['-G --data-urlencode q=a&b -d c=1 a.test/?x', ['GET', 'a.test/?x&q=a%26b&c=1']],
+    [
+      'a.test -d {} -H content-type:application/json --consumer=ann',
+      ['POST', 'a.test', '--header', 'content-type:application/json', '--data', '{}', '--consumer', 'ann'],
+    ],
     ['-s', ['GET']],
   ]
   for (const [curl, expected] of cases)

@@ -15,6 +15,8 @@ describe('pasted request', () => {
       "http://a.test/it's",
       'A: "b"\nC: d',
     ],
+    ['curl -sXPUT -x http://proxy.test a.test', 'PUT', 'http://a.test'],
+    ['curl -F a=b a.test', 'POST', 'http://a.test'],
     ['curl -d url=http://b.test http://a.test/', 'POST', 'http://a.test/'],
     [
       'curl -u jö:x -I a.test',
