@@ -1,11 +1,13 @@
 // The frame of the page, and the view for each URL.
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
-import { kindOfPath, upstreams } from './kinds.ts'
+import { readCredentialEntities } from './forms/schema.ts'
+import { credentials, kindOfPath, setCredentials, upstreams } from './kinds.ts'
 import { Bar, Notices } from './parts/bar.tsx'
-import { Reading } from './parts/reading.tsx'
+import { Bones, Reading } from './parts/reading.tsx'
 import { denial, setToken, token } from './state/admin-client.ts'
 import { cutOffSince } from './state/cluster.ts'
 import { hasSingleKeys, setSingleKeys } from './state/keyboard.ts'
+import { useLoad } from './state/loading.ts'
 import { href, place } from './state/place.ts'
 import { ClusterView } from './views/cluster.tsx'
 import { EditView } from './views/edit.tsx'
@@ -32,6 +34,8 @@ export function App() {
   const { path } = place.value
   const main = useRef<HTMLElement>(null)
   const shownPath = useRef(path)
+  // Most views name or link credentials, so they wait until the page knows their kinds. After an error they do without.
+  const kinds = useLoad(learnCredentials, [])
   useEffect(acceptDroppedFiles, [])
   // As after the load of another document, except while someone types into the search field.
   useLayoutEffect(() => {
@@ -50,12 +54,18 @@ export function App() {
         {denial.value ? <SignInView denial={denial.value} /> : <Notices />}
         {/* Hidden, not removed, so that forms keep what was typed. */}
         <div hidden={denial.value !== undefined} key={path}>
-          <View path={path} />
+          {kinds.data || kinds.error ? <View path={path} /> : <Bones what="The view" />}
         </div>
       </main>
       <Footer />
     </>
   )
+}
+
+/** Another sign-in calls this again. The kinds must stay the same objects then, since open forms have them. */
+async function learnCredentials(): Promise<true> {
+  if (credentials.peek().length === 0) setCredentials((await readCredentialEntities()).data)
+  return true
 }
 
 function View({ path }: { readonly path: string }) {

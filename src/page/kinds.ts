@@ -1,9 +1,14 @@
-// The entities that the page lists and edits. Their fields come from the schemas of the Admin API.
+// The entities that the page lists and edits. Their fields come from the schemas of the Admin API, and so do the credentials of
+// consumers, since plugins declare them.
+import { signal } from '@preact/signals'
 import { isObject, type Json, type Row } from '../base/json.ts'
+import type { CredentialEntity } from '../reports/credential-entities.ts'
 
 export interface Kind {
   /** As in `/schemas`. */
   readonly entity: string
+  /** As events name it. Default: `gateway_<entity>`. */
+  readonly table?: string
   /** Of its list; behind the path of the owner, if it has one. */
   readonly path: string
   /** Of the list that has the credentials of all consumers. */
@@ -99,45 +104,60 @@ export const targets: Kind = {
   deletion: 'It gets no more requests.',
 }
 
-const credential = (
-  entity: string,
-  [path, commonPath]: readonly [string, string],
-  noun: string,
-  nameOf: Kind['nameOf'],
-): Kind => ({
-  entity,
-  path,
-  commonPath,
-  noun,
-  nameOf,
-  owner: 'consumer',
-  deletion: 'Requests that need it are refused from then on.',
-})
+export const keyEntity = 'keyauth_credentials'
 
-export const groups = credential('acls', ['acls', 'acls'], 'group', named('group'))
-
-export const keys = credential('keyauth_credentials', ['key-auth', 'key-auths'], 'key', ({ key }) =>
-  keyName(String(key)),
-)
-
-export const credentials: readonly Kind[] = [
-  keys,
-  credential('basicauth_credentials', ['basic-auth', 'basic-auths'], 'basic-auth login', named('username')),
-  credential('jwt_secrets', ['jwt', 'jwts'], 'JWT secret', ({ key }) => `issuer ${key}`),
-  credential('hmacauth_credentials', ['hmac-auth', 'hmac-auths'], 'HMAC secret', named('username')),
-  credential('oauth2_credentials', ['oauth2', 'oauth2'], 'OAuth application', named('name')),
-  groups,
-]
+/** Better words for the shipped credentials than their declarations give, in the order in which the page shows them. */
+const wordings = new Map<string, Pick<Kind, 'noun' | 'nameOf'>>([
+  [keyEntity, { noun: 'key', nameOf: ({ key }) => keyName(String(key)) }],
+  ['basicauth_credentials', { noun: 'basic-auth login', nameOf: named('username') }],
+  ['jwt_secrets', { noun: 'JWT secret', nameOf: ({ key }) => `issuer ${key}` }],
+  ['hmacauth_credentials', { noun: 'HMAC secret', nameOf: named('username') }],
+  ['oauth2_credentials', { noun: 'OAuth application', nameOf: named('name') }],
+  ['acls', { noun: 'group', nameOf: named('group') }],
+])
 
 /** Four characters would give too much of a short key away. */
 function keyName(key: string): string {
   return key.length < 16 ? 'key' : `key ending ${key.slice(-4)}`
 }
 
+/** Empty until the Admin API has listed them. */
+export const credentials = signal<readonly Kind[]>([])
+
+export function setCredentials(entities: readonly CredentialEntity[]): void {
+  const order = [...wordings.keys(), ...entities.map(({ name }) => name)]
+  credentials.value = entities
+    .toSorted((one, other) => order.indexOf(one.name) - order.indexOf(other.name))
+    .map(credentialKind)
+}
+
+function credentialKind({ name, table, paths, key, secrets }: CredentialEntity): Kind {
+  // A name appears in lists and titles, so it must not be a secret.
+  const naming = [key ?? [], 'name', 'username'].flat().filter((field) => !secrets.includes(field))
+  return {
+    entity: name,
+    table,
+    path: paths.owned,
+    commonPath: paths.all,
+    owner: 'consumer',
+    noun: nounOfEntity(name),
+    nameOf: named(...naming),
+    deletion: 'Requests that need it are refused from then on.',
+    ...wordings.get(name),
+  }
+}
+
+/** Guesses the singular: `door card` for `door_cards`. */
+export function nounOfEntity(entity: string): string {
+  return entity.replace(/s$/, '').replaceAll('_', ' ')
+}
+
 /** Those with a list of their own. */
 export const listedKinds: readonly Kind[] = [routes, services, consumers, plugins, certificates, upstreams]
 
-const allKinds = [...listedKinds, targets, ...credentials]
+function allKinds(): readonly Kind[] {
+  return [...listedKinds, targets, ...credentials.value]
+}
 
 /** By the fields that refer to them. */
 export const referencedKinds: Readonly<Record<string, Kind>> = {
@@ -148,17 +168,17 @@ export const referencedKinds: Readonly<Record<string, Kind>> = {
 }
 
 export function kindOfEntity(entity: string): Kind | undefined {
-  return allKinds.find((kind) => kind.entity === entity)
+  return allKinds().find((kind) => kind.entity === entity)
 }
 
 /** @param table  as events name it */
 export function kindOfTable(table: string): Kind | undefined {
-  return allKinds.find(({ entity }) => table === `gateway_${entity}`)
+  return allKinds().find((kind) => table === (kind.table ?? `gateway_${kind.entity}`))
 }
 
 /** @param owner  the kind of the row before it in the path */
 export function kindOfPath(path: string | undefined, owner?: Kind): Kind | undefined {
-  return allKinds.find((kind) => kind.path === path && referencedKinds[kind.owner ?? ''] === owner)
+  return allKinds().find((kind) => kind.path === path && referencedKinds[kind.owner ?? ''] === owner)
 }
 
 /** The Admin API shows a reference as an object, an event as the id. */

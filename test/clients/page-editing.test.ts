@@ -1,4 +1,5 @@
 // The forms of the page, and files that are dropped on it.
+import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import type { Page, Route } from 'playwright-core'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
@@ -14,7 +15,9 @@ describe('forms of the page', () => {
   let cluster: PageCluster
 
   before(async function () {
-    cluster = await PageCluster.start(requireProgram(this, 'chromium'))
+    cluster = await PageCluster.start(requireProgram(this, 'chromium'), {
+      custom_plugins: [fileURLToPath(new URL('../examples/badges/badges.ts', import.meta.url))],
+    })
     await cluster.apply({
       services: [{ name: 'orders', url: cluster.group.upstream.url }],
       routes: ['orders', 'shared', 'keyed'].map((name) => ({
@@ -193,6 +196,48 @@ describe('forms of the page', () => {
     await inspect(page, 'consumer')
     const offered = await field(page, 'Plugin to add').locator('option').allInnerTexts()
     expect(offered).to.include('rate-limiting').and.not.include('key-auth')
+  })
+
+  it('create, list, change and delete the credential of a custom plugin, and hide its secret', async () => {
+    await cluster.ask('POST /consumers', { username: 'porter' })
+    const badges = async () => (await stored('/consumers/porter/badges')).data
+    const page = await cluster.open('/consumers/porter')
+    const expectHidden = async () => expect(await page.content()).not.to.include('sesame')
+    await link(page, 'Add a badge').click()
+    await field(page, 'Code').fill('first-sesame')
+    await save(page)
+    await row(page, 'Code').getByText('******').waitFor()
+    await expectHidden()
+    const [{ id, code }] = await badges()
+    expect(code).to.equal('first-sesame')
+
+    await link(page, 'Open the consumer').click()
+    const listed = page.getByRole('link', { name: new RegExp(`^badge ${id.slice(0, 8)}`) })
+    await listed.waitFor()
+    await expectHidden()
+    await inspect(page, 'consumer-with-badge')
+    await listed.click()
+    await reads(page, id.slice(0, 8))
+    await page.reload()
+    await button(page, 'Show Code').waitFor()
+    await expectHidden()
+    await button(page, 'Show Code').click()
+    expect(await field(page, 'Code').inputValue()).to.equal('first-sesame')
+    await field(page, 'Code').fill('second-sesame')
+    await save(page)
+    expect((await badges())[0].code).to.equal('second-sesame')
+
+    await page.goto(page.url().replace(/#.*/, `#/history?q=${id}`))
+    await page
+      .getByText(`${id.slice(0, 8)} of porter`)
+      .first()
+      .waitFor()
+    await expectHidden()
+    await page.goBack()
+    await button(page, 'Delete this badge').click()
+    await button(page, /^Delete$/).click()
+    await page.getByText('is deleted').waitFor()
+    expect(await badges()).to.deep.equal([])
   })
 
   it('save a plugin that is chosen but not added, and stop at one that lacks a setting', async () => {

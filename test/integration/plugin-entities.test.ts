@@ -118,6 +118,27 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     ])
   })
 
+  it('lists them beside the shipped credentials, without the rows that plugins issue', async () => {
+    const { data } = (await ask('GET', '/schemas/consumers/credentials')).body
+    expect(data.map(({ name }: JsonObject) => name)).to.have.members([
+      'acls',
+      'basicauth_credentials',
+      'hmacauth_credentials',
+      'jwt_secrets',
+      'keyauth_credentials',
+      'oauth2_credentials',
+      'cards',
+      'locks',
+    ])
+    expect(data).to.deep.include({
+      name: 'cards',
+      table: 'cards',
+      paths: { all: 'door-cards', owned: 'card' },
+      key: 'code',
+      secrets: ['code', 'pin'],
+    })
+  })
+
   it('describes them in /schemas and in OpenAPI', async () => {
     const { fields } = (await ask('GET', '/schemas/cards')).body
     expect(Object.assign({}, ...fields).door).to.include({

@@ -202,7 +202,10 @@ function Reference({ draft, field, common }: ControlProps) {
   const kind = kindOfEntity(field.reference ?? '')
   const text = draft.textOf(field)
   const { data } = useLoad(
-    async () => (kind && hasFocus ? read<RowList>(`/${kind.path}`, { search: text, size: 20 }) : undefined),
+    async () =>
+      kind && hasFocus
+        ? read<RowList>(`/${kind.commonPath ?? kind.path}`, { search: text, size: 20 })
+        : undefined,
     [text, hasFocus],
   )
   return (

@@ -1,5 +1,6 @@
 // The fields of a form, from the schema documents of the Admin API.
 import { isObject, type Json, type Row } from '../../base/json.ts'
+import type { CredentialEntityList } from '../../reports/credential-entities.ts'
 import { type Kind, plugins } from '../kinds.ts'
 import { asFailure, read } from '../state/admin-client.ts'
 
@@ -41,6 +42,10 @@ function readOnce<Body>(path: string): Promise<Body> {
 export async function readPlugins(): Promise<Readonly<Record<string, PluginInfo>>> {
   return (await readOnce<{ plugins: { available_on_server: Record<string, PluginInfo> } }>('/')).plugins
     .available_on_server
+}
+
+export function readCredentialEntities(): Promise<CredentialEntityList> {
+  return readOnce('/schemas/consumers/credentials')
 }
 
 /** Returns the names of the plugins in alphabetical order. Those that find out the consumer can't be for one. */

@@ -1,6 +1,6 @@
 // Stored rows that nodes cannot run, and certificates that end.
 import type { ProblemList } from '../../reports/cluster-activity.ts'
-import { kindOfEntity } from '../kinds.ts'
+import { kindOfEntity, nounOfEntity } from '../kinds.ts'
 import { read } from '../state/admin-client.ts'
 import { nodes, revision } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
@@ -15,7 +15,7 @@ export async function readProblems(): Promise<readonly Problem[]> {
 }
 
 export function nounOf({ entity }: Problem): string {
-  return kindOfEntity(entity)?.noun ?? entity.replace(/s$/, '').replaceAll('_', ' ')
+  return kindOfEntity(entity)?.noun ?? nounOfEntity(entity)
 }
 
 /** Names the nodes only if others can run the row. */

@@ -10,7 +10,7 @@ import { readPluginNames } from '../forms/schema.ts'
 import {
   consumers,
   type Kind,
-  keys,
+  keyEntity,
   pathOf,
   plugins,
   referencedKinds,
@@ -243,7 +243,7 @@ function SavedView({ kind, row, saved: { delivery, differences, isDeleted }, onE
       <Delivered delivery={delivery}>
         <b>{kind.nameOf(row)}</b> is {isDeleted ? 'deleted' : 'saved'}
       </Delivered>
-      {kind === keys && !isDeleted && <KeyToTry text={String(row.key)} />}
+      {kind.entity === keyEntity && !isDeleted && <KeyToTry text={String(row.key)} />}
       {isDeleted ? (
         <p class="acts">{back}</p>
       ) : (

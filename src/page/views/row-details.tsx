@@ -11,7 +11,7 @@ import { ownNode, revision } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
 import { href } from '../state/place.ts'
 import { shellWord } from '../words/curl.ts'
-import { counted, momentOf, whole } from '../words/numbers.ts'
+import { counted, momentOf, whole, withArticle } from '../words/numbers.ts'
 
 export function RouteTraffic({ route }: { readonly route: string }) {
   const { data } = useLoad(() => read<Traffic>('/cluster/traffic', { route }), [], live)
@@ -41,12 +41,12 @@ export function Credentials({ consumer }: { readonly consumer: Row }) {
   const { data, error } = useLoad(
     () =>
       Promise.all(
-        credentials.map(async (kind) => ({
+        credentials.value.map(async (kind) => ({
           kind,
           ...(await read<RowList>(`${path}/${kind.path}`, { sort: '-created_at' })),
         })),
       ),
-    [revision.value],
+    [revision.value, credentials.value],
   )
   const rows = data?.flatMap(({ kind, data }) => data.map((row) => ({ kind, row }))) ?? []
   const total = data?.reduce((sum, { total }) => sum + total, 0) ?? 0
@@ -70,9 +70,9 @@ export function Credentials({ consumer }: { readonly consumer: Row }) {
         ))}
       </ul>
       <p class="acts">
-        {credentials.map((kind) => (
+        {credentials.value.map((kind) => (
           <a key={kind.path} class="button" href={href(`${path}/${kind.path}/new`)}>
-            Add {/^[HO]/.test(kind.noun) ? 'an' : 'a'} {kind.noun}
+            Add {withArticle(kind.noun)}
           </a>
         ))}
       </p>

@@ -9,7 +9,7 @@ import { nameOf } from '../state/names.ts'
 import { href } from '../state/place.ts'
 import type { RelatedRows } from '../state/related-rows.ts'
 import { filterTerm } from '../words/filter.ts'
-import { amount, percent } from '../words/numbers.ts'
+import { amount, capitalized, percent, withArticle } from '../words/numbers.ts'
 
 export type RowTraffic = Pick<RecentTraffic, 'requests' | 'errors' | 'requests_per_s'>
 
@@ -62,7 +62,7 @@ function Relations({ kind, row, related: { upstream } }: RowProps) {
   if (upstream) links.push({ other: upstreams, id: String(upstream.id), name: upstreams.nameOf(upstream) })
   return (
     <>
-      {/^[aeiouO]/.test(kind.noun) ? 'An' : 'A'} {kind.noun}
+      {capitalized(withArticle(kind.noun))}
       {links.map(({ other, id, name }, i) => (
         <span key={id}>
           {i === 0 ? (kind.owner ? ' of' : ' for') : ' and'} the {other.noun}{' '}

@@ -111,7 +111,7 @@ function result(kind: string, link: string, text: string, detail = ''): Result {
 /** Finds the commands for `add key-auth`, `add acl to orders` and `add key mira`. */
 async function findNamedAdditions([first = '', ...others]: readonly string[]): Promise<readonly Result[]> {
   const plugin = (await readPluginNames(false)).find((name) => name === first)
-  const credential = credentials.find(({ noun, path }) =>
+  const credential = credentials.value.find(({ noun, path }) =>
     [noun.toLowerCase().split(' ')[0], path].includes(first),
   )
   if (!plugin && !credential) return []

@@ -2,7 +2,7 @@
 
 import type { Row } from '../../base/json.ts'
 import type { Change, ShownEvent } from '../../reports/cluster-activity.ts'
-import { type Kind, kindOfTable, plugins, referencedKinds } from '../kinds.ts'
+import { type Kind, kindOfTable, nounOfEntity, plugins, referencedKinds } from '../kinds.ts'
 import { nameOf } from '../state/names.ts'
 import { differencesOf } from './differences.ts'
 import { nodeName } from './node-name.ts'
@@ -52,7 +52,7 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
       'datastore',
       operation === 'genesis' ? 'was set up' : 'was migrated or restored',
     )
-  const noun = kindOfTable(entity)?.noun ?? entity.replace(/^gateway_|s$/g, '').replaceAll('_', ' ')
+  const noun = kindOfTable(entity)?.noun ?? nounOfEntity(entity.replace(/^gateway_/, ''))
   const subject = subjectOf(entity, row)
   const fields = differencesOf(old, next, changed).map(({ label }) => label.toLowerCase())
   const verb = verbs[operation] as string

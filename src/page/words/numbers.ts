@@ -72,3 +72,8 @@ export function listed(names: readonly string[], most = 3): string {
 export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
+
+/** The capitals begin abbreviations: an HMAC secret, an OAuth application. */
+export function withArticle(noun: string): string {
+  return `${/^(?!us[ae])[aeiouHO]/.test(noun) ? 'an' : 'a'} ${noun}`
+}

@@ -2,6 +2,9 @@
 
 import type { JsonObject } from '../../../base/json.ts'
 import type { GatewayModel } from '../../../model/model.ts'
+import type { Entity } from '../../../model/schema.ts'
+import { tableOf } from '../../../model/stored.ts'
+import type { CredentialEntity } from '../../../reports/credential-entities.ts'
 import { send } from '../../server/reply.ts'
 import { jsonResponse, pathParameter, type Route } from '../../server/route.ts'
 import { readInput } from '../input.ts'
@@ -29,11 +32,39 @@ export function schemaRoutes(model: GatewayModel): readonly Route[] {
         send(ctx, 200, { message: 'schema validation successful' })
       },
     },
+    credentialsRoute(model),
     documentRoute('/schemas/plugins/:name', 'plugin', (name) => model.pluginDocument(name)),
     documentRoute('/schemas/vaults/:name', 'vault', (name) => model.vaultDocument(name)),
     documentRoute('/schemas/:name', 'entity', (name) => model.entityDocument(name)),
     documentRoute('/plugins/schema/:name', 'plugin', (name) => configOf(model.pluginDocument(name))),
   ]
+}
+
+function credentialsRoute({ entities }: GatewayModel): Route {
+  const data = [...entities.values()].filter(isCredential).map(describeCredential)
+  return {
+    method: 'get',
+    path: '/schemas/consumers/credentials',
+    summary: 'Lists the entities whose rows can be given to a consumer',
+    responses: { 200: jsonResponse('Their names, paths and secret fields', { type: 'object' }) },
+    handle: (ctx) => send(ctx, 200, { data }),
+  }
+}
+
+/** Tokens belong to consumers too, but plugins make them. */
+function isCredential({ fields: { consumer }, isIssued }: Entity): boolean {
+  return consumer?.reference === 'consumers' && consumer.required === true && !isIssued
+}
+
+function describeCredential(entity: Entity): CredentialEntity {
+  const { name, fields, paths = { all: name, owned: name }, key = null, secrets = [] } = entity
+  return {
+    name,
+    table: tableOf(entity).name,
+    paths,
+    key,
+    secrets: Object.keys(fields).filter((field) => secrets.includes(field) || fields[field]?.encrypted),
+  }
 }
 
 function documentRoute(path: string, kind: string, find: (name: string) => JsonObject | undefined): Route {
