@@ -7,6 +7,7 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { pluginTypes, shippedParts } from '../../src/node/host/plugins.ts'
 import { loadPlugins } from '../../src/plugin-api/plugin-loader.ts'
 import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
+import { troopProgram } from '../support/bundle.ts'
 import { startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { root } from '../support/sources.ts'
 
@@ -15,7 +16,7 @@ const files = [join(root, 'test/support/api-badges.ts')]
 
 describe('example plugins of the documentation', () => {
   it('passes the tests of the examples with nothing but Troop', async () => {
-    const args = [join(root, 'src', 'bin.ts'), 'plugin', 'test', folder]
+    const args = [troopProgram, 'plugin', 'test', folder]
     const { NODE_TEST_CONTEXT: _, ...env } = process.env
     const { stdout } = await promisify(execFile)(process.execPath, args, { env })
     expect(stdout)

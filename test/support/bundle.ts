@@ -1,15 +1,18 @@
 // The program as a few files of JavaScript, which start much faster than its sources. suite.ts builds them once per run,
 // in the layout of the package. A test file that runs by itself starts the sources.
 import { copyFile, readFile, symlink } from 'node:fs/promises'
-import { join, relative, sep } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { dirname, join, relative, sep } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Plugin } from 'esbuild'
 import { root } from './sources.ts'
 
 const bundleVariable = 'BUNDLED_PROGRAM'
 
+/** The program of a checkout, which prints its commands as `npm run`. */
+export const sourceProgram = join(root, 'src', 'bin.ts')
+
 /** The file that `node` runs as `troop`. */
-export const troopProgram = process.env[bundleVariable] ?? join(root, 'src', 'bin.ts')
+export const troopProgram = process.env[bundleVariable] ?? sourceProgram
 
 /** Modules that are loaded by their path: by `node`, by oclif, as a thread, as a child process and by plugins. */
 const entryPoints = [
@@ -17,12 +20,13 @@ const entryPoints = [
   'commands/index.ts',
   'src/node/workers/worker.ts',
   'src/node/declarative/configuration-child.ts',
+  'src/plugin-api/module-hooks.ts',
   'src/index.ts',
   'src/testing/testing.ts',
 ]
 
 /** These packages look for files of their own, or are CommonJS and loaded by `import()`, which loses their names in a bundle. */
-const external = ['@oclif/core', '@prometheus-io/client', 'ioredis', 'pg-format', 'pg-native', 'protobufjs']
+const external = ['@prometheus-io/client', 'ioredis', 'pg-format', 'pg-native', 'protobufjs']
 
 /** Packages in CommonJS need `require` for Node's modules. */
 const banner = `import { createRequire as requireAt } from 'node:module'
@@ -48,7 +52,7 @@ export async function bundleProgram(dir: string): Promise<Record<string, string>
     keepNames: true,
     external,
     banner: { js: banner },
-    plugins: [keepPlaces(outdir)],
+    plugins: [keepPlaces(outdir), includeOclif, importHttpLazily],
     logLevel: 'error',
   })
   await copyFile(join(root, 'package.json'), join(dir, 'package.json'))
@@ -71,4 +75,36 @@ function keepPlaces(outdir: string): Plugin {
       })
     },
   }
+}
+
+/** An import of `node:http` loads Node's web client (src/base/http.ts), so packages get the module without one. */
+const importHttpLazily: Plugin = {
+  name: 'import-http-lazily',
+  setup(build) {
+    build.onResolve({ filter: /^(node:)?http$/ }, ({ kind }) =>
+      kind === 'import-statement' ? { path: 'http', namespace: 'builtin' } : undefined,
+    )
+    build.onLoad({ filter: /^http$/, namespace: 'builtin' }, () => ({
+      contents: `export default process.getBuiltinModule('node:http')`,
+    }))
+  },
+}
+
+/**
+ * oclif is 150 files, which take a third of a command's time. It is CommonJS, so a module in front of it lists its names,
+ * and its files are told their directory.
+ */
+const includeOclif: Plugin = {
+  name: 'include-oclif',
+  setup(build) {
+    build.onResolve({ filter: /^@oclif\/core$/ }, ({ path }) => ({ path, namespace: 'names' }))
+    build.onLoad({ filter: /^@oclif\/core$/, namespace: 'names' }, async ({ path }) => {
+      const names = Object.keys((await import(path)).default)
+      const entry = JSON.stringify(fileURLToPath(import.meta.resolve(path)))
+      return { contents: `export const { ${names} } = require(${entry})`, resolveDir: root }
+    })
+    build.onLoad({ filter: /@oclif.core.lib.*\.js$/ }, async ({ path }) => ({
+      contents: (await readFile(path, 'utf8')).replaceAll('__dirname', JSON.stringify(dirname(path))),
+    }))
+  },
 }

@@ -8,6 +8,7 @@ import { expect } from 'chai'
 import { codeOf } from '../../src/base/errors.ts'
 import { lockHolderPid } from '../../src/base/os/pid-lock-file.ts'
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
+import { sourceProgram, troopProgram } from '../support/bundle.ts'
 import { until } from '../support/log.ts'
 import { type ServerPlace, serverPlace } from '../support/postgres.ts'
 import { root } from '../support/sources.ts'
@@ -24,6 +25,7 @@ describe('troop dev', () => {
       ...{ ...process.env, HOME: home, TROOP_POSTGRES_EMBEDDED_DIR: join(home, 'server'), ...ephemeralPorts },
       // A busy machine leaves healthy nodes without CPU time for a second.
       TROOP_CLUSTER_ACK_TIMEOUT: '10s',
+      TROOP_WORKERS: '1',
     }
   })
   afterEach(() => place.remove())
@@ -38,7 +40,7 @@ describe('troop dev', () => {
   }
 
   it('runs three nodes, prints commands that work, and leaves nothing running after Ctrl-C', async () => {
-    const dev = new Running(process.execPath, [bin, 'dev'], env)
+    const dev = new Running(process.execPath, [sourceProgram, 'dev'], env)
     try {
       await dev.printed(/Ctrl-C stops everything\.[\s\S]*node 3: alive/)
       expect(examplesIn(dev.output)).to.have.length(3)
@@ -70,7 +72,7 @@ describe('troop dev', () => {
       expect((await type(/remove what/)).trim()).to.equal('')
 
       const settings = await readFile(join(home, '.troop', 'dev', 'node-1', 'settings.sh'), 'utf8')
-      const second = await promisify(execFile)(process.execPath, [bin, 'dev'], { env }).catch(
+      const second = await promisify(execFile)(process.execPath, [troopProgram, 'dev'], { env }).catch(
         (error) => error,
       )
       expect(second).to.include({ code: 1 })
@@ -90,7 +92,7 @@ describe('troop dev', () => {
   })
 
   it('shows a status table, more examples on m, restarts ended nodes on r, and ends on Ctrl-C', async () => {
-    const command = `'${process.execPath}' '${bin}' dev --nodes 1`
+    const command = `'${process.execPath}' '${troopProgram}' dev --nodes 1`
     const onTerminal = process.platform === 'linux' ? ['-qefc', command, '/dev/null'] : onMac(command)
     const dev = new Running('script', onTerminal, { ...env, NO_COLOR: '1' })
     try {
@@ -118,7 +120,7 @@ describe('troop dev', () => {
   })
 
   it('stops with npm, and replaces a cluster that was killed', async () => {
-    const killed = new Running(process.execPath, [bin, 'dev', '--nodes', '1'], env)
+    const killed = new Running(process.execPath, [troopProgram, 'dev', '--nodes', '1'], env)
     await killed.printed(/node 1: alive/)
     killed.child.kill('SIGKILL')
     await killed.ended()
@@ -146,8 +148,8 @@ describe('troop dev', () => {
     expect(await type(test as string)).to.match(/pass 3\n/)
 
     // As it is typed, but for two nodes rather than three, and without npm, which Ctrl-C reaches on a terminal only.
-    const direct = (run as string).replace('npm run -s troop --', `'${process.execPath}' '${bin}'`)
-    const dev = new Running('sh', ['-c', `exec env ${direct} --nodes 2`], env)
+    const direct = (run as string).replace('npm run -s troop --', `'${process.execPath}' '${troopProgram}'`)
+    const dev = new Running('sh', ['-c', `exec env ${direct} --nodes 2`], { ...env, TROOP_WORKERS: '2' })
     try {
       await dev.printed(/Your plugins are reloaded[\s\S]*node 2: alive/)
       const [first, second] = [...dev.output.matchAll(/node \d serves: proxy (\S+), admin (\S+)/g)]
@@ -197,8 +199,6 @@ describe('troop dev', () => {
     await expectNothingRuns()
   })
 })
-
-const bin = join(root, 'src', 'bin.ts')
 
 /** An example is a comment, and the indented lines below it. */
 function examplesIn(text: string): { what: string; command: string }[] {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import { sourceProgram, troopProgram } from '../support/bundle.ts'
 import { root } from '../support/sources.ts'
 
 describe('troop plugin', () => {
@@ -15,18 +16,21 @@ describe('troop plugin', () => {
   afterEach(() => rm(folder, { recursive: true, force: true }))
 
   /** As somebody types it who is in `folder`. */
-  function troop(...words: string[]): Promise<{ code: number; stdout: string }> {
+  function run(program: string, words: string[]): Promise<{ code: number; stdout: string }> {
     const env = { ...process.env, NO_COLOR: '1', INIT_CWD: undefined, NODE_TEST_CONTEXT: undefined }
     return new Promise((resolve) => {
-      const args = [join(root, 'src', 'bin.ts'), 'plugin', ...words]
+      const args = [program, 'plugin', ...words]
       execFile(process.execPath, args, { cwd: folder, env }, (error, stdout) => {
         resolve({ code: Number(error?.code ?? 0), stdout })
       })
     })
   }
 
+  const troop = (...words: string[]) => run(troopProgram, words)
+  const inCheckout = (...words: string[]) => run(sourceProgram, words)
+
   it('creates a JavaScript plugin in the current directory, which passes its tests', async () => {
-    const made = await troop('create', 'my-plugin', '--language', 'js')
+    const made = await inCheckout('create', 'my-plugin', '--language', 'js')
     expect(made.code, made.stdout).to.equal(0)
     expect((await readdir(join(folder, 'my-plugin'))).sort()).to.deep.equal([
       'README.md',
@@ -35,13 +39,13 @@ describe('troop plugin', () => {
       'package.json',
     ])
     expect(made.stdout).to.include(`npm --prefix ${root} run -s troop -- plugin test ${folder}/my-plugin\n`)
-    const ran = await troop('test', 'my-plugin')
+    const ran = await inCheckout('test', 'my-plugin')
     expect(ran.stdout).to.match(/pass 3\n/)
     expect(ran.code).to.equal(0)
   })
 
   it('creates a TypeScript plugin without type errors, whose test uses a route', async () => {
-    await troop('create', 'typed')
+    await inCheckout('create', 'typed')
     expect(await readFile(join(folder, 'typed', 'typed.test.ts'), 'utf8')).to.include('routes: true')
     const tsc = join(root, 'node_modules', '.bin', 'tsc')
     const checked = await promisify(execFile)(tsc, ['-p', join(folder, 'typed')]).catch((error) => error)
