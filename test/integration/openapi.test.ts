@@ -28,6 +28,9 @@ const every = definePlugin({
 })
 const plugins = [...kong08Plugins, every]
 
+/** Ajv compiles each schema once, and not into every schema that refers to it. */
+const compileLess = { inlineRefs: false, code: { optimize: false } }
+
 describe('/openapi.json', () => {
   let admin: Awaited<ReturnType<typeof startAdminOnPostgres>>
   // biome-ignore lint/suspicious/noExplicitAny: a document of many shapes
@@ -40,8 +43,8 @@ describe('/openapi.json', () => {
   before(async () => {
     admin = await startAdminOnPostgres({ plugins })
     spec = (await admin.get('/openapi.json')).body
-    ajv = new Ajv2020({ strict: false, allErrors: true, code: { optimize: false } })
-    ajvOfForms = new Ajv2020({ strict: false, coerceTypes: true, code: { optimize: false } })
+    ajv = new Ajv2020({ strict: false, allErrors: true, ...compileLess })
+    ajvOfForms = new Ajv2020({ strict: false, coerceTypes: true, ...compileLess })
     for (const each of [ajv, ajvOfForms]) {
       formats.default(each)
       each.addSchema(spec, 'spec')
@@ -275,7 +278,7 @@ describe('/openapi.json', () => {
           if (encoding === 'json') expectValid(path, body, ...bodyAt(path))
           else {
             const at = `/paths/${encodeURI(path.replaceAll('/', '~1'))}/post/requestBody/content`
-            const form = { $ref: `spec#${at}/application~1x-www-form-urlencoded/schema` }
+            const form = `spec#${at}/application~1x-www-form-urlencoded/schema`
             const isForm = ajvOfForms.validate(form, flattened(body))
             expect(isForm, `${path} ${ajvOfForms.errorsText()}`).equal(true)
           }

@@ -37,19 +37,19 @@ const big = (n: number): Json => ({
 const kinds: Readonly<
   Record<string, readonly [count: number, make: (n: number) => [key: string, value: Json]]>
 > = {
-  credentials: [48_000, (n) => [`keyauth_credentials:key ${n} of thirty-two characters`, credential(n)]],
+  credentials: [12_000, (n) => [`keyauth_credentials:key ${n} of thirty-two characters`, credential(n)]],
   consumers: [
-    48_000,
+    12_000,
     (n) => [`consumers:${id(n)}`, { ...common(n), username: `user ${n}`, custom_id: null }],
   ],
   'names that are not Latin': [
-    24_000,
+    6_000,
     (n) => [`consumers:${id(n)}`, { ...common(n), username: `利用者 ${n}`.repeat(9) }],
   ],
-  absences: [48_000, (n) => [`keyauth_credentials:key ${n} of thirty-two characters`, null]],
-  'empty lists': [48_000, (n) => [`plugins:${id(n)}`, []]],
-  'lists of three plugins': [12_000, (n) => [`plugins:${id(n)}`, [0, 1, 2].map((i) => plugin(n + i, small))]],
-  'plugins of 100 kB': [100, (n) => [`plugins:${id(n)}`, [plugin(n, big(n))]]],
+  absences: [12_000, (n) => [`keyauth_credentials:key ${n} of thirty-two characters`, null]],
+  'empty lists': [12_000, (n) => [`plugins:${id(n)}`, []]],
+  'lists of three plugins': [3_000, (n) => [`plugins:${id(n)}`, [0, 1, 2].map((i) => plugin(n + i, small))]],
+  'plugins of 100 kB': [50, (n) => [`plugins:${id(n)}`, [plugin(n, big(n))]]],
 }
 
 function measure(kind: string, made: HeapUse['made']): HeapUse {

@@ -116,9 +116,16 @@ export async function prepareServer(): Promise<Record<string, string>> {
   const server = await openServer(dir, {})
   await server.initialise()
   const { database: _, ...address } = await server.address(await server.start())
+  await cheapenLogins(address)
   await makeTemplate(address)
   await server.stop()
   return { [preparedVariable]: dir }
+}
+
+/** By default a client hashes the password 4,096 times for each connection. */
+async function cheapenLogins(address: ServerAddress): Promise<void> {
+  const { user, password } = address
+  await asAdministrator(address, `set scram_iterations = 1; alter role ${user} password '${password}'`)
 }
 
 const preparedVariable = 'PREPARED_SERVER'
