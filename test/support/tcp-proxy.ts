@@ -1,4 +1,4 @@
-// A TCP proxy that tests can interrupt, block or observe.
+// A TCP proxy that tests can delay, interrupt, block or observe.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { systemClock } from '../../src/base/clock.ts'
@@ -7,14 +7,18 @@ import { systemRandom } from '../../src/base/random.ts'
 export class TcpProxy {
   /** Called with each piece of client data before it is forwarded. */
   onRequest: (data: Buffer, wire: ProxiedConnection) => void = () => {}
-  /** Delay of all data. */
+  /** Delay in each direction, so a round trip takes twice as long. A new connection pays one round trip first. */
   delayMs = 0
   /** Number of bytes received from both sides. */
   bytes = 0
+  /** Number of connections accepted. */
+  connections = 0
   readonly port: number
   readonly #server: ReturnType<typeof createServer>
   readonly #wires = new Set<ProxiedConnection>()
   #isIsolated = false
+  /** The length of the longest chain of round trips that clients have completed. */
+  #roundTrips = 0
 
   private constructor(server: ReturnType<typeof createServer>) {
     this.#server = server
@@ -26,15 +30,27 @@ export class TcpProxy {
    * @param at    address to listen on
    */
   static async to(host: string, port: number | Promise<number>, at = '127.0.0.1'): Promise<TcpProxy> {
-    const server = createServer()
+    const server = createServer({ noDelay: true })
     server.listen(0, at)
     await once(server, 'listening')
     const proxy = new TcpProxy(server)
     server.on('connection', async (client) => {
       client.on('error', () => {})
-      proxy.#join(client, connect(await port, host))
+      proxy.connections++
+      proxy.#join(client, connect({ port: await port, host, noDelay: true }))
     })
     return proxy
+  }
+
+  /**
+   * Runs `act`, and counts its round trips in a row: data sent after an answer arrived, on any connection, is one round
+   * trip further. TCP's handshake counts as one. Exchanges at the same time count once if `delayMs` is long enough for
+   * them to overlap. Background traffic counts too, so keep heartbeats rare.
+   */
+  async countRoundTrips(act: () => Promise<unknown>): Promise<number> {
+    const before = this.#roundTrips
+    await act()
+    return this.#roundTrips - before
   }
 
   /** Closes every connection. */
@@ -47,7 +63,7 @@ export class TcpProxy {
     for (const wire of this.#wires) wire.dropAll()
   }
 
-  /** Silently drops all data of open and new connections until `mend`. */
+  /** Silently drops all data of open and new connections until `mend` or `resume`. Closing is dropped too. */
   isolate(): void {
     this.#isIsolated = true
     this.blackHole()
@@ -57,6 +73,12 @@ export class TcpProxy {
   mend(): void {
     this.#isIsolated = false
     this.cut()
+  }
+
+  /** Ends `isolate` as a mended network does: connections stay open, and TCP delivers the data that was held up. */
+  resume(): void {
+    this.#isIsolated = false
+    for (const wire of this.#wires) wire.resume()
   }
 
   async stop(): Promise<void> {
@@ -71,15 +93,12 @@ export class TcpProxy {
     wires[Math.floor(systemRandom.fraction() * wires.length)]?.cut()
   }
 
-  #pass(data: Buffer, to: Socket): void {
-    const pass = () => {
-      if (!to.destroyed) to.write(data)
-    }
-    if (this.delayMs === 0) pass()
-    else systemClock.after(this.delayMs, pass)
-  }
-
   #join(client: Socket, server: Socket): void {
+    const [toServer, toClient] = [new Direction(client), new Direction(server)]
+    const connectedAtMs = systemClock.monotonic() + 2 * this.delayMs
+    const handshake = this.#roundTrips + 1
+    // The place in the chain of round trips of the last data that reached the server.
+    let asked = handshake
     let answering = true
     const wire: ProxiedConnection = {
       answer: (data) => client.write(data),
@@ -87,8 +106,12 @@ export class TcpProxy {
         answering = false
       },
       dropAll: () => {
-        client.pause()
-        server.pause()
+        toServer.hold()
+        toClient.hold()
+      },
+      resume: () => {
+        toServer.resume()
+        toClient.resume()
       },
       cut: () => {
         client.destroy()
@@ -101,17 +124,61 @@ export class TcpProxy {
     client.on('data', (data) => {
       this.bytes += data.length
       this.onRequest(data, wire)
-      this.#pass(data, server)
+      const place = Math.max(this.#roundTrips, handshake) + 1
+      toServer.send(this.delayMs + Math.max(0, connectedAtMs - systemClock.monotonic()), () => {
+        asked = place
+        if (!server.destroyed) server.write(data)
+      })
     })
     server.on('data', (data) => {
       this.bytes += data.length
-      if (answering) this.#pass(data, client)
-      else wire.cut()
+      if (!answering) return wire.cut()
+      const place = asked
+      toClient.send(this.delayMs, () => {
+        this.#roundTrips = Math.max(this.#roundTrips, place)
+        if (!client.destroyed) client.write(data)
+      })
     })
-    for (const socket of [client, server]) {
-      socket.on('error', () => wire.cut())
-      socket.on('close', () => wire.cut())
+    server.on('error', () => {})
+    client.on('close', () => toServer.send(this.delayMs, wire.cut))
+    server.on('close', () => toClient.send(this.delayMs, wire.cut))
+  }
+}
+
+/** One direction of a connection. It delivers in order, each piece after its delay. */
+class Direction {
+  readonly #source: Socket
+  readonly #underWay: { isDue: boolean; deliver(): void }[] = []
+  #isHeld = false
+
+  constructor(source: Socket) {
+    this.#source = source
+  }
+
+  send(delayMs: number, deliver: () => void): void {
+    const piece = { isDue: false, deliver }
+    const arrive = () => {
+      piece.isDue = true
+      this.#deliver()
     }
+    this.#underWay.push(piece)
+    if (delayMs === 0) arrive()
+    else systemClock.after(delayMs, arrive)
+  }
+
+  hold(): void {
+    this.#isHeld = true
+    this.#source.pause()
+  }
+
+  resume(): void {
+    this.#isHeld = false
+    this.#deliver()
+    this.#source.resume()
+  }
+
+  #deliver(): void {
+    while (!this.#isHeld && this.#underWay[0]?.isDue) this.#underWay.shift()?.deliver()
   }
 }
 
@@ -122,5 +189,7 @@ export interface ProxiedConnection {
   dropNextResponse(): void
   /** Drops data in both directions. */
   dropAll(): void
+  /** Ends `dropAll`, and delivers the data that was held up. */
+  resume(): void
   cut(): void
 }
