@@ -11,6 +11,7 @@ import { Follower, type FollowerStats } from '../../event-log/follower.ts'
 import { HeadPoller, type Reachability } from '../../event-log/head-poller.ts'
 import { LogPruner, type Retention } from '../../event-log/log-pruner.ts'
 import { NotificationListener } from '../../event-log/notification-listener.ts'
+import type { CopyState } from '../../reports/copy-state.ts'
 import type { Store, WriteResult } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
@@ -189,6 +190,10 @@ export class Agent {
   get position(): Position | null {
     const { position } = this.#follower.applied()
     return position < 0 ? null : position
+  }
+
+  get copyState(): CopyState {
+    return { state: 'off' }
   }
 
   get followed(): FollowerStats {
