@@ -3,8 +3,18 @@ import { TroopError } from '../base/errors.ts'
 
 /** The connection was refused, reset, closed or timed out. */
 export class DatastoreAway extends TroopError {
-  constructor(cause: unknown) {
-    super('datastore-away', 'the datastore cannot be reached', { cause })
+  constructor(cause: unknown, message = 'the datastore cannot be reached') {
+    super('datastore-away', message, { cause })
+  }
+}
+
+/** The server answers, but does not let this node in. Callers can do as little as in any other outage. */
+export class LoginRefused extends DatastoreAway {
+  /** For folders that cannot import the class. */
+  readonly isLoginRefused = true
+
+  constructor(cause: unknown, message = 'the datastore refused the login') {
+    super(cause, message)
   }
 }
 

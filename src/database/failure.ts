@@ -1,6 +1,6 @@
 // Classifies errors of pg.
 import { describeError } from '../base/errors.ts'
-import { DatastoreAway, DatastoreError } from './errors.ts'
+import { DatastoreAway, DatastoreError, LoginRefused } from './errors.ts'
 
 /** SQLSTATEs of a server, or session, that is starting or ending. */
 const awayStates = new Set([
@@ -9,6 +9,12 @@ const awayStates = new Set([
   '57P03', // cannot_connect_now: starting up, shutting down, in recovery
   '53300', // too_many_connections
 ])
+
+/**
+ * SQLSTATEs of a refused login: the password, the role or pg_hba.conf (28), no such database (3D000), no right to
+ * connect (42501), a database that takes no connections (55000).
+ */
+const loginStates = /^(28|3D000|42501|55000)/
 
 /**
  * SQLSTATEs that can end the session: connection (08), login (28), resources (53), idle and transaction timeouts
@@ -35,6 +41,7 @@ export function toDatastoreError(error: unknown, connecting = false): DatastoreA
     return connecting || isConnectionLoss(error)
       ? new DatastoreAway(error)
       : new DatastoreError('the datastore query failed', error)
+  if (connecting && loginStates.test(sqlState)) return new LoginRefused(error)
   if (awayStates.has(sqlState) || sqlState.startsWith('08')) return new DatastoreAway(error)
   return new DatastoreError(`the datastore refused: ${describeError(error)}`, error, sqlState)
 }

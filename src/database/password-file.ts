@@ -1,7 +1,7 @@
 // Reads libpq's password file (https://www.postgresql.org/docs/current/libpq-pgpass.html). pg has a reader too, but
 // prints a notice that it will be removed.
 import { readFile, stat } from 'node:fs/promises'
-import { DatastoreError } from './errors.ts'
+import { LoginRefused } from './errors.ts'
 
 export interface Login {
   readonly host: string
@@ -12,12 +12,13 @@ export interface Login {
 
 /**
  * Returns the password of the first line that fits. Returns undefined if none does, or the file cannot be read.
- * @throws {DatastoreError} if a line fits, but others than the owner have access to the file
+ * @throws {LoginRefused} if a line fits, but others than the owner have access to the file
  */
 export async function readPasswordFile(path: string, login: Login): Promise<string | undefined> {
   const password = findPassword(await readFile(path, 'utf8').catch(() => ''), login)
   if (password === undefined || ((await stat(path)).mode & 0o077) === 0) return password
-  throw new DatastoreError(
+  throw new LoginRefused(
+    undefined,
     `the password in ${path} is not used, since other users have access to the file: chmod 600 it`,
   )
 }

@@ -1,7 +1,7 @@
 // Connects to Postgres with the configured settings only.
 import { join } from 'node:path'
 import pg from 'pg'
-import { DatastoreError } from './errors.ts'
+import { LoginRefused } from './errors.ts'
 import { type Login, readPasswordFile } from './password-file.ts'
 
 export interface SessionConfig extends pg.ClientConfig {
@@ -68,5 +68,5 @@ export async function defaultPassword(login?: Login): Promise<string> {
   const path = PGPASSFILE || (HOME && join(HOME, '.pgpass'))
   const password = path && login && (await readPasswordFile(path, login))
   if (password) return password
-  throw new DatastoreError('the datastore asks for a password, and postgres.password is not set')
+  throw new LoginRefused(undefined, 'the datastore asks for a password, and postgres.password is not set')
 }

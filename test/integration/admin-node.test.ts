@@ -6,7 +6,7 @@ import { expect } from 'chai'
 import type { Json, Row } from '../../src/base/json.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { packageVersion } from '../../src/base/os/version.ts'
-import { DatastoreAway, DatastoreError, OutcomeUnknown } from '../../src/database/errors.ts'
+import { DatastoreAway, DatastoreError, LoginRefused, OutcomeUnknown } from '../../src/database/errors.ts'
 import { createKong08Admin, type Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import type { ApiCache } from '../../src/kong08/admin/api-table.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
@@ -244,6 +244,12 @@ describe('Admin API', () => {
         expect(reply.headers.get('retry-after')).to.equal('1')
         expect(reply.body.message).to.match(/^The datastore .*; nothing was changed$/)
       }
+    })
+
+    it('responds with 503 and the reason while Postgres refuses the login', async () => {
+      const { status, body } = await failing(new LoginRefused(new Error('secret')))
+      expect(status).to.equal(503)
+      expect(body.message).to.equal('The datastore refuses the login of this node; nothing was changed')
     })
 
     it("responds with 503 and the reason while Postgres can't write", async () => {

@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { sql } from 'kysely'
 import { systemClock } from '../../src/base/clock.ts'
-import { codeOf, type TroopError } from '../../src/base/errors.ts'
+import { codeOf, describeError, type TroopError } from '../../src/base/errors.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { Database } from '../../src/database/database.ts'
+import { LoginRefused } from '../../src/database/errors.ts'
 import { requirePostgres15 } from '../../src/database/migrate.ts'
 import { postgresSubscription } from '../../src/event-log/postgres-subscription.ts'
 import { freePort } from '../support/free-port.ts'
@@ -354,6 +355,18 @@ describe('Postgres database', () => {
     expect((await sql.raw(settings).execute(database.primary)).rows).to.deep.equal([expected])
     const allowed = ['user', 'database', 'application_name', 'client_encoding']
     expect(new Set(names.map(String))).to.deep.equal(new Set([String(allowed)]))
+  })
+
+  it('counts a refused login as an outage, and names the reason', async () => {
+    for (const [options, reason] of [
+      [{ password: 'wrong' }, 'password authentication failed'],
+      [{ database: 'renamed' }, 'database "renamed" does not exist'],
+      [{ database: 'template0' }, 'not currently accepting connections'],
+    ] as const) {
+      const error = await failure(sql`select 1`.execute(open(options).primary))
+      expect(error).to.be.instanceOf(LoginRefused).and.include({ code: 'datastore-away' })
+      expect(describeError(error)).to.include(reason)
+    }
   })
 
   it('ignores environment variables of libpq, except for a password that the settings lack', async () => {

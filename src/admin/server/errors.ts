@@ -66,7 +66,10 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     status: 409,
     body: { message: `${message}; ${hint}` },
   }),
-  'datastore-away': (_, effect) => later(`The datastore cannot be reached${effect}`),
+  'datastore-away': ({ isLoginRefused }: { isLoginRefused?: boolean }, effect) =>
+    later(
+      `The datastore ${isLoginRefused ? 'refuses the login of this node' : 'cannot be reached'}${effect}`,
+    ),
   'outcome-unknown': ({ message, hint }: TroopError) => ({
     status: 503,
     body: { message: `${message}; ${hint}` },
