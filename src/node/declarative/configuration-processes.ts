@@ -3,13 +3,13 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { TroopError } from '../../base/errors.ts'
+import { portOf, ThreadRpc } from '../../base/thread-rpc.ts'
 import type { DatabaseOptions } from '../../database/database.ts'
 import { OutcomeUnknown } from '../../database/errors.ts'
 import type { ConfigurationService, RunApart } from '../../declarative/configuration-service.ts'
 import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
 import type { PluginVersions } from '../../plugin-api/plugin-loader.ts'
 import { WorkerFailed } from '../host/errors.ts'
-import { portOf, ThreadRpc } from '../workers/thread-rpc.ts'
 
 export interface ConfigurationSetup {
   readonly database: DatabaseOptions

@@ -1,10 +1,10 @@
 // The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the log.
 
+import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/thread-rpc.ts'
 import type { Writer } from '../../plugin-api/plugin.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
 import { CountersAway, WriteFailed } from '../host/errors.ts'
 import { byEntity, type RowWriter } from './row-writer.ts'
-import { type CallFailure, type ThreadPort, ThreadRpc } from './thread-rpc.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 
 export interface AgentMethods extends RowWriter {
