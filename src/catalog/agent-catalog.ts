@@ -2,6 +2,7 @@
 // receive every change in the tick in which it is applied.
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, withTimeout } from '../base/clock.ts'
+import { codeOf } from '../base/errors.ts'
 import type { Json, Row } from '../base/json.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
@@ -17,7 +18,7 @@ import {
 import type { LogEvent, RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
 import type { ConsistencyReport } from '../reports/node-reports.ts'
-import type { StampedReader } from '../store/store.ts'
+import type { StampedReader, TakeRows } from '../store/store.ts'
 import type { Lookup, Table } from '../tables/define.ts'
 import {
   applyOperation,
@@ -28,6 +29,7 @@ import {
   toDrop,
 } from './apply.ts'
 import { CacheInspector } from './cache-inspector.ts'
+import type { CatalogCopy, CopySource, ScannedCopy } from './catalog-copy.ts'
 import { ChangeBroadcaster, type ChangeListener, type Changes } from './change-broadcaster.ts'
 import { type CheckedCatalog, ConsistencyChecker } from './consistency-checker.ts'
 import { commonOf, EmptyLists } from './empty-lists.ts'
@@ -38,7 +40,7 @@ import {
   FilterProjection,
   type FilterStats,
 } from './filter-projection.ts'
-import { cacheKey, isCachedUnder, isStorableKey, type KeyValues, type Query } from './keys.ts'
+import { cacheKey, isCachedUnder, isStorableKey, type KeyValues, keyPrefix, type Query } from './keys.ts'
 import { createLoadProgressLogger } from './load-progress-logger.ts'
 import { packRows } from './packed-rows.ts'
 import { pullGapMs } from './position-waiters.ts'
@@ -73,6 +75,8 @@ export interface AgentCatalogOptions {
   readonly logger: Logger
   /** Without the filter, each key that has no row is read once. */
   readonly filter?: Pick<FilterOptions, 'keysMax' | 'pageRows' | 'random'> | undefined
+  /** Without a copy, only cached rows are known while the datastore is unreachable. */
+  readonly copy?: CatalogCopy | undefined
   /** See `CacheOptions`. */
   readonly maxBytes: number
   /** The time that a lookup may take, retries included. Default 10,000, which is above the store's own limits. */
@@ -92,6 +96,10 @@ interface Prepared {
   readonly patches: readonly Patch[]
 }
 
+interface Answer extends Stamped<readonly Row[]> {
+  readonly isStale?: boolean
+}
+
 /** Its position is at most the one that is applied here. */
 export type LookupResult = FlightResult<CachedValue>
 
@@ -106,6 +114,12 @@ const preparedAtOnce = 200
 
 /** Joins within this time after a purge share the next one. */
 const purgeGapMs = 1000
+
+/** A copy that is asked first and takes longer than this is no faster than a far datastore. */
+const copyFirstLimitMs = 200
+
+/** As the last source, the copy gets the time to commit a large transaction first. */
+const copyLastLimitMs = 4000
 
 export class AgentCatalog implements Subscriber {
   readonly #options: AgentCatalogOptions
@@ -133,11 +147,18 @@ export class AgentCatalog implements Subscriber {
   #pullTo: Position = 0
   readonly #broadcaster: ChangeBroadcaster
   readonly #filter: FilterProjection | undefined
+  readonly #copy: CatalogCopy | undefined
+  readonly #copySource: CopySource = {
+    entities: () => this.#entities.values(),
+    applied: () => this.#applied,
+    read: (entity, page) => this.#readApplied(() => this.#options.store.page(entity, page)),
+  }
   readonly #thread: CacheInspector
   readonly #checker: ConsistencyChecker
 
   constructor(options: AgentCatalogOptions) {
     this.#options = options
+    this.#copy = options.copy
     this.#projected = new Map(options.projected.map((entity) => [entity.name, entity]))
     this.#entities = byName(options.entities)
     this.#emptyLists = new EmptyLists(options.entities)
@@ -198,6 +219,7 @@ export class AgentCatalog implements Subscriber {
     this.#entities = byName([...others, ...entities])
     this.#emptyLists = new EmptyLists(this.#entities.values())
     if (this.#isLoaded) this.#filter?.rebuild(this.#entities.values())
+    this.#copy?.updateEntities()
   }
 
   /** Returns the name of the first entity whose lookups differ from the current ones: events would miss its old entries. */
@@ -241,16 +263,26 @@ export class AgentCatalog implements Subscriber {
       this.#cache.countAbsence()
       return { value: null, position, isStale: false }
     }
+    const query = { entity, lookup, values }
     let isOpen = true
     try {
-      const load = this.#load(key, { entity, lookup, values }, () => isOpen && isWaiting())
+      const load = this.#load(key, query, () => isOpen && isWaiting())
       const timeout = () => new LookupTimeout(this.#lookupMs)
       return await withTimeout(this.#options.clock, this.#lookupMs, load, timeout)
     } catch (cause) {
       this.#logger.debug('lookup failed', { family: lookup.prefix, error: cause })
       const stale = cause instanceof LookupTimeout && this.#cache.peekStale(key)
       if (stale) return this.#resultOf(stale, true)
-      throw new LookupUnavailable(key, cause)
+      isOpen = false
+      // The datastore fell silent during the lookup, or before its answer could be applied.
+      const isSilent = cause instanceof LookupTimeout || codeOf(cause) === 'not-reached'
+      const copied = isSilent && (await this.#copy?.find(query, copyLastLimitMs))
+      if (!copied) throw new LookupUnavailable(key, cause)
+      return {
+        value: this.#valueOf(key, lookup, copied.value),
+        position: copied.stamp.position,
+        isStale: true,
+      }
     } finally {
       isOpen = false
     }
@@ -264,6 +296,8 @@ export class AgentCatalog implements Subscriber {
   /** Deletes an entry in all threads. */
   dropKey(key: string): void {
     this.#delete(key)
+    const entity = this.#entityOf(key)
+    if (entity) this.#copy?.onPurge(entity)
   }
 
   /**
@@ -282,6 +316,7 @@ export class AgentCatalog implements Subscriber {
   purgeAll(): void {
     const { position } = this.#applied
     this.#cache.purge(position)
+    this.#copy?.onPurge()
     if (this.#isLoaded) this.#filter?.rebuild(this.#entities.values())
     this.#broadcaster.send({ kind: 'purge', position })
   }
@@ -310,11 +345,12 @@ export class AgentCatalog implements Subscriber {
   /**
    * Applying 3,000 events blocks this thread for 30 ms, and a reload never blocks it for long. But a reload of 60,000 rows
    * takes seconds, in which no write is acknowledged. It also empties the cache, as only the events say which entries
-   * changed, and reading an entry again takes as long as 30 rows of a reload. Above that, every transaction that can be
-   * read is applied.
+   * changed, and reading an entry again takes as long as 30 rows of a reload. The local copy is filled again, too.
+   * Above that, every transaction that can be read is applied.
    */
   eventsMax(): number {
-    return Math.max(3000, (this.#tables.size + 30 * this.#cache.counters.entries) / 3)
+    const rows = this.#tables.size + (this.#copy?.rows ?? 0)
+    return Math.max(3000, (rows + 30 * this.#cache.counters.entries) / 3)
   }
 
   /**
@@ -358,6 +394,10 @@ export class AgentCatalog implements Subscriber {
         this.#cache.addStale(operation.key, operation.row, operation.position)
       }
     }
+    this.#copy?.apply(
+      changes.map(({ change }) => change),
+      this.#applied,
+    )
     this.#filter?.add(changes)
     this.#send({ position: last.position, operations, patches }, prepared !== undefined)
     this.#filter?.remove(changes)
@@ -366,17 +406,44 @@ export class AgentCatalog implements Subscriber {
     if (changes.some(({ change }) => change.operation === 'reset')) this.#leaveHistory('reset')
   }
 
-  async load(reason: string): Promise<Stamp> {
+  /** Loads from the datastore, and begins a new copy. */
+  load(reason: string): Promise<Stamp> {
+    const { store, projected } = this.#options
+    return this.#loadTables(reason, async (take) => {
+      const { stamp } = await store.scan(projected, take)
+      return { stamp, follow: () => this.#copy?.begin(this.#copySource) }
+    })
+  }
+
+  /**
+   * Loads from the copy that the last run left, and applies the next events to that copy. It is for a start only: after
+   * a reset, the copy is of a history that was left. The key filter stays off until the datastore answers.
+   * @throws {CopyUnusable}
+   */
+  loadFromCopy(): Promise<Stamp> {
+    const copy = this.#copy
+    if (!copy) throw new TypeError('the catalog has no copy')
+    return this.#loadTables('local-copy', (take) =>
+      copy.scan(this.#copySource, this.#options.projected, (entity, rows) => {
+        take(
+          entity,
+          rows.filter((row) => isProjected(entity, row)),
+        )
+      }),
+    )
+  }
+
+  async #loadTables(reason: string, scan: (take: TakeRows) => Promise<ScannedCopy>): Promise<Stamp> {
     this.#logger.info('catalog loads', { reason })
     this.#reset()
     const loaded = this.#loaded
     const resets = this.#resets
-    const { store, projected, clock } = this.#options
+    const { clock } = this.#options
     const tables = new ProjectedTables()
     const logProgress = createLoadProgressLogger(clock, this.#logger)
     this.#broadcaster.beginLoad()
     try {
-      const { stamp } = await store.scan(projected, ({ name: entity }, rows) => {
+      const { stamp, follow } = await scan(({ name: entity }, rows) => {
         if (resets !== this.#resets) return
         tables.add(entity, rows)
         for (const packed of packRows(entity, rows)) this.#broadcaster.addRows(packed)
@@ -389,6 +456,7 @@ export class AgentCatalog implements Subscriber {
       this.#isLoaded = true
       this.#cache.floors.raiseAll(stamp.position)
       this.#broadcaster.endLoad()
+      follow()
       loaded.resolve()
       this.#filter?.rebuild(this.#entities.values())
       return stamp
@@ -470,6 +538,21 @@ export class AgentCatalog implements Subscriber {
     this.#broadcaster.send({ kind: 'delete', key })
   }
 
+  #entityOf(key: string): string | undefined {
+    return this.findLookup(keyPrefix(key))?.entity.name
+  }
+
+  #repairEntry(key: string): void {
+    this.#delete(key)
+    const entity = this.#entityOf(key)
+    if (entity) this.#copy?.onRepair(entity)
+  }
+
+  #repairRows(patches: readonly Patch[]): void {
+    this.#send({ position: this.#applied.position, operations: [], patches })
+    for (const entity of new Set(patches.map(({ entity }) => entity))) this.#copy?.onRepair(entity)
+  }
+
   #checkedCatalog(): CheckedCatalog {
     const { store, projected, clock } = this.#options
     return {
@@ -485,8 +568,8 @@ export class AgentCatalog implements Subscriber {
       scan: async (take) => void (await this.#readApplied(() => store.scan(projected, take))),
       find: async (...query) => (await this.#readApplied(() => store.find(...query, 'primary'))).value,
       watch: (receive) => this.attach({ receive }),
-      delete: (key) => this.#delete(key),
-      patch: (patches) => this.#send({ position: this.#applied.position, operations: [], patches }),
+      delete: (key) => this.#repairEntry(key),
+      patch: (patches) => this.#repairRows(patches),
     }
   }
 
@@ -503,6 +586,7 @@ export class AgentCatalog implements Subscriber {
     this.#cache.reset()
     this.#broadcaster.interrupt()
     this.#filter?.disable()
+    this.#copy?.suspend()
     this.#flights.restart()
   }
 
@@ -529,12 +613,19 @@ export class AgentCatalog implements Subscriber {
   async #load(key: string, query: Query, isWaiting: () => boolean): Promise<LookupResult> {
     while (isWaiting()) {
       const resets = this.#resets
+      if (this.#isOutOfReach(key) && this.#copy?.has(query.entity)) this.#cache.delete(key)
       const entry = this.#cache.peek(key)
       const found = entry ? this.#resultOf(entry, false) : await this.#flights.load(key, query, isWaiting)
       if (found.position > this.#applied.position) await this.#waitForPosition(found.position, resets)
       if (resets === this.#resets) return found
     }
     throw new LookupTimeout(this.#lookupMs)
+  }
+
+  /** True if the entry is ahead of the applied position, and the events up to it can't be read. */
+  #isOutOfReach(key: string): boolean {
+    const entry = this.#cache.peek(key) ?? this.#cache.peekStale(key)
+    return entry !== undefined && entry.position > this.#applied.position && this.#options.isAway()
   }
 
   /** Events keep entries correct, so the value is also correct at the position that is applied now. */
@@ -545,13 +636,36 @@ export class AgentCatalog implements Subscriber {
   async #read(attempt: Attempt<CachedValue, Query>): Promise<void> {
     try {
       await this.#loaded.promise
-      if (this.#options.isAway()) throw new DatastoreMarkedDown()
-      const read = (attempt.round === 0 && (await this.#readReplica(attempt.query))) || null
-      const { value: rows, stamp } = read ?? (await this.#readPrimary(attempt.query))
-      attempt.resolve(this.#valueOf(attempt.key, attempt.query.lookup, rows), stamp.position)
+      const { value: rows, stamp, isStale } = await this.#readAnySource(attempt)
+      attempt.resolve(this.#valueOf(attempt.key, attempt.query.lookup, rows), stamp.position, isStale)
     } catch (error) {
       attempt.reject(error)
     }
+  }
+
+  /** An answer of the copy in place of the datastore is stale, so that it is read again once the datastore is back. */
+  async #readAnySource({ key, query, round }: Attempt<CachedValue, Query>): Promise<Answer> {
+    const copy = this.#copy
+    if (copy?.isFirstFor(query.entity)) {
+      const copied = await copy.find(query, copyFirstLimitMs)
+      // A purge may have come during the read.
+      if (copied && copy.isFirstFor(query.entity)) return copied
+    }
+    try {
+      return await this.#readDatastore(query, round)
+    } catch (error) {
+      // The flight falls back on a purged entry, which is as good as the copy and needs no disk.
+      if (codeOf(error) !== 'datastore-away' || this.#cache.peekStale(key)) throw error
+      const copied = await copy?.find(query, copyLastLimitMs)
+      if (!copied) throw error
+      return { ...copied, isStale: true }
+    }
+  }
+
+  async #readDatastore(query: Query, round: number): Promise<Answer> {
+    if (this.#options.isAway()) throw new DatastoreMarkedDown()
+    const read = round === 0 ? await this.#readReplica(query) : undefined
+    return read ?? this.#readPrimary(query)
   }
 
   /**

@@ -36,9 +36,10 @@ export function readPageStamped(
   table: string,
   { columns, after, size }: KeyPage,
 ): Promise<Stamped<readonly Row[]>> {
-  const parts = columns.map((column) => sql`${sql.lit(column)}, ${sql.ref(`entity.${column}`)}`)
+  const parts = columns?.map((column) => sql`${sql.lit(column)}, ${sql.ref(`entity.${column}`)}`)
+  const image = parts ? sql`jsonb_build_object(${sql.join(parts)})` : sql`to_jsonb(entity)`
   const found = sql`
-    select jsonb_build_object(${sql.join(parts)}) as image, entity.id from ${sql.table(table)} entity
+    select ${image} as image, entity.id from ${sql.table(table)} entity
     where ${after === null ? sql`true` : sql`entity.id > ${after}`} order by entity.id limit ${size}`
   return readSorted(db, found, sql`found.id`)
 }

@@ -15,8 +15,8 @@ export interface PageRequest {
 }
 
 export interface KeyPage {
-  /** Must include `id`. */
-  readonly columns: readonly string[]
+  /** Must include `id`. Default: all. */
+  readonly columns?: readonly string[]
   /** Last id of the previous page; null for the first. */
   readonly after: string | null
   /** Limit of rows. Only the last page has fewer. */
@@ -123,7 +123,7 @@ export interface StampedReader {
    * @returns the number of rows
    */
   scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>>
-  /** Returns some columns of a page of rows, by id, from the primary. Each page has its own snapshot. */
+  /** Returns a page of rows, by id, from the primary. Each page has its own snapshot. */
   page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>>
 }
 

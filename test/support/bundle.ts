@@ -19,6 +19,7 @@ const entryPoints = [
   'src/bin.ts',
   'commands/index.ts',
   'src/node/workers/worker.ts',
+  'src/local-copy/sqlite-thread.ts',
   'src/node/declarative/configuration-child.ts',
   'src/plugin-api/module-hooks.ts',
   'src/index.ts',

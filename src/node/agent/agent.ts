@@ -11,6 +11,7 @@ import { Follower, type FollowerStats } from '../../event-log/follower.ts'
 import { HeadPoller, type Reachability } from '../../event-log/head-poller.ts'
 import { LogPruner, type Retention } from '../../event-log/log-pruner.ts'
 import { NotificationListener } from '../../event-log/notification-listener.ts'
+import { type CopyOptions, LocalCopy } from '../../local-copy/local-copy.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
 import type { Store, WriteResult } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
@@ -41,6 +42,8 @@ export interface AgentOptions {
   readonly filterKeysMax: number
   /** Rows per message when a worker loads, see `ChangeBroadcaster`. */
   readonly partRows?: number | undefined
+  /** Without it, the node keeps no local copy. */
+  readonly copy?: CopyOptions | undefined
   readonly retention: Retention
   /** See `Applier`. Default: changes remove nothing that requests need. */
   readonly settle?: () => Promise<void> | undefined
@@ -56,6 +59,7 @@ const applyLimitMs = 5000
 export class Agent {
   readonly store: Store
   readonly catalog: AgentCatalog
+  readonly copy: LocalCopy | undefined
   readonly cluster: Cluster
   /** The log for the Admin API. */
   readonly events: EventFeed
@@ -92,6 +96,9 @@ export class Agent {
       random,
       logger: services.logger.scope('cluster'),
     })
+    this.copy =
+      options.copy &&
+      new LocalCopy({ ...options.copy, clock, random, logger: services.logger.scope('local-copy') })
     this.catalog = new AgentCatalog({
       entities,
       projected: entities.filter(({ whole }) => whole),
@@ -106,6 +113,7 @@ export class Agent {
       clock,
       logger: services.logger,
       filter: { keysMax: options.filterKeysMax, random },
+      copy: this.copy,
       maxBytes: options.cacheBytes,
       chunkRows: options.partRows,
     })
@@ -153,6 +161,7 @@ export class Agent {
   async start(resources: CleanupStack): Promise<Address> {
     resources.use('listener', this.#listener)
     await this.#listener.start()
+    if (this.copy) resources.use('copy', this.copy)
     resources.use('catalog', this.catalog)
     // Stops after the cluster, so that this node acknowledges changes until it has left.
     resources.use('follower', this.#follower)

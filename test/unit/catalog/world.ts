@@ -159,7 +159,8 @@ export class Datastore implements StampedReader {
 
   page(entity: Table, { columns, after, size }: KeyPage): Promise<Stamped<readonly Row[]>> {
     const isAfter = (row: Row) => after === null || idOf(row) > after
-    const imageOf = (row: Row) => Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
+    const imageOf = (row: Row) =>
+      columns ? Object.fromEntries(columns.map((column) => [column, row[column] ?? null])) : row
     const read = (position: Position) =>
       this.rowsAt(position, entity)
         .filter(isAfter)

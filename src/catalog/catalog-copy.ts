@@ -1,0 +1,50 @@
+// The catalog's view of the local copy (src/local-copy), which has all logged rows on the node's disk.
+import type { Row } from '../base/json.ts'
+import type { Stamp, Stamped } from '../base/stamp.ts'
+import type { RowChange } from '../event-log/event.ts'
+import type { KeyPage, TakeRows } from '../store/store.ts'
+import type { Table } from '../tables/define.ts'
+import type { Query } from './keys.ts'
+
+/** The copy's view of the catalog. */
+export interface CopySource {
+  entities(): Iterable<Table>
+  applied(): Stamp
+  /** Reads a page from the primary and resolves once its stamp is applied here. */
+  read(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>>
+}
+
+export interface ScannedCopy {
+  readonly stamp: Stamp
+  /** Continues this copy: the next events are applied to it. */
+  follow(): void
+}
+
+/** Only `scan` can fail. A copy that can't do its work says that it has nothing. */
+export interface CatalogCopy {
+  /** An estimate of the rows that a new copy would have to read. */
+  readonly rows: number
+  /** Begins a new copy at the applied position, and fills it in the background. */
+  begin(source: CopySource): void
+  /**
+   * Reads all rows of some entities from the copy that the last run left.
+   * @throws {CopyUnusable} unless that copy is readable, and complete for all entities of the source
+   */
+  scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy>
+  /** Ends the use of the copy, since the catalog leaves its history. */
+  suspend(): void
+  /** Takes one whole transaction. */
+  apply(changes: readonly RowChange[], stamp: Stamp): void
+  /** Fills the entities that the source has added. */
+  updateEntities(): void
+  /** Learns that cached rows of one entity, or of all, are to be read from Postgres again. */
+  onPurge(entity?: string): void
+  /** Learns that rows of the entity differed from Postgres. */
+  onRepair(entity: string): void
+  /** True if the copy has all rows of the entity. */
+  has(entity: Table): boolean
+  /** True if lookups ask the copy before Postgres. Its rows were then read after the last purge or repair. */
+  isFirstFor(entity: Table): boolean
+  /** Returns the rows at the applied position or a later one; undefined if they are unknown, or not read within `limitMs`. */
+  find(query: Query, limitMs: number): Promise<Stamped<readonly Row[]> | undefined>
+}
