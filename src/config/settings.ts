@@ -419,7 +419,7 @@ export const settings = {
     default: 10,
     minimum: 2,
     maximum: 1000,
-    help: 'Connections per node, plus one for notifications. More handle more changes and cache misses at once. Nodes × this must stay below `max_connections` of the server.',
+    help: 'Connections per node, plus one for notifications. More handle more changes and cache misses at once. Nodes × this must stay below `max_connections` of the server. A quiet node keeps up to four open, also to the read replica, so that requests need not wait for new ones. It keeps only one if three quarters of `max_connections` are in use.',
   },
   'postgres.connect_timeout': {
     type: 'duration',

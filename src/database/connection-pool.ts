@@ -1,13 +1,16 @@
 // A pool of connections to one server, with a limited queue.
 import type { PostgresPool } from 'kysely'
-import pg from 'pg'
 import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logger.ts'
 import { Connection } from './connection.ts'
 import { DatastoreAway, DatastoreError } from './errors.ts'
 import { toDatastoreError } from './failure.ts'
+import { keepPoolWarm } from './pool-warmer.ts'
 import { Session, type SessionConfig } from './session.ts'
+import { type PoolUse, SessionPool, WaitTimeout } from './session-pool.ts'
+
+export type { PoolUse }
 
 /**
  * Queue limit per connection. At 1 ms per query, the last caller waits for less than 0.1 s. Higher only turns errors
@@ -21,45 +24,55 @@ const serverFullMs = 1000
 /** too_many_connections, and PgBouncer's protocol_violation. */
 const serverFullStates = ['53300', '08P01']
 
-/** pg-pool's message if no connection was free in time, or if connecting took too long. */
-const timeoutMessage = 'timeout exceeded when trying to connect'
+/** No connection is lent that has been silent for longer. Lower finds dead connections sooner, with more tests. */
+const idleMs = 10_000
 
-export interface PoolUse {
-  readonly inUse: number
-  readonly idle: number
-  readonly waiting: number
-}
+const loadQuery = `select sum(numbackends)::float / current_setting('max_connections')::int as load from pg_stat_database`
 
 /** All errors are {DatastoreAway} or {DatastoreError}. */
 export class ConnectionPool implements PostgresPool {
   /** Required by kysely's type, but unused. */
   readonly options = {}
-  readonly #pool: pg.Pool
+  readonly #pool: SessionPool
   readonly #max: number
   readonly #waitersMax: number
   #serverFullAtMs = 0
   /** Responses of the server on all connections. */
   #answers = 0
-  #ended: Promise<void> | undefined
+  readonly #ended = new AbortController()
 
   constructor(config: SessionConfig & { readonly max: number }, logger: Logger) {
-    this.#pool = new pg.Pool({ ...config, Client: Session })
+    this.#pool = new SessionPool({
+      create: () => new Session(config),
+      max: config.max,
+      waitMs: config.connectionTimeoutMillis ?? 3000,
+      idleMs,
+      onIdleLost: (error) => logger.debug('idle connection lost', { error }),
+    })
     this.#max = config.max
     this.#waitersMax = config.max * waitersPerConnection
-    this.#pool.on('error', (error) => logger.debug('idle connection lost', { error }))
   }
 
   get use(): PoolUse {
-    const { totalCount, idleCount, waitingCount } = this.#pool
-    return { inUse: totalCount - idleCount, idle: idleCount, waiting: waitingCount }
+    return this.#pool.use
+  }
+
+  /** Keeps some connections open until `end`; see pool-warmer.ts. */
+  keepWarm(): void {
+    const warmed = {
+      size: () => this.#pool.size,
+      readLoad: () => this.#readLoad(),
+      keepWarm: (count: number) => this.#pool.keepWarm(count),
+    }
+    void keepPoolWarm(warmed, this.#max, systemClock, this.#ended.signal)
   }
 
   async connect(): Promise<Connection> {
-    if (this.#ended) throw new DatastoreError('the connection pool is closed')
-    const waiting = this.#pool.waitingCount
+    if (this.#ended.signal.aborted) throw new DatastoreError('the connection pool is closed')
+    const { waiting } = this.#pool.use
     if (waiting >= this.#waitersMax)
       throw new DatastoreError(`the queue for datastore connections is full (${waiting} waiting)`)
-    if (systemClock.monotonic() - this.#serverFullAtMs > serverFullMs) this.#pool.options.max = this.#max
+    if (systemClock.monotonic() - this.#serverFullAtMs > serverFullMs) this.#pool.max = this.#max
     const answersBefore = this.#answers
     for (;;) {
       try {
@@ -75,34 +88,36 @@ export class ConnectionPool implements PostgresPool {
    * until callers wait for existing connections.
    */
   #shrink(error: unknown): boolean {
-    if (!serverFullStates.includes(codeOf(error) ?? '') || this.#pool.totalCount === 0) return false
+    if (!serverFullStates.includes(codeOf(error) ?? '') || this.#pool.size === 0) return false
     this.#serverFullAtMs = systemClock.monotonic()
-    this.#pool.options.max = Math.max(1, this.#pool.options.max - 1)
+    this.#pool.max = Math.max(1, this.#pool.max - 1)
     return true
   }
 
-  /**
-   * Uses a callback, since a promise resolves after the pool has removed its error listener. If the server closes a
-   * new connection at once, the unhandled `error` event would end the process.
-   */
-  #checkOut(): Promise<Connection> {
-    return new Promise((resolve, reject) => {
-      this.#pool.connect((error, client) => {
-        if (client) resolve(new Connection(client, () => this.#answers++))
-        else reject(error)
-      })
-    })
+  async #checkOut(): Promise<Connection> {
+    const session = await this.#pool.take()
+    const giveBack = (isBroken: boolean) => this.#pool.giveBack(session, isBroken)
+    return new Connection(session, () => this.#answers++, giveBack)
+  }
+
+  async #readLoad(): Promise<number> {
+    const connection = await this.connect()
+    try {
+      return (await connection.query<{ load: number }>(loadQuery)).rows[0]?.load ?? 1
+    } finally {
+      connection.release()
+    }
   }
 
   /** Closes each connection as soon as it is released. */
   end(): Promise<void> {
-    this.#ended ??= this.#pool.end()
-    return this.#ended
+    this.#ended.abort()
+    return this.#pool.end()
   }
 
   /** If the server answered other callers in the meantime, it is busy, not unreachable. */
   #toError(error: unknown, answered: boolean): DatastoreAway | DatastoreError {
-    if (!(error instanceof Error && error.message === timeoutMessage)) return toDatastoreError(error, true)
+    if (!(error instanceof WaitTimeout)) return toDatastoreError(error, true)
     return answered
       ? new DatastoreError('no datastore connection was free in time', error)
       : new DatastoreAway(error)

@@ -7,16 +7,17 @@ import { endsConnection, toDatastoreError } from './failure.ts'
  * is closed on release if an error left its state uncertain.
  */
 export class Connection implements PostgresPoolClient {
-  readonly #client: pg.PoolClient
+  readonly #client: pg.Client
   readonly #onAnswer: () => void
+  readonly #giveBack: (isBroken: boolean) => void
   #failure: unknown
   /** Of each statement; undefined for that of the pool. */
   timeoutMs: number | undefined
 
-  constructor(client: pg.PoolClient, onAnswer: () => void) {
+  constructor(client: pg.Client, onAnswer: () => void, giveBack: (isBroken: boolean) => void) {
     this.#client = client
     this.#onAnswer = onAnswer
-    // Without a listener, a connection lost between two queries would end the process.
+    this.#giveBack = giveBack
     client.on('error', this.#fail)
   }
 
@@ -35,7 +36,7 @@ export class Connection implements PostgresPoolClient {
   /** Returns the connection to the pool, or closes it after a failure or with `discard`. */
   release(discard = false): void {
     this.#client.off('error', this.#fail)
-    this.#client.release(discard || this.#failure !== undefined)
+    this.#giveBack(discard || this.#failure !== undefined)
   }
 
   async #query(sql: string, parameters: readonly unknown[]): Promise<unknown> {

@@ -82,6 +82,11 @@ export class Database {
     this.replica = options.readUrl ? createKysely(this.#replicaPool) : this.primary
   }
 
+  /** Keeps some connections to the primary and to the replica open until `stop`, so that no request waits for one. */
+  keepWarm(): void {
+    for (const pool of new Set([this.#pool, this.#replicaPool])) pool.keepWarm()
+  }
+
   /** By server; `replica` exists only if one is configured. */
   pools(): Readonly<Record<string, PoolUse>> {
     const primary = this.#pool.use

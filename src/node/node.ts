@@ -339,6 +339,7 @@ class Node implements RunningNode {
         logger.warn('datastore connections closed with pending queries', { error })
       })
     })
+    database.keepWarm()
     this.#database = database
     this.#agent = new Agent({
       datastore: postgresDatastore(database, clock, logger.scope('database')),

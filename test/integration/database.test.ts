@@ -9,6 +9,8 @@ import { silentLogger } from '../../src/base/logger.ts'
 import { Database } from '../../src/database/database.ts'
 import { LoginRefused } from '../../src/database/errors.ts'
 import { requirePostgres15 } from '../../src/database/migrate.ts'
+import { Session } from '../../src/database/session.ts'
+import { SessionPool } from '../../src/database/session-pool.ts'
 import { postgresSubscription } from '../../src/event-log/postgres-subscription.ts'
 import { freePort } from '../support/free-port.ts'
 import { openDatabase, until } from '../support/log.ts'
@@ -210,21 +212,53 @@ describe('Postgres database', () => {
   it('replaces idle connections that the server has terminated', async () => {
     const database = open()
     await Promise.all(Array.from({ length: 5 }, () => ping(database)))
+    await until(() => database.pools().primary?.idle === 5)
     await test.query(
-      `select pg_terminate_backend(pid) from pg_stat_activity
+      `select pg_terminate_backend(pid, 60000) from pg_stat_activity
        where datname = current_database() and application_name = 'troop'`,
     )
-    await until(async () => {
-      const left = await test.query(
-        `select from pg_stat_activity where datname = current_database() and application_name = 'troop'`,
-      )
-      return left.length === 0
-    })
     const answers = await Promise.allSettled(Array.from({ length: 5 }, () => ping(database)))
     for (const answer of answers) {
       if (answer.status === 'rejected') expect(codeOf(answer.reason)).to.equal('datastore-away')
     }
     await ping(database)
+  })
+
+  it('gives a caller the first free connection, although a new one is opening for it', async () => {
+    const database = open({ port: proxy.port })
+    await ping(database)
+    proxy.onRequest = (data, wire) => {
+      if (data.includes('application_name')) wire.dropAll()
+    }
+    await Promise.all([ping(database), ping(database), ping(database)])
+    expect(database.pools().primary).to.deep.equal({ inUse: 2, idle: 1, waiting: 0 })
+  })
+
+  it('opens connections to the primary and the replica in the background, and replaces lost ones', async () => {
+    const database = open({ port: proxy.port, readUrl: `postgres://127.0.0.1:${proxy.port}` })
+    const areWarm = () => Object.values(database.pools()).every(({ idle }) => idle > 0)
+    database.keepWarm()
+    await until(areWarm)
+    const { connections } = proxy
+    proxy.cut()
+    await until(() => proxy.connections > connections && areWarm())
+  })
+
+  it('tests unused connections that stay warm, and closes silent and surplus ones', async () => {
+    const config = { ...test, port: proxy.port, query_timeout: 500 }
+    const options = { create: () => new Session(config), max: 5, waitMs: 5000, idleMs: 20 }
+    const pool = new SessionPool({ ...options, onIdleLost: () => {} })
+    let tests = 0
+    proxy.onRequest = (data) => {
+      if (data.includes('select')) tests++
+    }
+    pool.keepWarm(3)
+    pool.keepWarm(2)
+    await until(() => tests > 4 && pool.size === 2)
+    expect(proxy.connections).to.equal(3)
+    proxy.blackHole()
+    await until(() => pool.size === 0)
+    await pool.end()
   })
 
   it('survives a session that the server ends while it becomes ready', async () => {
