@@ -39,13 +39,15 @@ import type { Progress } from './membership/message.ts'
 import { NodeRegistrar } from './membership/node-registrar.ts'
 import { type ProfileName, profileOf, type Timing } from './membership/profile.ts'
 import { RegistrationTracker } from './membership/registration-tracker.ts'
-import type {
-  ActiveRegistration,
-  Credentials,
-  HeartbeatResult,
-  NodeIdentity,
-  RegisteredNode,
-  Registry,
+import {
+  type ActiveRegistration,
+  type Credentials,
+  type HeartbeatResult,
+  type NodeIdentity,
+  type RegisteredNode,
+  type Registry,
+  type RenewalReason,
+  renewalReasons,
 } from './membership/registry.ts'
 import { RegistrySync } from './membership/registry-sync.ts'
 import { makeKey } from './transport/keys.ts'
@@ -93,9 +95,6 @@ export interface ClusterOptions {
   readonly random: Random
   readonly logger: Logger
 }
-
-const renewalReasons = ['taken', 'forced-out'] as const
-type RenewalReason = (typeof renewalReasons)[number]
 
 /** Counters. */
 export interface ClusterStats {
@@ -306,7 +305,7 @@ export class Cluster {
     if (mayBeOfAnother) this.arrivals.reset(position)
     else this.arrivals.record(position)
     if (mayBeOfAnother || (this.#heartbeat?.registration.life ?? 0) > position)
-      this.#heartbeat?.forceRenewal()
+      this.#heartbeat?.forceRenewal('other-history')
   }
 
   /** Pushes a committed change to the other nodes; see `ChangePusher.deliver`. Nodes that are gone are skipped. */
@@ -426,12 +425,14 @@ export class Cluster {
     this.#transport.rekey(credentials)
   }
 
-  async #renew(lost: ActiveRegistration, why: RenewalReason): Promise<ActiveRegistration> {
+  async #renew(lost: ActiveRegistration, reported: RenewalReason): Promise<ActiveRegistration> {
     if (this.#stopping.signal.aborted) throw new TransportStopped()
-    const registration = await this.#registrar.renew(lost, why)
+    const { registration, why } = await this.#registrar.renew(lost, reported)
     await this.#requireRunning(registration)
     this.#renewals.add(why)
     this.#enter(registration)
+    const fields = { why, name: registration.identity.name, life: registration.life }
+    this.#options.logger.warn('node lost its registration; it has registered anew', fields)
     return registration
   }
 
@@ -453,6 +454,7 @@ export class Cluster {
       log,
       self: () => this.#heartbeat?.registration.identity,
       statusOf: (name) => this.#membership.statusOf(name),
+      findDeparted: (name) => this.#membership.findDeparted(name),
       reconcile: (rows, asOf) => {
         if (autoJoin) this.#membership.reconcile(rows, asOf)
       },

@@ -12,7 +12,7 @@ import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { RegistrationTracker } from '../membership/registration-tracker.ts'
-import type { ActiveRegistration, HeartbeatResult, Registry } from '../membership/registry.ts'
+import type { ActiveRegistration, HeartbeatResult, Registry, RenewalReason } from '../membership/registry.ts'
 
 export interface HeartbeatDeps {
   readonly registry: Registry
@@ -25,10 +25,7 @@ export interface HeartbeatDeps {
   readonly clock: Clock
   readonly logger: Logger
   /** Registers again after the generation has ended. */
-  readonly renew: (
-    registration: ActiveRegistration,
-    why: 'taken' | 'forced-out',
-  ) => Promise<ActiveRegistration>
+  readonly renew: (registration: ActiveRegistration, why: RenewalReason) => Promise<ActiveRegistration>
   /** See `Freshness`. Undefined if the registration has ended or is uncertain. */
   readonly setLease: (until: ClockReading | undefined) => void
   /** The heartbeat was written between `sentAt` and this call. */
@@ -47,7 +44,8 @@ export class Heartbeat {
   /** Head of the log when the row last existed. */
   #heldAt: Position
   #nextWriteMs = Number.NEGATIVE_INFINITY
-  #mustRenew = false
+  /** Set while a new registration is due. */
+  #dueRenewal: RenewalReason | undefined
   #stopped = false
   #writing: Promise<unknown> = Promise.resolve()
 
@@ -63,7 +61,7 @@ export class Heartbeat {
 
   /** 0 while the registration has ended and no new one exists, since acknowledgements would not count. */
   get life(): Position {
-    return this.#mustRenew ? 0 : this.#registration.life
+    return this.#dueRenewal ? 0 : this.#registration.life
   }
 
   /** Reads the head of the log from the primary, and writes the heartbeat if it is due. @throws {DatastoreAway} */
@@ -101,8 +99,8 @@ export class Heartbeat {
   }
 
   /** Registers again with the next read of the head, whatever the row says. */
-  forceRenewal(): void {
-    this.#mustRenew = true
+  forceRenewal(why: RenewalReason = 'forced-out'): void {
+    this.#dueRenewal = why
     this.#deps.setLease(undefined)
     this.writeSoon()
   }
@@ -122,10 +120,10 @@ export class Heartbeat {
     const { head, state } = result
     onResult(result, sentAt)
     if (state === 'held') this.#heldAt = head.position
-    if (state === 'held' && !this.#mustRenew) this.#extendLease(sentAt)
+    if (state === 'held' && !this.#dueRenewal) this.#extendLease(sentAt)
     else setLease(undefined)
     if (this.#stopped) return head
-    if (this.#mustRenew) await this.#renew(state === 'taken' ? 'taken' : 'forced-out')
+    if (this.#dueRenewal) await this.#renew(state === 'taken' ? 'taken' : this.#dueRenewal)
     else if (state === 'gone') await this.#restore(head)
     else if (state !== 'held') await this.#renew(state)
     return head
@@ -140,7 +138,7 @@ export class Heartbeat {
     const { identity, life } = this.#registration
     // The log has lost its tail with the registration. Later, `life` could be the position of another node's
     // registration.
-    if (life > head.position) return this.#renew('forced-out')
+    if (life > head.position) return this.#renew('other-history')
     // An event before the deletion may have ended this generation.
     if (applied() < head.position) return this.writeSoon()
     const end = outcome(this.#registration, this.#heldAt)
@@ -151,21 +149,20 @@ export class Heartbeat {
     logger.warn('the row of this node was gone and is put back', { life })
   }
 
-  async #renew(why: 'taken' | 'forced-out'): Promise<void> {
-    const { logger, renew, clock } = this.#deps
+  async #renew(why: RenewalReason): Promise<void> {
+    const { renew, clock } = this.#deps
     const before = this.#registration
     const sentAt = readClocks(clock)
-    this.#mustRenew = false
+    this.#dueRenewal = undefined
     try {
       this.#registration = await renew(before, why)
     } catch (error) {
-      this.#mustRenew = true
+      // The next heartbeat shows whether the name is still taken.
+      this.#dueRenewal = why === 'taken' ? 'forced-out' : why
       throw error
     }
     this.#extendLease(sentAt)
-    const { identity, life } = this.#registration
-    this.#heldAt = life
-    logger.warn('node lost its registration; it has registered anew', { why, name: identity.name, life })
+    this.#heldAt = this.#registration.life
   }
 
   /** The row existed at some time after `sentAt`. */

@@ -93,14 +93,14 @@ export class FailureDetector {
     this.#nextProbeAt = now + profile.probeIntervalMs * random.fraction()
   }
 
-  /** All timeouts are multiplied by this. It is 1 for a healthy node, and more for one that is slow itself. */
+  /** The timeouts of probes are multiplied by this. It is 1 for a healthy node, and more for one that is slow itself. */
   get timeoutMultiplier(): number {
     return this.#health.timeoutMultiplier
   }
 
   /** `tick` has to be called at this time, or before. */
   get nextDueAt(): number {
-    let dueAt = this.#suspicions.nextDueAt(this.#members.size(), this.timeoutMultiplier)
+    let dueAt = this.#suspicions.nextDueAt(this.#members.size(), this.#health.suspicionMultiplier)
     for (const { helpers, deadlineAt, indirectAt } of this.#probes.values())
       dueAt = Math.min(dueAt, helpers ? deadlineAt : indirectAt)
     dueAt = Math.max(dueAt, this.#health.pausedUntil)
@@ -313,7 +313,7 @@ export class FailureDetector {
   }
 
   #checkSuspicions(now: number): DetectorAction[] {
-    const expired = this.#suspicions.expired(now, this.#members.size(), this.timeoutMultiplier)
+    const expired = this.#suspicions.expired(now, this.#members.size(), this.#health.suspicionMultiplier)
     return expired.map((name) => ({ kind: 'declare-failed', name }))
   }
 

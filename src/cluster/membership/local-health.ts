@@ -19,6 +19,14 @@ export class LocalHealth {
     return 1 + this.#score
   }
 
+  /**
+   * For the time to refute. Silent probes do not count, since they have delayed the suspicion already. Otherwise a node
+   * that is alone on its side of a partition would call the others alive for minutes.
+   */
+  get suspicionMultiplier(): number {
+    return 1 + Math.max(0, this.#score - this.#silentProbes)
+  }
+
   /** No member is suspected before this time, so that acks received during a pause are read first. */
   get pausedUntil(): number {
     return this.#pausedUntil

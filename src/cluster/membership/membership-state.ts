@@ -74,6 +74,8 @@ export interface MemberRow {
   readonly status: 'alive' | 'leaving' | 'left'
   /** The last heartbeat is older than the row's time to live. */
   readonly expired: boolean
+  /** Time since the last heartbeat. */
+  readonly silentMs: number
 }
 
 export interface MembershipStateOptions {
@@ -140,6 +142,12 @@ export class MembershipState {
     return entry && memberOf(entry)
   }
 
+  /** Returns the member if it announced itself that it has left. Other members also conclude `left` from silence. */
+  findDeparted(name: string): Member | undefined {
+    const entry = this.#table.get(name)
+    return entry?.state === 'left' && entry.by === name ? memberOf(entry) : undefined
+  }
+
   /** Time of the next `tick`. A later call counts as lag of this node. */
   get nextDueAt(): number {
     return this.#nextDueAt
@@ -148,6 +156,7 @@ export class MembershipState {
   tick(now: number): MembershipEffects {
     return this.#act(now, () => {
       this.#detector.recordLag(now - this.#nextDueAt, now)
+      this.#nextDueAt = now
       this.#carryOut(this.#detector.tick(now), now)
       if (now >= this.#nextSweepAt) this.#sweep(now)
     })
@@ -292,10 +301,17 @@ export class MembershipState {
     if (this.#isActive) this.#effects.dial.push(...this.#dueDials(now))
     const effects = this.#effects
     this.#effects = noEffects()
-    this.#nextDueAt = this.#isActive
-      ? Math.min(this.#detector.nextDueAt, this.#redials.nextDueAt(), this.#nextSweepAt)
-      : Number.POSITIVE_INFINITY
+    this.#nextDueAt = this.#isActive ? this.#findNextDueAt(now) : Number.POSITIVE_INFINITY
     return effects
+  }
+
+  /**
+   * A confirmation or a smaller cluster can move the end of a suspicion into the past. That must not count as lag of
+   * this node, which would multiply its timeouts. A tick that was overdue before stays so.
+   */
+  #findNextDueAt(now: number): number {
+    const dueAt = Math.min(this.#detector.nextDueAt, this.#redials.nextDueAt(), this.#nextSweepAt)
+    return Math.max(dueAt, Math.min(now, this.#nextDueAt))
   }
 
   #dueDials(now: number): PeerAddress[] {
@@ -497,7 +513,13 @@ export class MembershipState {
       if (known?.state === 'failed') this.#handleRumour({ ...statement, state: 'left' }, now)
     } else if (!known || known.life < life) {
       this.#onChange(this.#table.apply({ ...statement, state: row.status }, now, false), now)
-    }
+    } else if (statusOf(known) === 'failed' && row.silentMs < now - known.sinceMs) this.#contact(name, now)
+  }
+
+  /** A failed member has written a heartbeat since, so a partition may have ended. It can refute once it is told. */
+  #contact(name: string, now: number): void {
+    if (this.#connected.has(name)) this.#send(name, { kind: 'gossip' }, now)
+    else this.#redials.dialNow(name, now)
   }
 
   #reconcileOwnRow({ life, status }: MemberRow): void {
@@ -584,7 +606,9 @@ export class MembershipState {
 
   #sendWith(to: string, body: MessageBody, rumours: readonly Rumour[]): void {
     const { life, incarnation, state } = this.#self
-    const head = { life, incarnation, view: this.#table.hash, ...(state === 'leaving' && { leaving: true }) }
+    // Without `leaving`, the receiver takes the sender of the last message, `left`, for alive.
+    const isLeaving = state === 'leaving' || state === 'left'
+    const head = { life, incarnation, view: this.#table.hash, ...(isLeaving && { leaving: true }) }
     const message = { ...body, ...head, ...(rumours.length > 0 && { rumours: [...rumours] }) }
     this.#effects.send.push({ to, message })
   }

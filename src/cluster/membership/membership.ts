@@ -105,6 +105,11 @@ export class Membership {
     return this.#state?.get(name)?.status
   }
 
+  /** See `MembershipState.findDeparted`. */
+  findDeparted(name: string): Member | undefined {
+    return this.#state?.findDeparted(name)
+  }
+
   /** Adds registered nodes, and dials the unknown ones. */
   reconcile(rows: readonly RegisteredNode[], asOf: Position): void {
     this.#act((members, now) => members.reconcile(rows, asOf, now))
@@ -220,6 +225,8 @@ export class Membership {
         logger[line](`member ${event.kind}`, { member: name, address, life })
         this.#deps.onStatus?.(event.member)
         if (event.kind === 'back') onReturned(event.member)
+        // After a partition, TCP's backoff keeps an old connection silent for up to two minutes. A new one works at once.
+        if (event.kind === 'failed') this.#peers.get(name)?.close('lost', 'the member counts as failed')
       }
     }
   }

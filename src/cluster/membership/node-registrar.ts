@@ -5,7 +5,7 @@ import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import { HelloRefused, LoopbackAdvertised, NameTaken } from '../errors.ts'
 import type { Transport } from '../transport/transport.ts'
-import type { ActiveRegistration, NodeIdentity, RegisteredNode, Registry } from './registry.ts'
+import type { ActiveRegistration, NodeIdentity, RegisteredNode, Registry, RenewalReason } from './registry.ts'
 
 export interface NodeRegistrarDeps {
   readonly registry: Registry
@@ -14,6 +14,11 @@ export interface NodeRegistrarDeps {
   readonly rename: () => Promise<string>
   readonly clock: Clock
   readonly logger: Logger
+}
+
+export interface Renewal {
+  readonly registration: ActiveRegistration
+  readonly why: RenewalReason
 }
 
 /** A running owner answers within one round trip. A stopped process does not answer at all. */
@@ -50,15 +55,17 @@ export class NodeRegistrar {
   }
 
   /** Registers a new generation. The name stays the same unless another node has taken it. */
-  async renew({ identity }: ActiveRegistration, why: 'taken' | 'forced-out'): Promise<ActiveRegistration> {
+  async renew(lost: ActiveRegistration, reported: RenewalReason): Promise<Renewal> {
     const { registry, rename } = this.#deps
+    const rows = await registry.rows()
+    const why = rows.some((row) => isEarlierGeneration(row, lost)) ? 'other-history' : reported
     if (why === 'taken') this.#newName ??= await rename()
-    const renewed = { ...identity, name: this.#newName ?? identity.name }
-    const row = (await registry.rows()).find(({ name }) => name === renewed.name)
+    const renewed = { ...lost.identity, name: this.#newName ?? lost.identity.name }
+    const row = rows.find(({ name }) => name === renewed.name)
     const life = await registry.register(renewed, row?.life)
     if (life === undefined) throw new NameTaken(renewed.name, renewed.address)
     this.#newName = undefined
-    return { identity: renewed, life }
+    return { registration: { identity: renewed, life }, why }
   }
 
   /** A killed process leaves a row with status `alive`, so only a dial shows whether the owner still runs. */
@@ -88,6 +95,14 @@ export class NodeRegistrar {
       await clock.sleep(row.refusesAfterMs)
     }
   }
+}
+
+/**
+ * A restore or a failover brings back the row of an earlier run of this node. A row with another address may belong to
+ * a process that still serves, and must stay counted.
+ */
+function isEarlierGeneration(row: RegisteredNode, { identity, life }: ActiveRegistration): boolean {
+  return row.name === identity.name && row.address === identity.address && row.life < life
 }
 
 /** A node that was forced out serves until it learns of that or exceeds its freshness bound. */

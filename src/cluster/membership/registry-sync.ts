@@ -1,18 +1,20 @@
-// Reads the registered nodes regularly: adds unknown ones to the membership, removes expired rows, and detects that
-// other nodes cannot reach this one.
+// Reads the registered nodes regularly: adds unknown ones to the membership, records leaves that their nodes could
+// not, removes expired rows, and detects that other nodes cannot reach this one.
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import { LoopbackAdvertised } from '../errors.ts'
-import type { MemberStatus } from './member.ts'
+import type { Member, MemberStatus } from './member.ts'
 import { findUnreachable } from './node-registrar.ts'
 import type { NodeIdentity, RegisteredNode, Registry } from './registry.ts'
 
 export interface RegistrySyncDeps {
-  readonly registry: Pick<Registry, 'rows' | 'removeExpired'>
+  readonly registry: Pick<Registry, 'rows' | 'leave' | 'removeExpired'>
   readonly log: { head(): Promise<Stamp> }
   readonly self: () => NodeIdentity | undefined
   readonly statusOf: (name: string) => MemberStatus | undefined
+  /** Returns the member if it announced itself that it has left. */
+  readonly findDeparted: (name: string) => Pick<Member, 'life' | 'sinceMs'> | undefined
   /** The rows contain every change up to `asOf`, and maybe later ones. */
   readonly reconcile: (rows: readonly RegisteredNode[], asOf: Position) => void
   readonly clock: Clock
@@ -23,6 +25,8 @@ export interface RegistrySyncDeps {
 const youngIntervalMs = 3000
 const youngMs = 60_000
 const intervalMs = 10_000
+/** After a failed read. The end of an outage often ends a partition too, and the rows show which members to dial. */
+const retryIntervalMs = 1000
 
 /**
  * Time that a row must stay expired, with the datastore reachable, until its node is gone: three heartbeat intervals.
@@ -47,8 +51,8 @@ export class RegistrySync {
     const startMs = clock.monotonic()
     while (!signal.aborted) {
       await this.syncOnce()
-      const isYoung = clock.monotonic() - startMs < youngMs
-      await clock.sleep(isYoung ? youngIntervalMs : intervalMs, signal)
+      const usualMs = clock.monotonic() - startMs < youngMs ? youngIntervalMs : intervalMs
+      await clock.sleep(this.#contactSinceMs === undefined ? retryIntervalMs : usualMs, signal)
     }
   }
 
@@ -57,6 +61,7 @@ export class RegistrySync {
     const { log, registry, reconcile, logger, clock } = this.#deps
     try {
       const { position } = await log.head()
+      const askedAtMs = clock.monotonic()
       const rows = await registry.rows()
       const nowMs = clock.monotonic()
       this.#contactSinceMs ??= nowMs
@@ -64,6 +69,7 @@ export class RegistrySync {
       this.#expiredSinceMs = new Map(expired.map((key) => [key, this.#expiredSinceMs.get(key) ?? nowMs]))
       reconcile(rows, position)
       this.#checkAddress(rows)
+      await this.#recordLeaves(rows, askedAtMs)
       await this.#removeExpired(rows)
     } catch (error) {
       this.#contactSinceMs = undefined
@@ -77,6 +83,22 @@ export class RegistrySync {
     const { statusOf, clock } = this.#deps
     const sinceMs = this.#expiredSinceMs.get(keyOf(node)) ?? Number.POSITIVE_INFINITY
     return statusOf(node.name) !== 'alive' && clock.monotonic() - sinceMs >= confirmationMs
+  }
+
+  /**
+   * Records the leave of nodes that stopped while they could not reach the datastore, since writes count rows. A node
+   * that may start again without the datastore announces no leave, so it stays counted.
+   */
+  async #recordLeaves(rows: readonly RegisteredNode[], askedAtMs: number): Promise<void> {
+    const { registry, findDeparted, logger } = this.#deps
+    for (const { name, life, status, silentMs } of rows) {
+      const departed = findDeparted(name)
+      if (status === 'left' || departed?.life !== life) continue
+      // After a restore, a later process can register at the same position. It has written its row since the leave.
+      if (askedAtMs - silentMs > departed.sinceMs) continue
+      await registry.leave(name, life, 'left')
+      logger.info('leave of member recorded', { member: name, life })
+    }
   }
 
   /**

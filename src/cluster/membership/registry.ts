@@ -45,10 +45,14 @@ export type RegistrationState =
   | 'held'
   /** The row expired or was deleted. */
   | 'gone'
-  /** Another process has registered under the name. */
+  /** The row has another generation: that of another process or, after a restore, an earlier one of this node. */
   | 'taken'
   /** The node was removed by force. */
   | 'forced-out'
+
+/** Reasons for a new registration of a running node. `other-history`: the log has lost the last one, or may have. */
+export const renewalReasons = ['taken', 'forced-out', 'other-history'] as const
+export type RenewalReason = (typeof renewalReasons)[number]
 
 export interface HeartbeatResult {
   readonly head: Stamp

@@ -130,4 +130,21 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       )
     }
   })
+
+  it('keeps the name of a node that was restarted after the backup', () =>
+    scenario(2, ({ world, node, change, run }) => {
+      const backup = world.datastore.head.position
+      const { name, host, directory, process } = node(2)
+      process.kill()
+      world.start(host, directory)
+      run(3000)
+      world.datastore.loseTail(backup)
+      world.oracle.forgetWrites()
+      run(5000)
+      const told = change(node(1))
+      run(2000)
+      expect(node(2).name).to.equal(name)
+      expect(node(2).agent.cluster.counts().renewals).to.include({ taken: 0, 'forced-out': 0 })
+      expect(told.answer).to.include({ applied: 2, of: 2 })
+    }))
 })

@@ -46,6 +46,20 @@ describe('response to a write in a simulated cluster', () => {
       },
       { heartbeatIntervalMs: 4000 },
     ))
+
+  it('does not count a node that stopped while the datastore was down', () =>
+    scenario(2, ({ node, change, strike, run }) => {
+      const end = strike('datastore down')
+      run(3000)
+      const restart = strike('leave', 0.9)
+      run(5000)
+      end()
+      run(1500)
+      const told = change(node(1))
+      run(2000)
+      expect(told.answer).to.include({ applied: 1, of: 1 })
+      restart()
+    }))
 })
 
 /** All have a write, whose writer hears of that late: when it has loaded everything anew. */

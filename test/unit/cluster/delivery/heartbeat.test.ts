@@ -159,7 +159,7 @@ describe('the heartbeat', () => {
     } finally {
       head.position = 9
     }
-    expect(acts).to.deep.equal(['beat a 5 9', 'renew forced-out'])
+    expect(acts).to.deep.equal(['beat a 5 9', 'renew other-history'])
   })
 
   it('extends the lease from the time when the write was sent', async () => {

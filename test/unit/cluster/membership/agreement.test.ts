@@ -120,6 +120,8 @@ describe('members agree', () => {
       for (const by of ['n0', 'n1', 'n5']) expect(world.members(by).get('n3')?.status).to.equal('leaving')
       world.run(5000)
       for (const by of world.upNames) expect(world.members(by).get('n3')?.status, by).to.equal('left')
+      const kinds = world.seen.filter(({ by }) => by === 'n0').map(({ event }) => event.kind)
+      expect(kinds).to.deep.equal(['leaving', 'left'])
       expect(world.seen.some(({ event }) => event.kind === 'failed')).to.equal(false)
     })
   })

@@ -156,6 +156,29 @@ describe('failure detection', () => {
       expect(Math.max(...delays)).to.be.below(15_000)
     })
   })
+
+  for (const [near, far, limitMs] of [
+    [2, 2, 17_000],
+    [2, 4, 25_000],
+    [1, 2, 40_000],
+  ] as const) {
+    it(`detects a cut between ${near} and ${far} members within ${limitMs / 1000} s, and its end within 3 s`, () => {
+      forSeeds(10, (seed) => {
+        const world = cluster(near + far, {
+          seed,
+          profile: profiles.wan,
+          latencyMs: [1, 40],
+          datastore: true,
+        })
+        world.part(world.names.slice(0, near))
+        world.run(limitMs)
+        expect(failures(world)).to.have.length(2 * near * far)
+        world.run(120_000)
+        world.heal()
+        world.settle(3000)
+      })
+    })
+  }
 })
 
 /** How long after `act` each of the others called `name` failed. */

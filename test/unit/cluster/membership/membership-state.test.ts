@@ -73,7 +73,7 @@ describe('the membership state', () => {
   it('stops when another node has registered under its name', () => {
     const step = hear(joined(), { ...me, life: 11, incarnation: 0, state: 'alive', by: 'me' })
     expect(step.events).to.deep.equal([{ kind: 'fenced', reason: 'superseded' }])
-    const row = { ...me, life: 11, status: 'alive', expired: false } as const
+    const row = { ...me, life: 11, status: 'alive', expired: false, silentMs: 0 } as const
     expect(joined().reconcile([row], 11, 5).events).to.deep.equal([{ kind: 'fenced', reason: 'superseded' }])
   })
 
@@ -205,7 +205,13 @@ describe('the membership state', () => {
   })
 
   describe('when reconciled with the registered nodes', () => {
-    const row = (of: typeof a, more = {}) => ({ ...of, status: 'alive' as const, expired: false, ...more })
+    const row = (of: typeof a, more = {}) => ({
+      ...of,
+      status: 'alive' as const,
+      expired: false,
+      silentMs: 60_000,
+      ...more,
+    })
 
     it('dials unknown nodes, and reports them as joined once it reached them', () => {
       const members = fresh()

@@ -23,15 +23,17 @@ describe('membership', () => {
       onReturned: () => {},
     })
     const said: MembershipMessage[] = []
+    const closings: string[] = []
     const other = {
       ...{ name: 'other', life: 2, address, closed: new Promise(() => {}) },
       notify: (_method: string, message: MembershipMessage) => said.push(message) > 0,
+      close: (reason: string) => closings.push(reason),
     } as unknown as Peer
     const hear = (body: object) => membership.receive(other, { life: 2, incarnation: 0, view: '', ...body })
     membership.enter(self(1))
     membership.onConnected(other)
     hear({ kind: 'sync', answer: false })
-    return { membership, clock, said, hear }
+    return { membership, clock, said, hear, closings }
   }
 
   it('measures the round trips of its probes only', () => {
@@ -56,5 +58,28 @@ describe('membership', () => {
     membership.enter({ ...self(10), name: 'renamed' })
     membership.stop()
     expect(membership.counters.get('syncs')).to.equal(syncs)
+  })
+
+  it('closes the connection of a member that has failed', () => {
+    const { membership, clock, closings } = make()
+    while (membership.statusOf('other') === 'alive') clock.advance(50)
+    expect(closings).to.deep.equal(['lost'])
+  })
+
+  it('tells an announced leave from one that it concluded from silence', () => {
+    const [silent, announcing] = [make(), make()]
+    for (const { hear } of [silent, announcing]) hear({ kind: 'gossip', incarnation: 1, leaving: true })
+    while (silent.membership.statusOf('other') !== 'left') silent.clock.advance(50)
+    expect(silent.membership.findDeparted('other')).to.equal(undefined)
+    const left = {
+      name: 'other',
+      address: '10.0.0.2:7946',
+      life: 2,
+      incarnation: 2,
+      state: 'left',
+      by: 'other',
+    }
+    announcing.hear({ kind: 'gossip', incarnation: 2, leaving: true, rumours: [left] })
+    expect(announcing.membership.findDeparted('other')).to.include({ life: 2 })
   })
 })

@@ -140,10 +140,22 @@ describe('the node registrar', () => {
     lost.push(new Error('answer lost'))
     const claim = { identity: node, life: 3 }
     await registration.renew(claim, 'taken').catch(() => undefined)
-    const renewed = await registration.renew(claim, 'taken')
+    const { registration: renewed } = await registration.renew(claim, 'taken')
     expect(renewed.identity.name).to.equal('another-1')
     expect(acts).to.deep.equal(['register another-1 over undefined', 'register another-1 over 21'])
-    expect((await registration.renew(renewed, 'taken')).identity.name).to.equal('another-2')
+    expect((await registration.renew(renewed, 'taken')).registration.identity.name).to.equal('another-2')
+  })
+
+  it('keeps its name only if the row is an earlier one with its own address', async () => {
+    const renew = (found: RegisteredNode) =>
+      make([found]).registration.renew({ identity: node, life: 9 }, 'taken')
+    const own = { ...row, address: node.address }
+    expect(await renew(own)).to.nested.include({ why: 'other-history', 'registration.identity.name': name })
+    for (const other of [row, { ...own, life: 10 }])
+      expect(await renew(other)).to.nested.include({
+        why: 'taken',
+        'registration.identity.name': 'another-1',
+      })
   })
 })
 

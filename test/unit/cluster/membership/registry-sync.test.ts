@@ -22,10 +22,18 @@ const row = (host: string, expired: boolean): RegisteredNode => ({
 describe('the registry sync', () => {
   const make = (rows: RegisteredNode[], statuses: Record<string, MemberStatus> = {}) => {
     const clock = new ManualClock()
-    const seen = { removed: [] as string[], reconciled: [] as number[], errors: 0, isAway: false }
+    const departed = new Map<string, { life: number; sinceMs: number }>()
+    const seen = {
+      left: [] as string[],
+      removed: [] as string[],
+      reconciled: [] as number[],
+      errors: 0,
+      isAway: false,
+    }
     const rounds = new RegistrySync({
       registry: {
         rows: async () => rows,
+        leave: async (name) => void seen.left.push(name),
         async removeExpired(names) {
           seen.removed.push(...names)
         },
@@ -38,6 +46,7 @@ describe('the registry sync', () => {
       },
       self: () => self,
       statusOf: (name) => statuses[name],
+      findDeparted: (name) => departed.get(name),
       reconcile: (_, asOf) => void seen.reconciled.push(asOf),
       clock,
       logger: {
@@ -47,7 +56,7 @@ describe('the registry sync', () => {
         },
       },
     })
-    return { clock, seen, rounds }
+    return { clock, seen, rounds, departed }
   }
 
   it('deletes expired rows of nodes that are not running', async () => {
@@ -116,5 +125,20 @@ describe('the registry sync', () => {
     await rounds.syncOnce()
     await rounds.syncOnce()
     expect(seen.errors).to.equal(1)
+  })
+
+  it('records an announced leave only for the generation that left, if it has written no heartbeat since', async () => {
+    const silent = (host: string) => ({ ...row(host, false), silentMs: 6000 })
+    const [gone, newer, reborn, paused] = [
+      silent('a'),
+      { ...silent('b'), life: 2 },
+      row('c', false),
+      silent('d'),
+    ]
+    const { clock, seen, rounds, departed } = make([gone, newer, reborn, paused])
+    for (const { name } of [gone, newer, reborn]) departed.set(name, { life: 1, sinceMs: clock.monotonic() })
+    clock.advance(5000)
+    await rounds.syncOnce()
+    expect(seen.left).to.deep.equal([gone.name])
   })
 })

@@ -64,6 +64,8 @@ export class World {
   readonly #queue = new Queue()
   readonly #processes = new Map<string, Process>()
   readonly #rows = new Map<string, MemberRow>()
+  /** Time of each node's last heartbeat. */
+  readonly #seenAt = new Map<string, number>()
   readonly #parted = new Set<string>()
   #position = 0
 
@@ -103,7 +105,7 @@ export class World {
       alarm: 0,
     }
     this.#processes.set(name, process)
-    this.#rows.set(name, { ...self, status: 'alive', expired: false })
+    this.#rows.set(name, { ...self, status: 'alive', expired: false, silentMs: 0 })
     const rows = [...this.#rows.values()].filter((row) => through?.includes(row.name) ?? true)
     this.#call(process, (one, now) => one.reconcile(rows, 0, now))
     if (this.#options.datastore) this.#heartbeat(process)
@@ -168,7 +170,7 @@ export class World {
     if (process.life <= this.#position) return
     const { name, address } = process
     process.life = ++this.#position
-    this.#rows.set(name, { name, address, life: process.life, status: 'alive', expired: false })
+    this.#rows.set(name, { name, address, life: process.life, status: 'alive', expired: false, silentMs: 0 })
     for (const peer of process.connections) this.#breakLater(peer, name, this.#latency())
     process.connections.clear()
     process.members = this.#makeMembers({ name, address, life: process.life })
@@ -369,7 +371,9 @@ export class World {
   #heartbeat(process: Process): void {
     this.at(1000 * (0.9 + this.random.fraction() / 5), () => {
       if (!process.isUp || this.#processes.get(process.name) !== process) return
-      const rows = [...this.#rows.values()]
+      if (process.pausedUntil <= this.now) this.#seenAt.set(process.name, this.now)
+      const silenceOf = (name: string) => this.now - (this.#seenAt.get(name) ?? 0)
+      const rows = [...this.#rows.values()].map((row) => ({ ...row, silentMs: silenceOf(row.name) }))
       const position = this.#position
       this.#call(process, (members, now) => members.reconcile(rows, position, now))
       this.#heartbeat(process)
