@@ -1,20 +1,20 @@
 import type { PostgresCursor, PostgresPoolClient, PostgresQueryResult } from 'kysely'
-import type pg from 'pg'
 import { endsConnection, toDatastoreError } from './failure.ts'
+import type { Session } from './session.ts'
 
 /**
  * A connection while it is checked out of the pool. Converts all errors to {DatastoreAway} or {DatastoreError}, and
  * is closed on release if an error left its state uncertain.
  */
 export class Connection implements PostgresPoolClient {
-  readonly #client: pg.Client
+  readonly #client: Session
   readonly #onAnswer: () => void
   readonly #giveBack: (isBroken: boolean) => void
   #failure: unknown
   /** Of each statement; undefined for that of the pool. */
   timeoutMs: number | undefined
 
-  constructor(client: pg.Client, onAnswer: () => void, giveBack: (isBroken: boolean) => void) {
+  constructor(client: Session, onAnswer: () => void, giveBack: (isBroken: boolean) => void) {
     this.#client = client
     this.#onAnswer = onAnswer
     this.#giveBack = giveBack
@@ -24,6 +24,11 @@ export class Connection implements PostgresPoolClient {
   /** Undefined while the connection is usable. */
   get failure(): unknown {
     return this.#failure
+  }
+
+  /** True if a pooler such as PgBouncer is in front of the server. */
+  get isPooled(): boolean {
+    return this.#client.settings.isPooled
   }
 
   query<R>(sql: string, parameters?: readonly unknown[]): Promise<PostgresQueryResult<R>>
@@ -42,7 +47,7 @@ export class Connection implements PostgresPoolClient {
   async #query(sql: string, parameters: readonly unknown[]): Promise<unknown> {
     try {
       const limit = this.timeoutMs === undefined ? {} : { query_timeout: this.timeoutMs }
-      const result = await this.#client.query({ text: sql, values: [...parameters], ...limit })
+      const result = await this.#client.settings.query({ text: sql, values: [...parameters], ...limit })
       this.#onAnswer()
       return result
     } catch (error) {

@@ -1,6 +1,6 @@
 // Access to Postgres: pooled queries, transactions that return their log position, and separate connections.
 import type { ConnectionOptions } from 'node:tls'
-import { Kysely, PostgresDialect } from 'kysely'
+import { Kysely, PostgresDialect, type RawBuilder } from 'kysely'
 import pg from 'pg'
 import type { Logger } from '../base/logger.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
@@ -59,6 +59,9 @@ export interface RegistrationRef {
   readonly expired: boolean
 }
 
+/** Sends statements without parameters in one round trip, and returns the rows of each. */
+export type ReadBatch = (statements: readonly RawBuilder<unknown>[]) => Promise<unknown[][]>
+
 /** The client waits longer than the server, so that the server's timeout error can arrive. */
 const answerGraceMs = 1000
 
@@ -85,6 +88,17 @@ export class Database {
   /** Keeps some connections to the primary and to the replica open until `stop`, so that no request waits for one. */
   keepWarm(): void {
     for (const pool of new Set([this.#pool, this.#replicaPool])) pool.keepWarm()
+  }
+
+  get options(): DatabaseOptions {
+    return this.#options
+  }
+
+  /** Returns true if a pooler such as PgBouncer is in front of the primary. @throws {DatastoreAway} {DatastoreError} */
+  async isPooled(): Promise<boolean> {
+    const connection = await this.#pool.connect()
+    connection.release()
+    return connection.isPooled
   }
 
   /** By server; `replica` exists only if one is configured. */
@@ -122,15 +136,14 @@ export class Database {
   ): Promise<Committed<T>> {
     const connection = await this.#pool.connect()
     try {
-      await connection.query(
-        `begin isolation level read committed; set local troop.actor = ${literal(actor ?? '')}`,
-      )
-      if (timeoutMs !== undefined) {
-        connection.timeoutMs = timeoutMs + answerGraceMs
-        await connection.query(
-          `set local statement_timeout = ${timeoutMs}; set local lock_timeout = ${timeoutMs}`,
-        )
-      }
+      const opening = [
+        'begin isolation level read committed',
+        `set local troop.actor = ${literal(actor ?? '')}`,
+      ]
+      if (timeoutMs !== undefined)
+        opening.push(`set local statement_timeout = ${timeoutMs}`, `set local lock_timeout = ${timeoutMs}`)
+      await connection.query(opening.join('; '))
+      if (timeoutMs !== undefined) connection.timeoutMs = timeoutMs + answerGraceMs
       const scope = new TransactionScope(connection)
       const value = await scope.run(() => work(createKysely(scope)))
       return { value, ...(await commit(connection)) }
@@ -145,14 +158,21 @@ export class Database {
   /**
    * Runs `work` in a read-only transaction. All its statements read the same snapshot.
    *
+   * @param work  must await each batch before it sends the next or ends
    * @throws {DatastoreAway} {DatastoreError}
    */
-  async readTransaction<T>(work: (trx: Kysely<Tables>) => Promise<T>): Promise<T> {
+  async readTransaction<T>(work: (read: ReadBatch) => Promise<T>): Promise<T> {
     const connection = await this.#pool.connect()
+    const opening = ['begin isolation level repeatable read read only']
     try {
-      await connection.query('begin isolation level repeatable read read only')
-      const scope = new TransactionScope(connection)
-      return await scope.run(() => work(createKysely(scope)))
+      return await work(async (statements) => {
+        const texts = statements.map((statement) => statement.compile(this.primary).sql)
+        const results = await connection.query([...opening.splice(0), ...texts].join('; '))
+        return [results]
+          .flat()
+          .slice(-texts.length)
+          .map(({ rows }) => rows)
+      })
     } finally {
       await rollback(connection)
       connection.release()

@@ -3,10 +3,11 @@ import { join } from 'node:path'
 import pg from 'pg'
 import { LoginRefused } from './errors.ts'
 import { type Login, readPasswordFile } from './password-file.ts'
+import { SessionSettings, type Settings } from './session-settings.ts'
 
 export interface SessionConfig extends pg.ClientConfig {
   /** Server settings of the session. */
-  readonly settings?: Readonly<Record<string, string | number>>
+  readonly settings?: Settings
 }
 
 type Connected = (error: Error | null, client?: Session) => void
@@ -16,15 +17,13 @@ type Connected = (error: Error | null, client?: Session) => void
  * variables, which pg would use for missing options, except for those of `defaultPassword`.
  */
 export class Session extends pg.Client {
-  readonly #settings: string
+  readonly settings: SessionSettings
 
   constructor(config: SessionConfig = {}) {
     using _hidden = hideVariables()
     super(config)
     if (this.password === null) Object.assign(this, { password: defaultPassword })
-    this.#settings = Object.entries(config.settings ?? {})
-      .map(([name, value]) => `set ${name} = ${pg.escapeLiteral(String(value))}`)
-      .join('; ')
+    this.settings = new SessionSettings(this, config.settings ?? {})
     // The current or next statement fails with the same error. Without a listener, it would end the process.
     this.on('error', () => {})
   }
@@ -41,7 +40,7 @@ export class Session extends pg.Client {
   async #connect(): Promise<Session> {
     try {
       await super.connect()
-      if (this.#settings) await this.query(this.#settings)
+      await this.settings.apply()
       return this
     } catch (error) {
       // pg keeps the socket open after a failed login, and the server waits for a minute.

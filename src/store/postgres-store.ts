@@ -51,7 +51,7 @@ export class PostgresStore extends PostgresReader implements Store {
   }
 
   scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
-    return this.#database.readTransaction((trx) => scanStamped(trx, entities, take))
+    return this.#database.readTransaction((read) => scanStamped(read, entities, take))
   }
 
   page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>> {

@@ -44,10 +44,14 @@ export function readPageStamped(
   return readSorted(db, found, sql`found.id`)
 }
 
-/** Returns the head of the log. @throws {DatastoreAway} {DatastoreError} */
-export async function readHead(db: Kysely<Tables>): Promise<Stamp> {
-  const { rows } = await withHead(sql`select null::jsonb as image`).execute(db)
-  return stampedRows(rows).stamp
+/** Selects only the head of the log, for `headOf`. */
+export function selectHead(): RawBuilder<unknown> {
+  return withHead(sql`select null::jsonb as image`)
+}
+
+/** @throws {DatastoreError} if the log is empty */
+export function headOf(rows: readonly unknown[]): Stamp {
+  return stampedRows(rows as readonly StampedRow[]).stamp
 }
 
 /**

@@ -338,16 +338,39 @@ describe('Postgres store', () => {
         await other.query('begin; lock table consumers in access exclusive mode')
         await other.query("insert into consumers (username) values ('after')")
         const read: (readonly [string, readonly Row[]])[] = []
-        const scanned = await store.scan([api, consumer, plugin], (entity, rows) => {
-          if (read.length === 0) void other.query('commit')
-          read.push([entity.name, rows])
-        })
-        expect(scanned).to.deep.equal({ value: 2, stamp })
+        const scanned = store.scan([api, consumer, plugin], (entity, rows) => read.push([entity.name, rows]))
+        const waiting = `select from pg_locks where not granted and relation = 'consumers'::regclass`
+        await until(async () => (await test.query(waiting)).length > 0)
+        await other.query('commit')
+        expect(await scanned).to.deep.equal({ value: 2, stamp })
         expect(read.map(([entity]) => entity)).to.deep.equal(['apis', 'consumers'])
         expect(read[1]?.[1]).to.deep.equal([row])
         expect((await readAll(store, consumer)).value).to.have.length(2)
       } finally {
         await other.end()
+      }
+    })
+
+    it('reads small tables in three round trips, and thousands of rows in each further one', async () => {
+      const proxy = await TcpProxy.to(test.host, test.port)
+      const far = openDatabase(test, { port: proxy.port })
+      const pages: string[] = []
+      const scan = () =>
+        new PostgresStore(far).scan([api, consumer, plugin], ({ name }, rows) =>
+          pages.push(`${name} ${rows.length}`),
+        )
+      try {
+        await scan()
+        await test.query(`insert into consumers (username) values ('one')`)
+        expect(await proxy.countRoundTrips(scan)).to.equal(3)
+        await test.query(`insert into apis (name, request_path, upstream_url)
+          select 'api ' || n, '/' || n, 'http://up' from generate_series(1, 1500) n`)
+        pages.length = 0
+        expect(await proxy.countRoundTrips(scan)).to.equal(4)
+        expect(pages).to.deep.equal([...Array(7).fill('apis 200'), 'apis 100', 'consumers 1'])
+      } finally {
+        await far.stop()
+        await proxy.stop()
       }
     })
 

@@ -1,0 +1,123 @@
+// Makes server settings hold for each statement. Behind a pooler such as PgBouncer, each transaction may run in
+// another session of the server, which other programs use too. There, settings must begin and end with a transaction.
+import pg from 'pg'
+
+export type Settings = Readonly<Record<string, string | number>>
+
+export interface Statement {
+  /** Without values, it may consist of several statements. */
+  readonly text: string
+  readonly values: unknown[]
+  readonly query_timeout?: number
+}
+
+/** A statement that begins a transaction. It must come first, since no query may precede an isolation level. */
+const opening = /^(begin|start transaction)\b[^;]*/
+
+export class SessionSettings {
+  readonly #client: pg.Client
+  readonly #settings: Settings
+  #isPooled = false
+
+  constructor(client: pg.Client, settings: Settings) {
+    this.#client = client
+    this.#settings = settings
+  }
+
+  /** True if `apply` has found a pooler between the client and the server. */
+  get isPooled(): boolean {
+    return this.#isPooled
+  }
+
+  /**
+   * Changes the session if it belongs to this client alone. A pooler shows by the process id in its handshake, which
+   * it must invent, since it has not chosen a session yet.
+   */
+  async apply(): Promise<void> {
+    if (Object.keys(this.#settings).length === 0) return
+    const { processID } = this.#client as pg.Client & { processID: number | null }
+    const { rows } = await this.#client.query(
+      `${setConfig(this.#settings, 'session')} where pg_backend_pid() = ${processID}`,
+    )
+    this.#isPooled = rows.length === 0
+  }
+
+  /** Runs a statement under the settings, in one round trip. Several statements return an array of results. */
+  query(statement: Statement): Promise<unknown> {
+    if (!this.#needsSettings(statement)) return this.#client.query(statement)
+    const prelude = setConfig(this.#settings, 'transaction')
+    return statement.values.length > 0
+      ? this.#queryBound(prelude, statement)
+      : this.#queryText(prelude, statement)
+  }
+
+  /** pg reports an error before it learns that the transaction has failed, and then only a rollback can run. */
+  #needsSettings({ text }: Statement): boolean {
+    return this.#isPooled && this.#client.getTransactionStatus() === 'I' && text !== 'rollback'
+  }
+
+  /** The statements of one text share a transaction. */
+  async #queryText(prelude: string, statement: Statement): Promise<unknown> {
+    const begin = opening.exec(statement.text)?.[0] ?? ''
+    const text = `${begin}; ${prelude}; ${statement.text.slice(begin.length)}`
+    const all = [await this.#client.query({ ...statement, text })].flat()
+    const results = all.toSpliced(begin ? 1 : 0, 1)
+    return results.length === 1 ? results[0] : results
+  }
+
+  #queryBound(prelude: string, statement: Statement): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const query = new QueryWithPrelude(statement, (error, result) =>
+        error ? reject(error) : resolve(result),
+      )
+      this.#client.query(Object.assign(query, { prelude, query_timeout: statement.query_timeout }))
+    })
+  }
+}
+
+/** Returns a statement that changes the settings. Unlike `set`, it takes lists such as `search_path` as one text. */
+export function setConfig(settings: Settings, scope: 'session' | 'transaction'): string {
+  const calls = Object.entries(settings).map(
+    ([name, value]) =>
+      `set_config('${name}', ${pg.escapeLiteral(String(value))}, ${scope === 'transaction'})`,
+  )
+  return `select ${calls.join(', ')}`
+}
+
+/** The methods by which pg drives a query. Its types omit them. */
+interface DrivenQuery extends pg.Submittable {
+  prepare(connection: pg.Connection): void
+  handleDataRow(message: unknown): void
+  handleCommandComplete(message: unknown, connection: pg.Connection): void
+}
+
+const Query = pg.Query as unknown as new (
+  statement: Statement,
+  callback: (error: Error | null, result: unknown) => void,
+) => DrivenQuery
+
+/**
+ * Sends another statement ahead of one with values, and drops its result. No Sync message separates the two, so they
+ * share a transaction.
+ * @see https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-PIPELINING
+ */
+class QueryWithPrelude extends Query {
+  prelude = ''
+  #isInPrelude = true
+
+  override prepare(connection: pg.Connection): void {
+    connection.parse({ name: '', text: this.prelude, types: [] }, true)
+    connection.bind({}, true)
+    connection.execute({}, true)
+    super.prepare(connection)
+  }
+
+  override handleDataRow(message: unknown): void {
+    if (!this.#isInPrelude) super.handleDataRow(message)
+  }
+
+  override handleCommandComplete(message: unknown, connection: pg.Connection): void {
+    if (this.#isInPrelude) this.#isInPrelude = false
+    else super.handleCommandComplete(message, connection)
+  }
+}
