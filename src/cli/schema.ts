@@ -44,10 +44,11 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
     return await use({
       description: datastore.description,
       list: () => listMigrations(database.primary, migrationModules(plugins)),
-      migrate: (report) => migrateDatastore(datastore, plugins, services, report),
+      migrate: (report) => migrateDatastore(database, plugins, services, report),
       reset: (report) =>
         resetDatabase(database.primary, systemClock, {
           blocked: (session) => report(`Waiting for session ${session}, which holds tables to drop`),
+          locked: (session) => report(`Waiting for session ${session}, which holds the lock for migrations`),
         }),
     })
   } finally {

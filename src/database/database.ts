@@ -8,7 +8,8 @@ import type { Connection } from './connection.ts'
 import { ConnectionPool, type PoolUse } from './connection-pool.ts'
 import { DatastoreAway, DatastoreError, OutcomeUnknown } from './errors.ts'
 import { refusesStatement } from './failure.ts'
-import { defaultPassword, hideVariables, type SessionConfig } from './session.ts'
+import { defaultPassword, hideVariables, Session, type SessionConfig } from './session.ts'
+import { probeSharing } from './shared-sessions.ts'
 import type { Tables } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
 
@@ -94,11 +95,15 @@ export class Database {
     return this.#options
   }
 
-  /** Returns true if a pooler such as PgBouncer is in front of the primary. @throws {DatastoreAway} {DatastoreError} */
-  async isPooled(): Promise<boolean> {
+  /** Returns true if a pooler in transaction mode is in front of the primary. Directly, this costs no round trip. */
+  async sharesSessions(): Promise<boolean> {
     const connection = await this.#pool.connect()
     connection.release()
-    return connection.isPooled
+    if (!connection.isPooled) return false
+    return probeSharing(
+      this.connectApart('troop probe', (config) => new Session(config)),
+      this.primary,
+    )
   }
 
   /** By server; `replica` exists only if one is configured. */

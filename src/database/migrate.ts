@@ -7,7 +7,7 @@ import type { Clock } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
 import { packageVersion } from '../base/os/version.ts'
 import { DatastoreTooNew, MigrationFailed, PostgresTooOld } from './errors.ts'
-import { type AnyDatabase, exclusively, one, whenUnlocked } from './migration-session.ts'
+import { type AnyDatabase, exclusively, one, type WaitOptions, whenUnlocked } from './migration-session.ts'
 import { remedyFor } from './remedy.ts'
 
 /** Recorded in `migrations_<name>`. */
@@ -35,6 +35,8 @@ export interface MigrationReport {
   migrated?(module: string, migration: string): void
   /** Called while a session, e.g. `4711 (pg_dump)`, blocks a table that must change. */
   blocked?(session: string): void
+  /** Called while a session, e.g. `4712 (troop)`, holds the lock for migrations. */
+  locked?(session: string): void
 }
 
 export interface ExecutedMigration {
@@ -68,29 +70,44 @@ const schemaBytesMax = 57
 /** Prefix of SQL comments on Troop's tables and functions, which a reset drops. */
 const commentPrefix = 'troop: '
 
+export interface ServerFacts {
+  /** Null if no schema of the search path exists. */
+  readonly schema: string | null
+  /** The encoding of the database, if it lacks characters. `SQL_ASCII` stores all bytes as they come. */
+  readonly narrowEncoding: string | null
+}
+
 /**
  * @throws {PostgresTooOld}
  * @throws connection errors, with a hint that names the setting
  */
-export async function requirePostgres15(db: AnyDatabase): Promise<void> {
-  const found = await one<{ number: string; version: string }>(
+export async function requirePostgres15(db: AnyDatabase): Promise<ServerFacts> {
+  const found = await one<ServerFacts & { number: string; version: string }>(
     db,
-    sql`select current_setting('server_version_num') as number, current_setting('server_version') as version`,
+    sql`select current_setting('server_version_num') as number, current_setting('server_version') as version,
+      current_schema() as schema, nullif(nullif(getdatabaseencoding(), 'UTF8'), 'SQL_ASCII') as "narrowEncoding"`,
   ).catch((error) => {
     throw Object.assign(error, { hint: remedyFor(error) })
   })
   if (Number(found.number) < 150_000) throw new PostgresTooOld(found.version)
+  return found
 }
 
-/** Returns the encoding of the database if it lacks characters. `SQL_ASCII` stores all bytes as they come. */
-export async function findNarrowEncoding(db: AnyDatabase): Promise<string | undefined> {
-  const { encoding } = await one<{ encoding: string }>(db, sql`select getdatabaseencoding() as encoding`)
-  return ['UTF8', 'SQL_ASCII'].includes(encoding) ? undefined : encoding
+/**
+ * Takes no lock, and needs two round trips.
+ * @throws {DatastoreTooNew} if the datastore requires a newer version
+ */
+export async function hasPendingMigrations(
+  db: AnyDatabase,
+  modules: readonly MigrationModule[],
+): Promise<boolean> {
+  return (await findPending(db, modules)).length > 0
 }
 
 /**
  * Executes pending migrations in the given order, each module in one transaction, and stops after a failure. Each
- * transaction ends with a `reset` event, so that running nodes perform a full reload.
+ * transaction ends with a `reset` event, so that running nodes perform a full reload. Nodes that migrate at the
+ * same time may take turns between modules.
  *
  * @param db       must not have a client-side statement timeout
  * @param modules  the core first, since plugins refer to its tables
@@ -98,7 +115,7 @@ export async function findNarrowEncoding(db: AnyDatabase): Promise<string | unde
  * @returns executed migrations in order
  * @throws {DatastoreTooNew} before any migration, if the datastore requires a newer version
  * @throws {MigrationFailed}
- * @throws {WaitInterrupted} if the signal aborts before any migration
+ * @throws {WaitInterrupted} if the signal aborts before the last module
  */
 export async function migrateUp(
   db: AnyDatabase,
@@ -107,23 +124,41 @@ export async function migrateUp(
   report: MigrationReport = {},
   signal?: AbortSignal,
 ): Promise<ExecutedMigration[]> {
-  const wait = { clock, signal, onBlocked: (session: string) => report.blocked?.(session) }
-  return exclusively(db, wait, async (locked) => {
-    const compared = await compare(locked, modules)
-    requireVersion(compared.flatMap(({ unknown }) => unknown))
-    if (compared.some(({ pending }) => pending.length > 0)) await requireSchema(locked)
-    const executed: ExecutedMigration[] = []
-    for (const comparison of compared) {
-      const { module, pending } = comparison
-      if (pending.length === 0) continue
-      report.migrating?.(module.name)
-      for (const migration of await whenUnlocked(locked, wait, () => runModule(locked, comparison))) {
-        executed.push({ module: module.name, migration })
-        report.migrated?.(module.name, migration)
-      }
+  const wait = waitOptions(clock, report, signal)
+  const executed: ExecutedMigration[] = []
+  for (;;) {
+    const [done, ...remaining] = await exclusively(db, wait, async (trx) => {
+      const comparisons = await findPending(trx, modules)
+      const [first] = comparisons
+      if (!first) return []
+      await requireSchema(trx)
+      report.migrating?.(first.module.name)
+      await whenUnlocked(trx, wait, () => runModule(trx, first))
+      return comparisons
+    })
+    if (!done) return executed
+    for (const migration of done.pending) {
+      executed.push({ module: done.module.name, migration })
+      report.migrated?.(done.module.name, migration)
     }
-    return executed
-  })
+    if (remaining.length === 0) return executed
+  }
+}
+
+function waitOptions(clock: Clock, report: MigrationReport, signal?: AbortSignal): WaitOptions {
+  return {
+    clock,
+    signal,
+    onBlocked: (session) => report.blocked?.(session),
+    onLocked: (session) => report.locked?.(session),
+  }
+}
+
+/** Returns the modules that have pending migrations. @throws {DatastoreTooNew} */
+async function findPending(db: AnyDatabase, modules: readonly MigrationModule[]): Promise<Comparison[]> {
+  const compared = await compare(db, modules)
+  requireVersion(compared.flatMap(({ unknown }) => unknown))
+  return compared.filter(({ pending }) => pending.length > 0)
 }
 
 /** @throws {DatastoreTooNew} */
@@ -187,12 +222,12 @@ export async function listMigrations(
 export async function resetDatabase(
   db: AnyDatabase,
   clock: Clock,
-  report: Pick<MigrationReport, 'blocked'> = {},
+  report: Pick<MigrationReport, 'blocked' | 'locked'> = {},
 ): Promise<void> {
-  const wait = { clock, onBlocked: (session: string) => report.blocked?.(session) }
-  await exclusively(db, wait, async (locked) => {
+  const wait = waitOptions(clock, report)
+  await exclusively(db, wait, async (trx) => {
     try {
-      await whenUnlocked(locked, wait, () => locked.transaction().execute(dropOurs))
+      await whenUnlocked(trx, wait, () => dropOurs(trx))
     } catch (cause) {
       if (cause instanceof MigrationFailed) throw cause
       const detail = detailOf(cause)
@@ -210,60 +245,70 @@ interface Comparison {
 }
 
 async function compare(db: AnyDatabase, modules: readonly MigrationModule[]): Promise<Comparison[]> {
-  const recorded = await recordTables(db)
-  const comparisons: Comparison[] = []
-  for (const module of modules) {
-    const table = recordTable(module)
-    const executed = recorded.includes(table) ? await readRecord(db, table) : []
+  const existing = await recordTables(db)
+  const records = await readRecords(
+    db,
+    modules.map(recordTable).filter((table) => existing.includes(table)),
+  )
+  return modules.map((module) => {
+    const executed = records
+      .filter(({ table }) => table === recordTable(module))
+      .map(({ name, at }) => ({ name, at }))
     const names = executed.map(({ name }) => name)
     const known = Object.keys(module.migrations).sort()
-    comparisons.push({
+    return {
       module,
       executed,
       pending: known.filter((name) => !names.includes(name)),
       unknown: names.filter((name) => !known.includes(name)),
-    })
-  }
-  return comparisons
+    }
+  })
 }
 
-async function readRecord(db: AnyDatabase, table: string): Promise<{ name: string; at: string }[]> {
-  const record = sql<{ name: string; at: string }>`
-    select name, timestamp as at from ${sql.table(table)} order by timestamp, name`
-  return (await record.execute(db)).rows
+interface MigrationRecord {
+  readonly table: string
+  readonly name: string
+  readonly at: string
+}
+
+async function readRecords(db: AnyDatabase, tables: readonly string[]): Promise<MigrationRecord[]> {
+  if (tables.length === 0) return []
+  const selects = tables.map(
+    (table) => sql`select ${table}::text as table, name, timestamp as at from ${sql.table(table)}`,
+  )
+  const query = sql<MigrationRecord>`${sql.join(selects, sql` union all `)} order by at, name`
+  return (await query.execute(db)).rows
 }
 
 /**
- * Executes the pending migrations of a module in one transaction and returns their names. Kysely's migrator cannot add the
- * last steps to it, and rejects records of newer versions.
+ * Executes the pending migrations of a module. Kysely's migrator cannot add the last steps to its transaction, and
+ * rejects records of newer versions.
  */
-async function runModule(db: AnyDatabase, { module, pending }: Comparison): Promise<readonly string[]> {
+async function runModule(trx: AnyDatabase, { module, pending }: Comparison): Promise<void> {
   const record = sql.table(recordTable(module))
   let what = `migrating ${module.name}`
   try {
-    await db.transaction().execute(async (trx) => {
-      const before = (await listObjects(trx)).map(({ identity }) => identity)
-      // The table of kysely's migrator, which older versions use.
-      await sql`create table if not exists ${record}
-        (name varchar(255) primary key, timestamp varchar(255) not null)`.execute(trx)
-      for (const name of pending) {
-        what = `the migration ${name} of ${module.name}`
-        await module.migrations[name]?.up(trx)
-        await sql`insert into ${record} values
-          (${name}, to_char(clock_timestamp() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'))`.execute(
-          trx,
-        )
-      }
-      await addComments(trx, module, before)
-      await sql`select append_event('log', 'reset', null, null, 1)`.execute(trx)
-    })
+    const before = (await listObjects(trx)).map(({ identity }) => identity)
+    // The table of kysely's migrator, which older versions use.
+    await sql`create table if not exists ${record}
+      (name varchar(255) primary key, timestamp varchar(255) not null)`.execute(trx)
+    for (const name of pending) {
+      what = `the migration ${name} of ${module.name}`
+      await module.migrations[name]?.up(trx)
+      await sql`insert into ${record} values
+        (${name}, to_char(clock_timestamp() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'))`.execute(
+        trx,
+      )
+    }
+    await addComments(trx, module, before)
+    // Deferred constraints fail here instead of at the commit, so that the error names the migration.
+    await sql`select append_event('log', 'reset', null, null, 1); set constraints all immediate`.execute(trx)
   } catch (cause) {
     throw new MigrationFailed(`${what} failed: ${describeError(cause)}`, {
       cause,
       hint: `nothing of ${module.name} was changed; what ran before it stays`,
     })
   }
-  return pending
 }
 
 interface DatabaseObject {

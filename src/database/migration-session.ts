@@ -1,8 +1,9 @@
-// Runs schema changes in one session at a time, without blocking the queries of running nodes.
+// Runs schema changes in one transaction at a time, without blocking the queries of running nodes.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { DatastoreError, MigrationFailed, WaitInterrupted } from './errors.ts'
+import { setConfig } from './session-settings.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: whatever tables the caller's kysely knows, none are used here
 export type AnyDatabase = Kysely<any>
@@ -11,6 +12,8 @@ export interface WaitOptions {
   readonly clock: Clock
   /** Called once per session that blocks a table, e.g. `4711 (pg_dump)`. */
   readonly onBlocked?: ((session: string) => void) | undefined
+  /** Called once per session that holds the lock for migrations. */
+  readonly onLocked?: ((session: string) => void) | undefined
   /** Cancels the wait. A running change is completed. */
   readonly signal?: AbortSignal | undefined
 }
@@ -29,59 +32,80 @@ const pauseMs = 4000
 /** lock_not_available and deadlock_detected: nothing changed, and a retry can succeed. */
 const blockedStates = ['55P03', '40P01']
 
-/** The log requires READ COMMITTED, and schema changes may take long. */
-const settings = {
-  default_transaction_isolation: 'read committed',
-  statement_timeout: '0',
-  lock_timeout: String(lockTimeoutMs),
-}
+/** Schema changes may take long. */
+const settings = { statement_timeout: 0, lock_timeout: lockTimeoutMs }
+
+/** Versions 0.1.0 and 0.2.0 lock the same key for their session. Both kinds of lock exclude each other. */
+const key = sql`hashtextextended(concat('troop:migrations:', current_schema()), 0)`
 
 /**
- * Runs `act` on a separate connection with the lock that excludes other migrating nodes. The lock ends with the
- * session. It is polled, since connection timeouts would interrupt a wait inside Postgres.
+ * Runs `act` in a transaction with the lock that excludes other migrating nodes. Lock and settings end with the
+ * transaction, since a pooler may give the session to another client then. The lock is polled, so that a waiting node
+ * occupies no connection of a pooler, and no timeout interrupts it.
  */
 export async function exclusively<T>(
   db: AnyDatabase,
-  { clock, signal }: WaitOptions,
-  act: (db: AnyDatabase) => Promise<T>,
+  { clock, signal, onLocked }: WaitOptions,
+  act: (trx: AnyDatabase) => Promise<T>,
 ): Promise<T> {
-  return db.connection().execute(async (session) => {
-    const key = sql`hashtextextended(concat('troop:migrations:', current_schema()), 0)`
-    const deadline = clock.monotonic() + waitMs
-    for (;;) {
-      if (signal?.aborted) throw new WaitInterrupted('the migrations of another node')
-      const lock = await one<{ got: boolean }>(session, sql`select pg_try_advisory_lock(${key}) as got`)
-      if (lock.got) break
-      if (clock.monotonic() > deadline) {
-        throw new MigrationFailed(
-          `another node has been migrating the datastore for more than ${waitMs / 60_000} minutes`,
-          { hint: 'see pg_locks and pg_stat_activity for the session that holds the advisory lock' },
-        )
-      }
-      await clock.sleep(pollMs, signal)
+  const deadline = clock.monotonic() + waitMs
+  let reported: string | undefined
+  for (;;) {
+    if (signal?.aborted) throw new WaitInterrupted('the migrations of another node')
+    const done = await tryExclusively(db, act)
+    if (done) return done.value
+    if (clock.monotonic() > deadline) {
+      throw new MigrationFailed(
+        `another node has been migrating the datastore for more than ${waitMs / 60_000} minutes`,
+        { hint: 'see pg_locks and pg_stat_activity for the session that holds the advisory lock' },
+      )
     }
-    const names = Object.keys(settings)
-    const before = await sql<{ name: string; setting: string }>`
-      select name, setting from pg_settings where name = any(${names})`.execute(session)
-    try {
-      for (const [name, value] of Object.entries(settings)) await set(session, name, value)
-      return await act(session)
-    } finally {
-      for (const { name, setting } of before.rows) await set(session, name, setting)
-      await sql`select pg_advisory_unlock(${key})`.execute(session)
-    }
+    const holder = (await lockHolder(db)) ?? reported
+    if (holder && holder !== reported) onLocked?.(holder)
+    reported = holder
+    await clock.sleep(pollMs, signal)
+  }
+}
+
+/** Returns undefined if another session has the lock. The log requires READ COMMITTED. */
+function tryExclusively<T>(
+  db: AnyDatabase,
+  act: (trx: AnyDatabase) => Promise<T>,
+): Promise<{ value: T } | undefined> {
+  const transaction = db.transaction().setIsolationLevel('read committed')
+  return transaction.execute(async (trx) => {
+    const { got } = await one<{ got: boolean }>(trx, sql`select pg_try_advisory_xact_lock(${key}) as got`)
+    if (!got) return undefined
+    await sql.raw(setConfig(settings, 'transaction')).execute(trx)
+    return { value: await act(trx) }
   })
 }
 
+/** Names the row `a` of pg_stat_activity. */
+const sessionName = sql`a.pid || coalesce(' (' || nullif(a.application_name, '') || ')', '')`
+
+/** pg_locks shows the key of an advisory lock in two halves. */
+async function lockHolder(db: AnyDatabase): Promise<string | undefined> {
+  const query = sql<{ name: string }>`
+    select ${sessionName} as name
+    from pg_locks l join pg_stat_activity a on a.pid = l.pid and a.datname = current_database()
+    where l.granted and l.locktype = 'advisory' and (l.classid::bigint << 32 | l.objid::bigint) = ${key}`
+  return (await query.execute(db)).rows[0]?.name
+}
+
 /**
- * Runs `change`, a single transaction, and retries while other sessions hold its locks.
+ * Runs `change`, and undoes and retries it while other sessions hold its locks. The lock for migrations stays
+ * meanwhile, so that other nodes do not fill the pauses with attempts of their own.
+ *
+ * @param trx  from `exclusively`
  * @throws {MigrationFailed} with the blocking session, after `waitMs`
  */
 export async function whenUnlocked<T>(
-  session: AnyDatabase,
+  trx: AnyDatabase,
   { clock, signal, onBlocked }: WaitOptions,
   change: () => Promise<T>,
 ): Promise<T> {
+  await sql`savepoint attempt`.execute(trx)
   const deadline = clock.monotonic() + waitMs
   let reported: string | undefined
   for (;;) {
@@ -89,7 +113,9 @@ export async function whenUnlocked<T>(
       return await change()
     } catch (error) {
       if (!isBlocked(error)) throw error
-      const blocker = await oldestUser(session)
+      // Within a transaction, pg_stat_activity stays as it was first read.
+      await sql`rollback to savepoint attempt; select pg_stat_clear_snapshot()`.execute(trx)
+      const blocker = await oldestUser(trx)
       if (clock.monotonic() > deadline) {
         throw new MigrationFailed(
           `session ${blocker} has held tables of troop for more than ${waitMs / 60_000} minutes`,
@@ -119,17 +145,13 @@ function isBlocked(error: unknown): boolean {
  */
 async function oldestUser(session: AnyDatabase): Promise<string> {
   const query = sql<{ name: string }>`
-    select a.pid || coalesce(' (' || nullif(a.application_name, '') || ')', '') as name
+    select ${sessionName} as name
     from pg_locks l join pg_class c on c.oid = l.relation join pg_namespace n on n.oid = c.relnamespace
       join pg_stat_activity a on a.pid = l.pid and a.datname = current_database()
     where l.granted and n.nspname = current_schema() and l.pid <> pg_backend_pid()
     order by a.xact_start limit 1`
   const { rows } = await query.execute(session)
   return rows[0]?.name ?? 'unknown'
-}
-
-function set(session: AnyDatabase, name: string, value: string): Promise<unknown> {
-  return sql`select set_config(${name}, ${value}, false)`.execute(session)
 }
 
 export async function one<T>(db: AnyDatabase, query: RawBuilder<T>): Promise<T> {

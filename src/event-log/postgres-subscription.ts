@@ -3,6 +3,7 @@ import { Socket } from 'node:net'
 import { sql } from 'kysely'
 import pgListen, { type Subscriber } from 'pg-listen'
 import { type Clock, withTimeout } from '../base/clock.ts'
+import { type Logger, silentLogger } from '../base/logger.ts'
 import type { Database } from '../database/database.ts'
 import type { Subscription } from './notification-listener.ts'
 
@@ -18,11 +19,15 @@ const closeLimitMs = 500
 /**
  * Disables pg-listen's reconnects by `retryLimit: 1`: they give up after seconds, continue after `close`, and do not
  * report lost notifications. Any error ends the subscription.
+ *
+ * Behind a pooler in transaction mode the subscription stays silent, since LISTEN would remain in a session that other
+ * clients use.
  */
 export function postgresSubscription(
   database: Database,
   clock: Clock,
   onPayload: (payload: unknown) => void,
+  logger: Logger = silentLogger,
 ): Subscription {
   const socket = new Socket()
   let isClosed = false
@@ -36,6 +41,10 @@ export function postgresSubscription(
   subscriber.events.on('error', reject)
   const listen = async () => {
     const channel = await channelOf(database)
+    if (await database.sharesSessions())
+      return logger.info(
+        'pooler in transaction mode: changes arrive by push and heartbeat, without notifications',
+      )
     if (isClosed) throw new Error('closed before it was connected')
     subscriber.notifications.on(channel, onPayload)
     await subscriber.connect()

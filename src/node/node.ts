@@ -324,13 +324,7 @@ class Node implements RunningNode {
     this.#proxySetup = withCustomPlugins(this.#proxySetup, loaded)
     this.#datastore = await openDatastore(config, this.#services, this.#resources, signal)
     report(`database...........${this.#datastore.description}`)
-    await migrateDatastore(this.#datastore, this.#plugins, this.#services, report, signal)
-  }
-
-  async #openAgent(): Promise<void> {
-    const { clock, logger } = this.#services
-    const config = this.#config
-    const { 'cluster.encrypt': keys } = config
+    const { logger } = this.#services
     const database = new Database(this.#datastore.options, { logger: logger.scope('database') })
     this.#resources.defer('database', () => {
       // Does not wait for an unresponsive server.
@@ -341,8 +335,15 @@ class Node implements RunningNode {
     })
     database.keepWarm()
     this.#database = database
+    await migrateDatastore(database, this.#plugins, this.#services, report, signal)
+  }
+
+  async #openAgent(): Promise<void> {
+    const { clock, logger } = this.#services
+    const config = this.#config
+    const { 'cluster.encrypt': keys } = config
     this.#agent = new Agent({
-      datastore: postgresDatastore(database, clock, logger.scope('database')),
+      datastore: postgresDatastore(this.#database, clock, logger.scope('database')),
       entities: entitiesOf(this.#plugins),
       heartbeatIntervalMs: config['cluster.heartbeat_interval'],
       cluster: {
@@ -394,7 +395,11 @@ class Node implements RunningNode {
     this.#agent.catalog.attach(
       new UpstreamFeed(this.#agent.catalog, this.#upstreams, logger.scope('balancing')),
     )
-    this.#counters = new PostgresCounters({ database, isAway: () => this.#agent.isAway(), clock })
+    this.#counters = new PostgresCounters({
+      database: this.#database,
+      isAway: () => this.#agent.isAway(),
+      clock,
+    })
   }
 
   /**
@@ -673,7 +678,7 @@ class Node implements RunningNode {
     const differing = this.#agent.catalog.findChangedLookups(entitiesOf(plugins))
     if (differing !== undefined) throw new LookupsChanged(differing)
     this.#admins.check(this.#adminOptions(plugins))
-    await migrateDatastore(this.#datastore, plugins, this.#services, () => undefined)
+    await migrateDatastore(this.#database, plugins, this.#services, () => undefined)
     const missing = await findMissingPlugins(plugins, this.#agent.store)
     const dropped = this.#plugins.find(({ name }) => missing.includes(name))
     if (dropped) throw new PluginMissing(dropped.name)

@@ -34,12 +34,11 @@ describe('a database in LATIN1', () => {
   })
 
   /** Migrates as the start of a node does, and returns the encodings that the log names. */
-  async function migrate({ host, port, user, password, database }: TestDatabase): Promise<unknown[]> {
+  async function migrate(test: TestDatabase): Promise<unknown[]> {
     const lines: { sentence: string; fields: LogFields }[] = []
-    const limits = { poolSize: 2, connectTimeoutMs: 30_000, queryTimeoutMs: 30_000 }
-    const options = { host, port, user, password, database, ssl: false as const, ...limits }
     const services = { clock: systemClock, random: systemRandom, logger: collect(lines) }
-    await migrateDatastore({ options, description: database }, [], services, () => undefined)
+    const migrated = openDatabase(test)
+    await migrateDatastore(migrated, [], services, () => undefined).finally(() => migrated.stop())
     return lines.flatMap(({ fields }) => fields.encoding ?? [])
   }
 

@@ -42,6 +42,9 @@ const failing: MigrationModule = {
   },
 }
 
+/** As versions 0.1.0 and 0.2.0 compute it. */
+const lockKey = `hashtextextended('troop:migrations:' || current_schema(), 0)`
+
 const coreNames = Object.keys(coreModule.migrations)
 
 describe('database migrations', () => {
@@ -133,14 +136,38 @@ describe('database migrations', () => {
       migrateUp(other, [coreModule, ranks], systemClock),
     ])
     await other.destroy()
-    expect(runs.map(({ length }) => length).sort()).to.deep.equal([0, 0, coreNames.length + 1])
+    expect(runs.flat().map(({ migration }) => migration)).to.have.members([...coreNames, '0001_ranks'])
     expect(names(await list(ranks))).to.deep.equal({ core: coreNames, 'api-ranks': ['0001_ranks'] })
+  })
+
+  it('waits for the session lock of a released version, and names its holder once', async () => {
+    const old = new pg.Client({ ...owned, application_name: 'troop' })
+    await old.connect()
+    const { rows } = await old.query(`select pg_backend_pid() as pid, pg_advisory_lock(${lockKey})`)
+    const holders: string[] = []
+    let polls = 0
+    const sleep: Clock['sleep'] = async () => {
+      expect(await tables(owned)).to.deep.equal([])
+      if (++polls === 3) await old.query('select pg_advisory_unlock_all()')
+    }
+    await migrateUp(db, [coreModule], { ...systemClock, sleep }, { locked: (name) => holders.push(name) })
+    await old.end()
+    expect(holders).to.deep.equal([`${rows[0].pid} (troop)`])
+  })
+
+  it('keeps a released version from its session lock during a migration', async () => {
+    const answers: unknown[] = []
+    const tryLock = async () => {
+      answers.push(...(await owned.query(`select pg_try_advisory_lock(${lockKey}) as got`)))
+    }
+    await up({ name: 'probe', migrations: { '0001_probe': { up: tryLock } } })
+    expect(answers).to.deep.equal([{ got: false }])
   })
 
   it("stops waiting for another node's migrations after an abort, and changes nothing", async () => {
     const other = new pg.Client({ ...owned })
     await other.connect()
-    await other.query(`select pg_advisory_lock(hashtextextended('troop:migrations:' || current_schema(), 0))`)
+    await other.query(`select pg_advisory_lock(${lockKey})`)
     const stopping = new AbortController()
     const sleep: Clock['sleep'] = (delayMs, signal) => {
       stopping.abort()

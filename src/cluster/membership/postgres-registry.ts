@@ -80,12 +80,14 @@ export class PostgresRegistry implements Registry {
 
   async credentials(offered: string): Promise<Credentials> {
     const { primary } = this.#database
+    const read = async () => (await sql<Credentials>`select id, secret from cluster`.execute(primary)).rows[0]
+    const stored = await read()
+    if (stored) return stored
     await sql`
       insert into cluster (id, secret)
       select coalesce((select body::jsonb ->> 'cluster' from events where position = 0), gen_random_uuid()::text), ${offered}
       on conflict do nothing`.execute(primary)
-    const query = sql<Credentials>`select id, secret from cluster`
-    const [row] = (await query.execute(primary)).rows
+    const row = await read()
     if (!row) throw new DatastoreError('the secret of the cluster is missing')
     return row
   }

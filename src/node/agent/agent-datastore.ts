@@ -31,7 +31,7 @@ export function postgresDatastore(
   return {
     log: new PostgresEventLog(database),
     history: new History(database),
-    subscribe: (onPayload) => postgresSubscription(database, clock, onPayload),
+    subscribe: (onPayload) => postgresSubscription(database, clock, onPayload, logger),
     store: new PostgresStore(database, { clock, logger }),
     registry: new PostgresRegistry(database),
   }

@@ -160,7 +160,8 @@ export class Agent {
   /** The order matters. Events before the registration are part of the load, and writers after it know this node. */
   async start(resources: CleanupStack): Promise<Address> {
     resources.use('listener', this.#listener)
-    await this.#listener.start()
+    // The listener connects meanwhile, and then pulls the events that it has missed.
+    const listening = this.#listener.start()
     if (this.copy) resources.use('copy', this.copy)
     resources.use('catalog', this.catalog)
     // Stops after the cluster, so that this node acknowledges changes until it has left.
@@ -171,6 +172,7 @@ export class Agent {
     this.#pull.start()
     resources.use('prune', this.#prune)
     this.#prune.start()
+    await listening
     return bound
   }
 

@@ -9,7 +9,7 @@ import type { Config } from '../../config/config.ts'
 import { Database, type DatabaseOptions } from '../../database/database.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
 import {
-  findNarrowEncoding,
+  hasPendingMigrations,
   type MigrationModule,
   type MigrationReport,
   migrateUp,
@@ -76,30 +76,39 @@ export async function openDatastore(
 }
 
 /**
- * Runs pending migrations, one node at a time.
+ * Runs pending migrations, one node at a time. Without any, it takes no lock and opens no pool of its own.
  * @param report  called with a line for each module and each migration
  */
 export async function migrateDatastore(
-  { options }: Datastore,
+  database: Database,
   plugins: readonly Plugin[],
   { clock, logger }: SystemServices,
   report: (line: string) => void,
   signal?: AbortSignal,
 ): Promise<void> {
-  // A separate pool with a longer time limit.
-  const database = new Database({ ...options, poolSize: 2, queryTimeoutMs: migrationStatementMs }, { logger })
+  const modules = migrationModules(plugins)
+  // The check can fail while another node changes the schema. Then it is repeated under the lock.
+  const isPending = hasPendingMigrations(database.primary, modules).catch(() => true)
+  const { narrowEncoding: encoding } = await requirePostgres15(database.primary)
+  if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
+  if (!(await isPending)) return
+  const patient = new Database(
+    { ...database.options, poolSize: 1, queryTimeoutMs: migrationStatementMs },
+    { logger },
+  )
   try {
-    await requirePostgres15(database.primary)
-    const encoding = await findNarrowEncoding(database.primary)
-    if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
     const progress: MigrationReport = {
       migrating: (module) => report(`Migrating ${module} (postgres)`),
       migrated: (module, migration) => report(`${module} migrated up to: ${migration}`),
       blocked: (session) => report(`Waiting for session ${session}, which holds tables to migrate`),
+      locked: (session) => {
+        logger.info('waiting for the lock for migrations', { session })
+        report(`Waiting for session ${session}, which holds the lock for migrations`)
+      },
     }
-    await migrateUp(database.primary, migrationModules(plugins), clock, progress, signal)
+    await migrateUp(patient.primary, modules, clock, progress, signal)
   } finally {
-    await database.stop()
+    await patient.stop()
   }
 }
 

@@ -1,0 +1,29 @@
+// Tells a pooler in transaction mode from one in session mode.
+import { type Kysely, sql } from 'kysely'
+import type { Session } from './session.ts'
+import type { Tables } from './tables.ts'
+
+/** Other clients of the pooler can hide the sharing in one round, by taking and returning sessions. */
+const rounds = 3
+
+/**
+ * Returns true if a connection does not keep its session of the server between transactions. A pooler that prefers
+ * the session used last gives the same one to two connections. A pooler that takes turns gives two to one connection.
+ *
+ * @param probe  a new connection, which is opened and closed here
+ * @param other  uses other connections to the same pooler
+ */
+export async function probeSharing(probe: Session, other: Kysely<Tables>): Promise<boolean> {
+  const query = 'select pg_backend_pid() as pid'
+  const ownPid = async () => (await probe.query(query)).rows[0]?.pid
+  const otherPid = async () => (await sql.raw<{ pid: number }>(query).execute(other)).rows[0]?.pid
+  try {
+    await probe.connect()
+    const first = await ownPid()
+    for (let round = 0; round < rounds; round++)
+      if ((await ownPid()) !== first || (await otherPid()) === first) return true
+    return false
+  } finally {
+    void probe.end()
+  }
+}

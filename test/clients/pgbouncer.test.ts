@@ -1,0 +1,184 @@
+// PgBouncer between the nodes and Postgres. In transaction mode, each transaction may run in another session.
+import { expect } from 'chai'
+import { sql } from 'kysely'
+import pg from 'pg'
+import { systemClock } from '../../src/base/clock.ts'
+import type { Database } from '../../src/database/database.ts'
+import { resetDatabase } from '../../src/database/migrate.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { openDatabase, until } from '../support/log.ts'
+import { type Answer, NodeProcess, patientCluster } from '../support/node-process.ts'
+import { PgBouncer } from '../support/pgbouncer.ts'
+import { type TestDatabase, testDatabase } from '../support/postgres.ts'
+import { requireProgram } from '../support/program.ts'
+import { Traffic } from '../support/traffic.ts'
+
+describe('a connection through PgBouncer', () => {
+  let program: string
+  let test: TestDatabase
+  let pooler: PgBouncer
+  let database: Database
+
+  before(async function () {
+    program = requireProgram(this, 'pgbouncer')
+    test = await testDatabase()
+  })
+  after(() => test?.drop())
+  afterEach(async () => {
+    await database.stop()
+    await pooler.stop()
+  })
+
+  async function open(settings: Record<string, string | number>): Promise<void> {
+    pooler = await PgBouncer.start(program, test, settings)
+    database = openDatabase(test, { port: pooler.address.port, queryTimeoutMs: 2000 })
+  }
+
+  const settings = `current_setting('statement_timeout') as timeout, current_setting('timezone') as timezone`
+
+  it('has its settings in each kind of statement, and leaves the session as it was', async () => {
+    await open({ default_pool_size: 1 })
+    await pooler.query(`set statement_timeout = '1h'`)
+    const before = await pooler.query(`select ${settings}`)
+    const plain = sql`select ${sql.raw(settings)}`
+    const bound = sql`${plain} where ${1}::int = 1`
+    const found = [
+      (await plain.execute(database.primary)).rows,
+      (await bound.execute(database.primary)).rows,
+      (await database.transaction((trx) => bound.execute(trx), { actor: null })).value.rows,
+      ...(await database.readTransaction((read) => read([plain]))),
+    ]
+    expect(found).to.deep.equal(Array(4).fill([{ timeout: '2s', timezone: 'UTC' }]))
+    expect(await pooler.query(`select ${settings}`)).to.deep.equal(before)
+  })
+
+  it('lets the server cancel a slow statement, and goes on after errors', async () => {
+    await open({ default_pool_size: 1 })
+    const stateOf = (work: Promise<unknown>) => work.catch((error) => error.sqlState)
+    expect(await stateOf(sql`select pg_sleep(${60})`.execute(database.primary))).to.equal('57014')
+    expect(await stateOf(database.readTransaction((read) => read([sql`select 1 / 0`])))).to.equal('22012')
+    const changed = await sql`insert into consumers (username) values (${'ann'})`.execute(database.primary)
+    expect(changed.numAffectedRows).to.equal(1n)
+  })
+
+  for (const [mode, roundRobin, shares] of [
+    ['transaction', 0, true],
+    ['transaction', 1, true],
+    ['session', 0, false],
+  ] as const) {
+    it(`recognizes ${mode} mode with server_round_robin = ${roundRobin}`, async () => {
+      await open({ pool_mode: mode, server_round_robin: roundRobin })
+      await Promise.all([1, 2, 3].map(() => pooler.query('select pg_sleep(0.2)')))
+      expect(await database.sharesSessions()).to.equal(shares)
+    })
+  }
+})
+
+describe('nodes behind PgBouncer in transaction mode', function () {
+  this.timeout(120_000)
+  const poolSize = 3
+  let test: TestDatabase
+  let pooler: PgBouncer
+  let upstream: Upstream
+  let first: NodeProcess
+  let second: NodeProcess
+
+  before(async function () {
+    const program = requireProgram(this, 'pgbouncer')
+    test = await testDatabase()
+    const direct = openDatabase(test)
+    await resetDatabase(direct.primary, systemClock).finally(() => direct.stop())
+    upstream = await new Upstream().start()
+    pooler = await PgBouncer.start(program, test, { default_pool_size: poolSize, server_round_robin: 1 })
+    const postgres = { ...pooler.address, connect_timeout: '10s', query_timeout: '4s' }
+    first = await NodeProcess.prepare(pooler.address, { cluster: patientCluster, postgres })
+    second = await NodeProcess.prepare(pooler.address, { cluster: patientCluster, postgres })
+  })
+  after(async () => {
+    await Promise.all([first?.remove(), second?.remove()])
+    await pooler?.stop()
+    await upstream?.stop()
+    await test?.drop()
+  })
+
+  /** Takes the lock for migrations as versions 0.1.0 and 0.2.0 do. */
+  async function lockMigrations(): Promise<pg.Client> {
+    const client = new pg.Client({ ...test })
+    await client.connect()
+    await client.query(`select pg_advisory_lock(hashtextextended('troop:migrations:public', 0))`)
+    return client
+  }
+
+  const appliedBy = ({ headers }: Answer) => headers.get('x-troop-applied')
+  const enter = async (node: NodeProcess, key: string) => (await node.call(`/guarded?apikey=${key}`)).status
+
+  it('start together on an empty database, after they have said that they wait for the lock', async () => {
+    const old = await lockMigrations()
+    const launched = Promise.all([first.launch(), second.launch()])
+    await Promise.all(
+      [first, second].map((node) => node.logged(/Waiting for session \d+, which holds the lock/)),
+    )
+    await old.end()
+    await launched
+    expect((first.output + second.output).match(/core migrated up to: 0001_log/g)).to.have.length(1)
+  })
+
+  it('apply a file', async () => {
+    const text = JSON.stringify({
+      _format_version: '3.0',
+      services: [{ name: 'one', url: upstream.url, routes: [{ name: 'open', paths: ['/open'] }] }],
+      routes: [{ name: 'guarded', service: 'one', paths: ['/guarded'], plugins: [{ name: 'key-auth' }] }],
+      consumers: [{ username: 'ann', keyauth_credentials: [{ key: 'kept' }] }],
+    })
+    const { body } = await first.askGateway('POST', '/config/apply', { files: [{ name: 'kong.json', text }] })
+    expect(body).to.include({ outcome: 'saved', applied: 2 })
+    expect([await enter(second, 'kept'), await enter(second, 'wrong')]).to.deep.equal([200, 401])
+  })
+
+  it('acknowledge each write, and serve it at once', async () => {
+    for (let i = 0; i < 10; i++) {
+      const created = await first.askGateway('POST', '/consumers/ann/key-auth', { key: `key-${i}` })
+      expect([appliedBy(created), await enter(second, `key-${i}`)]).to.deep.equal(['2/2', 200])
+      const deleted = await second.askGateway('DELETE', `/consumers/ann/key-auth/${created.body.id}`)
+      expect([appliedBy(deleted), await enter(first, `key-${i}`)]).to.deep.equal(['2/2', 401])
+    }
+  })
+
+  it('find a change by psql without notifications', async () => {
+    await test.query(`update gateway_routes set paths = '["/moved"]' where name = 'open'`)
+    for (const node of [first, second]) await until(async () => (await node.call('/moved')).status === 200)
+  })
+
+  it('restart without the lock for migrations', async () => {
+    const old = await lockMigrations()
+    second.signal('SIGTERM')
+    await second.ended()
+    await second.launch().finally(() => old.end())
+    expect(await enter(second, 'kept')).to.equal(200)
+  })
+
+  it('log no errors, and leave no setting, lock, cursor or LISTEN in the shared sessions', async () => {
+    expect(first.output + second.output).not.to.match(/"level":50|not listening/)
+    expect(first.output).to.include('pooler in transaction mode')
+    const leftovers = `
+      select name from pg_settings where source = 'session' and name not in ('application_name', 'client_encoding')
+      union all select name from pg_cursors
+      union all select pg_listening_channels()
+      union all select 'lock' from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()`
+    for (let i = 0; i < poolSize * 3; i++) expect(await pooler.query(leftovers)).to.deep.equal([])
+  })
+
+  it('serve while PgBouncer is paused, and write again when it resumes', async () => {
+    for (const node of [first, second]) await enter(node, 'kept')
+    const traffic = [first, second].map((node) => new Traffic(node, ['/moved', '/guarded?apikey=kept']))
+    await pooler.command('pause')
+    const refused = await first.askGateway('POST', '/consumers', { username: 'paused' })
+    await pooler.command('resume')
+    expect(refused.status).to.equal(503)
+    const write = () => first.askGateway('PUT', '/consumers/resumed', {})
+    await until(async () => appliedBy(await write()) === '2/2')
+    const counts = (await Promise.all(traffic.map((one) => one.stop()))).flatMap((one) => [...one.values()])
+    expect(counts.flatMap(Object.keys)).to.deep.equal(Array(4).fill('200'))
+    expect(await test.query(`select from consumers where username = 'paused'`)).to.deep.equal([])
+  })
+})
