@@ -99,8 +99,14 @@ export class PostgresRegistry implements Registry {
   }
 
   async isSettled(): Promise<boolean> {
-    const query = sql`select from datastore_identity where ${matchesServer(await this.#systemIdentifier())}`
-    return (await query.execute(this.#database.primary)).rows.length > 0
+    const query = sql<{
+      server: string
+    }>`select server from datastore_identity where database = ${databaseOid}`
+    const [{ rows }, server] = await Promise.all([
+      query.execute(this.#database.primary),
+      this.#systemIdentifier(),
+    ])
+    return rows[0]?.server === server
   }
 
   async settle(): Promise<void> {

@@ -161,7 +161,9 @@ export async function findMissingPlugins(plugins: readonly Plugin[], store: Stor
     const configured = await store.distinct(entity, 'name')
     return configured.filter((name) => !loaded.some((plugin) => plugin.name === name))
   }
-  const ofApis = await missingIn(plugin, plugins)
-  const ofRoutes = await missingIn(gatewayTables.plugins, routePlugins(plugins))
-  return [...new Set([...ofApis, ...ofRoutes])]
+  const missing = await Promise.all([
+    missingIn(plugin, plugins),
+    missingIn(gatewayTables.plugins, routePlugins(plugins)),
+  ])
+  return [...new Set(missing.flat())]
 }
