@@ -27,7 +27,10 @@ export interface FilterOptions {
   readonly onChange: () => void
   /** With more keys than this, at 9 to 15 bytes each, the filter is off. 0 turns it off for good. */
   readonly keysMax: number
-  /** Rows per page. More need fewer reads and block this thread longer. Default 1,000, which takes some milliseconds. */
+  /**
+   * Rows per read, which the unfinished tables share. More need fewer reads and block this thread longer. Default 1,000,
+   * which takes some milliseconds.
+   */
   readonly pageRows?: number
   readonly clock: Clock
   readonly random: Random
@@ -64,7 +67,7 @@ export class FilterProjection {
   readonly #secret: Int32Array
   #content: Content | undefined
   #filter: KeyFilter | undefined
-  /** The changes since the read of the current page was sent. */
+  /** The changes since the read of the current pages was sent. */
   #missed: AppliedChange[] = []
   /** Numbers the loads: only the newest may change anything. */
   #loads = 0
@@ -143,12 +146,10 @@ export class FilterProjection {
     this.#content = content
     const logProgress = createLoadProgressLogger(clock, logger)
     try {
-      for (const coverage of content.coverages.values()) {
-        while (coverage.upTo !== afterAllIds) {
-          await this.#readPage(content, coverage)
-          if (load !== this.#loads) return
-          logProgress('key filter is loading', content.keys.size)
-        }
+      while (unfinished(content).length > 0) {
+        await this.#readPages(content)
+        if (load !== this.#loads) return
+        logProgress('key filter is loading', content.keys.size)
       }
       logger.info('key filter loaded', { keys: content.keys.size })
       this.#use(content)
@@ -160,17 +161,33 @@ export class FilterProjection {
     }
   }
 
+  /** Reads the next page of all unfinished tables at once, so that small tables take one round trip together. */
+  async #readPages(content: Content): Promise<void> {
+    const { read, pageRows = 1000 } = this.#options
+    const coverages = unfinished(content)
+    const size = Math.ceil(pageRows / coverages.length)
+    this.#missed = []
+    const pages = await Promise.all(
+      coverages.map(async (coverage) => {
+        const columns = ['id', ...new Set(coverage.lookups.flatMap(({ by }) => by))]
+        return { coverage, page: await read(coverage.entity, { columns, after: coverage.upTo, size }) }
+      }),
+    )
+    for (const { coverage, page } of pages)
+      if (content === this.#content) this.#addPage(content, coverage, page, size)
+  }
+
   /**
    * Each page has a stamp of its own. Events change the keys of rows in earlier pages at once. Those that came during the
    * read are applied to the new page afterwards, unless its snapshot has them.
    */
-  async #readPage(content: Content, coverage: Coverage): Promise<void> {
+  #addPage(
+    content: Content,
+    coverage: Coverage,
+    { value: rows, stamp }: Stamped<readonly Row[]>,
+    size: number,
+  ): void {
     const { entity, lookups, upTo: after } = coverage
-    const size = this.#options.pageRows ?? 1000
-    const columns = ['id', ...new Set(lookups.flatMap(({ by }) => by))]
-    this.#missed = []
-    const { value: rows, stamp } = await this.#options.read(entity, { columns, after, size })
-    if (content !== this.#content) return
     const upTo = rows.length < size ? afterAllIds : idOf(rows.at(-1) as Row)
     for (const row of rows) for (const key of keysOf(row, lookups)) content.keys.add(key)
     coverage.upTo = upTo
@@ -247,6 +264,10 @@ export class FilterProjection {
 
 function sharedOf({ keys, prefixes }: Content): SharedFilter {
   return { buffer: keys.buffer, prefixes }
+}
+
+function unfinished({ coverages }: Content): Coverage[] {
+  return [...coverages.values()].filter(({ upTo }) => upTo !== afterAllIds)
 }
 
 function isCovered({ upTo }: Coverage, id: string): boolean {

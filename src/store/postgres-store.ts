@@ -10,10 +10,11 @@ import { isUntranslatable } from '../database/errors.ts'
 import type { Tables } from '../database/tables.ts'
 import type { Lookup, Table } from '../tables/define.ts'
 import { toRefusal } from './constraints.ts'
+import { PageBatcher } from './page-batcher.ts'
 import { hasValues, PostgresReader } from './postgres-reader.ts'
 import { PostgresTransaction } from './postgres-transaction.ts'
 import { Replica, type ReplicaDeps } from './replica.ts'
-import { readPageStamped, readStamped } from './stamped.ts'
+import { readStamped } from './stamped.ts'
 import type {
   Filter,
   KeyPage,
@@ -33,11 +34,13 @@ type Key = readonly (string | null)[]
 export class PostgresStore extends PostgresReader implements Store {
   readonly #database: Database
   readonly #replica: Replica
+  readonly #pages: PageBatcher
 
   constructor(database: Database, { clock = systemClock, logger = silentLogger }: Partial<Watch> = {}) {
     super(database.primary)
     this.#database = database
     this.#replica = new Replica({ database, clock, logger })
+    this.#pages = new PageBatcher(database.primary)
   }
 
   async find(
@@ -55,7 +58,7 @@ export class PostgresStore extends PostgresReader implements Store {
   }
 
   page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>> {
-    return readPageStamped(this.#database.primary, entity.name, page)
+    return this.#pages.read({ ...page, table: entity.name })
   }
 
   async write(

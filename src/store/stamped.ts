@@ -26,22 +26,38 @@ export function readStamped(
   return readSorted(db, selectImages(table, where), sql`found.created_at, found.id`)
 }
 
+export interface TablePage extends KeyPage {
+  readonly table: string
+}
+
 /**
- * Returns a page of rows by id, with the requested columns only.
+ * Returns the rows of each page by id, with the requested columns only.
  *
  * @throws {DatastoreAway} {DatastoreError}
  */
-export function readPageStamped(
+export async function readPagesStamped(
   db: Kysely<Tables>,
-  table: string,
-  { columns, after, size }: KeyPage,
-): Promise<Stamped<readonly Row[]>> {
+  pages: readonly TablePage[],
+): Promise<Stamped<readonly (readonly Row[])[]>> {
+  const { value, stamp } = await readSorted(
+    db,
+    sql.join(pages.map(selectPage), sql` union all `),
+    sql`found.rank`,
+  )
+  const rows = pages.map((): Row[] => [])
+  for (const { page, row } of value) rows[page as number]?.push(row as Row)
+  return { value: rows, stamp }
+}
+
+/** The rows are ranked, since the ids of different tables may differ in type. */
+function selectPage({ table, columns, after, size }: TablePage, index: number): RawBuilder<unknown> {
   const parts = columns?.map((column) => sql`${sql.lit(column)}, ${sql.ref(`entity.${column}`)}`)
   const image = parts ? sql`jsonb_build_object(${sql.join(parts)})` : sql`to_jsonb(entity)`
-  const found = sql`
-    select ${image} as image, entity.id from ${sql.table(table)} entity
-    where ${after === null ? sql`true` : sql`entity.id > ${after}`} order by entity.id limit ${size}`
-  return readSorted(db, found, sql`found.id`)
+  return sql`(
+    select jsonb_build_object('page', ${sql.lit(index)}, 'row', ${image}) as image,
+      row_number() over (order by entity.id) as rank
+    from ${sql.table(table)} entity
+    where ${after === null ? sql`true` : sql`entity.id > ${after}`} order by entity.id limit ${size})`
 }
 
 /** Selects only the head of the log, for `headOf`. */

@@ -6,6 +6,7 @@ import type { Database } from '../../src/database/database.ts'
 import { Follower } from '../../src/event-log/follower.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import { api } from '../../src/kong08/entities/api.ts'
+import { jwtSecret } from '../../src/kong08/plugins/jwt-credential.ts'
 import { keyauthCredential } from '../../src/kong08/plugins/key-auth-credential.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import type { StampedReader } from '../../src/store/store.ts'
@@ -26,6 +27,8 @@ describe('key filter on Postgres', () => {
   let follower: Follower
   let catalog: AgentCatalog
   let finds: number
+  /** Entity and size of each page that was requested. */
+  let pages: string[]
   let consumerId: string
 
   beforeEach(async () => {
@@ -33,16 +36,20 @@ describe('key filter on Postgres', () => {
     database = openDatabase(test)
     store = new PostgresStore(database)
     finds = 0
+    pages = []
     const counted: StampedReader = {
       find: (...query) => {
         finds++
         return store.find(...query)
       },
       scan: (...query) => store.scan(...query),
-      page: (...query) => store.page(...query),
+      page: (entity, page) => {
+        pages.push(`${entity.name} ${page.size}`)
+        return store.page(entity, page)
+      },
     }
     catalog = new AgentCatalog({
-      entities: [api, consumer, keyauthCredential],
+      entities: [api, consumer, keyauthCredential, jwtSecret],
       projected: [api],
       store: counted,
       follower: {
@@ -92,6 +99,17 @@ describe('key filter on Postgres', () => {
     expect(finds).to.equal(0)
     for (const key of [...oddKeys, 'before 1', 'before 1050']) expect(await find(key)).to.include({ key })
     expect(finds).to.equal(oddKeys.length + 2)
+  })
+
+  it('asks for the pages of all tables at once, and shares the rows of a read between them', async () => {
+    await insertMany('k ', 120)
+    await test.query(`insert into jwt_secrets (consumer_id, key, secret) values ($1, 'issuer', 's')`, [
+      consumerId,
+    ])
+    await follower.start()
+    await inUse()
+    expect(pages).to.deep.equal(['keyauth_credentials 50', 'jwt_secrets 50', 'keyauth_credentials 100'])
+    expect(catalog.filter.keys).to.equal(121)
   })
 
   it('contains all keys although rows change while it reads its pages', async () => {

@@ -374,6 +374,24 @@ describe('Postgres store', () => {
       }
     })
 
+    it('reads the pages that are requested together on one connection, each with its own rows', async () => {
+      await test.query(`insert into consumers (username) values ('a'), ('b'), ('c')`)
+      const { row, stamp } = await addApi()
+      const [first, ...later] = await test.query('select id from consumers order by id')
+      const fresh = openDatabase(test)
+      const paged = new PostgresStore(fresh)
+      const pages = await Promise.all([
+        paged.page(consumer, { columns: ['id'], after: null, size: 1 }),
+        paged.page(plugin, { after: null, size: 5 }),
+        paged.page(api, { after: null, size: 5 }),
+        paged.page(consumer, { columns: ['id'], after: first.id, size: 5 }),
+      ])
+      const { primary } = fresh.pools()
+      await fresh.stop()
+      expect(pages).to.deep.equal([[first], [], [row], later].map((value) => ({ value, stamp })))
+      expect(primary).to.deep.equal({ inUse: 0, idle: 1, waiting: 0 })
+    })
+
     it('reads the same images from whole tables as events have, whatever the columns', async () => {
       await test.query(`create table images (
         name text, id uuid primary key default gen_random_uuid(), created_at bigint default 1700000000000, tags jsonb, large bigint default 9007199254740993,
