@@ -13,6 +13,7 @@ export class Restart extends TroopCommand {
   static override flags = {
     config: configFlag,
     graceful: Flags.boolean({ description: 'let open requests finish first, as quit does' }),
+    force: Flags.boolean({ description: 'stop the node even if it cannot start again without Postgres' }),
     timeout: timeoutFlag('how long starting may take', startTimeoutMs),
   }
 
@@ -28,6 +29,7 @@ export class Restart extends TroopCommand {
       Object.assign(process.env, { ...status?.variables, ...process.env })
       loaded = await loadConfig({ path: loaded.path })
       if (await this.#refuseFiles(loaded)) return
+      if (status?.ready && !flags.force && (await this.#refuseOutage(loaded, node))) return
     }
     if (node && flags.graceful) await this.endNode(node, 'quit', quitTimeoutMs)
     else if (node) await this.endNode(node, 'stop', stopTimeoutMs)
@@ -35,6 +37,21 @@ export class Restart extends TroopCommand {
       await this.launchNode(loaded, flags.timeout)
     } catch (error) {
       await this.refuseStart(error, loaded)
+    }
+  }
+
+  /** Returns true if Postgres does not let the node start, and its local copy does not either. */
+  async #refuseOutage(loaded: LoadedConfig, node: NodeClient): Promise<boolean> {
+    const { requireRestartable } = await import('../src/node/host/restart-check.ts')
+    try {
+      // Versions up to 0.2.0 do not know the question.
+      await requireRestartable(loaded, () => node.ask((client) => client.wouldPause()).catch(() => false))
+      return false
+    } catch (error) {
+      process.exitCode = 1
+      this.printError(error, 'Not restarted: ')
+      this.printer.line('info', 'The node goes on serving; --force stops it all the same')
+      return true
     }
   }
 

@@ -7,10 +7,11 @@ import { NodeClient } from '../src/node/host/node-client.ts'
 import { workingDirAt } from '../src/node/host/working-dir.ts'
 import { describeProblem } from '../src/reports/row-problem.ts'
 
-/** `degraded`: the process runs, but does not respond or does not serve. */
+/** `degraded`: the process runs, but does not respond or does not serve. `waiting`: its start waits for Postgres. */
 type State =
   | { state: 'running'; status: NodeStatus }
   | { state: 'degraded'; pid: number; reason: string; status?: NodeStatus }
+  | { state: 'waiting'; pid: number; reason: string; status: NodeStatus }
   | { state: 'stopped' }
 
 export class Status extends TroopCommand {
@@ -26,6 +27,8 @@ export class Status extends TroopCommand {
     const found = await stateOf(node)
     process.exitCode = found.state === 'running' ? 0 : 1
     if (flags.json) this.printJson(found)
+    else if (found.state === 'waiting')
+      this.printer.line('error', `process ${found.pid} waits for Postgres: ${found.reason}`)
     else if (!isTerminal(process.stdout)) this.#print(found)
     else if (found.state === 'stopped') {
       this.printer.line('error', 'No node runs on this machine.', ['troop start'])
@@ -44,7 +47,7 @@ export class Status extends TroopCommand {
       this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
   }
 
-  #print(found: State): void {
+  #print(found: Exclude<State, { state: 'waiting' }>): void {
     if (found.state === 'stopped') {
       this.printer.line('error', 'Troop is not running')
     } else if (found.state === 'degraded') {
@@ -71,6 +74,7 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
     if (codeOf(error) === 'control-refused') throw error
     return { state: 'degraded', pid, reason: describeError(error) }
   }
+  if (status.waitsFor) return { state: 'waiting', pid, reason: status.waitsFor, status }
   if (!status.ready) return { state: 'degraded', pid, reason: 'it does not serve', status }
   if (status.workers.running === 0) return { state: 'degraded', pid, reason: 'no worker runs', status }
   return { state: 'running', status }

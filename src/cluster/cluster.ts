@@ -27,10 +27,12 @@ import { Propagation } from './delivery/delivery-times.ts'
 import { Freshness } from './delivery/freshness.ts'
 import { Heartbeat } from './delivery/heartbeat.ts'
 import { fetchMethod, PeerLog } from './delivery/peer-log.ts'
+import type { Receipts, SavedLife } from './delivery/receipts.ts'
 import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
 import { TransportStopped } from './errors.ts'
 import { separateCopy } from './membership/copied-datastore.ts'
+import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { isJoin, nodeChanges } from './membership/joins.ts'
 import type { Member } from './membership/member.ts'
 import { Membership, membershipMethod } from './membership/membership.ts'
@@ -85,6 +87,8 @@ export interface ClusterOptions {
   readonly staleness?:
     | { readonly maxMs: number; readonly deadline: SharedArrayBuffer | undefined }
     | undefined
+  /** Undefined without a local copy. */
+  readonly receipts?: Receipts | undefined
   /** Compares this node's cache with the datastore. Returns JSON. */
   readonly verify: (limitMs: number) => Promise<unknown>
   /** See `ask`. */
@@ -112,6 +116,8 @@ const unknownNodeWaitMs = 10_000
 const joinTimeoutMs = 5000
 /** Limits cache revalidations caused by a member that fails and returns repeatedly. */
 const rejoinIntervalMs = 30_000
+/** So many fit into one block of the receipt. One that answers is enough, since it introduces the others. */
+const savedPeersMax = 16
 
 export class Cluster {
   /** Reads from other nodes while the datastore is unreachable. */
@@ -136,6 +142,11 @@ export class Cluster {
   readonly #tracker = new RegistrationTracker()
   /** Undefined before the registration. */
   #heartbeat: Heartbeat | undefined
+  /** Undefined before the transport listens. */
+  #bound: Address | undefined
+  /** Undefined before the stop. */
+  #departure: Promise<Departure> | undefined
+  #onRenewed: (() => void) | undefined
   #startedAtMs = 0
   #credentials: Credentials | undefined
   /** See `Registry.instance`. */
@@ -156,6 +167,7 @@ export class Cluster {
     this.propagation = new Propagation(clock)
     this.#pusher = new ChangePusher({
       applier,
+      receipts: options.receipts,
       peer: (name) => this.#membership.peer(name),
       connectedNames: () => this.#membership.connectedNames(),
       mayAcknowledge: (name) => this.#mayAcknowledge(name),
@@ -212,6 +224,17 @@ export class Cluster {
     return Math.max(this.#head, this.#options.applier.applied().position, ...positions)
   }
 
+  /** Undefined before the registration. */
+  get savedLife(): SavedLife | undefined {
+    if (!this.#heartbeat || !this.#credentials) return undefined
+    const peers = (['alive', 'failed'] as const)
+      .flatMap((status) => this.members().filter((one) => one.status === status && one.name !== this.name))
+      .slice(0, savedPeersMax)
+      .map(({ name, address, life }) => ({ name, address, life }))
+    const { life } = this.#heartbeat.registration
+    return { name: this.name, address: this.address, life, credentials: this.#credentials, peers }
+  }
+
   counts(): ClusterStats {
     return {
       push: this.#pusher.counts(),
@@ -227,29 +250,49 @@ export class Cluster {
 
   /**
    * Listens, registers, and starts to join the others. Must run before this node loads its data. Then the load
-   * contains everything before the registration, and writers know this node from then on.
+   * contains everything before the registration, and writers know this node from then on. It can be
+   * called again after {DatastoreAway}.
    * @returns the bound address
    * @throws {NameTaken} {LoopbackAdvertised} {DatastoreAway}
    */
   async start(resources: CleanupStack): Promise<Address> {
-    const { identify, random, isAway } = this.#options
+    const { identify, random } = this.#options
     await separateCopy({ ...this.#options, registry: this.#registry })
     this.#instance = await this.#registry.instance()
     this.#credentials = await this.#registry.credentials(makeKey(random))
     this.#transport.rekey(this.#credentials)
-    const bound = await this.#transport.start({
-      instance: () => (isAway() ? undefined : this.#instance),
-      onMismatch: () => this.#heartbeat?.writeSoon(),
-      onConnected: (peer) => this.#membership.onConnected(peer),
-      handle: (peer, method, params) => this.#handleRequest(peer, method, params),
-      receive: (peer, method, params) => {
-        if (method === membershipMethod) this.#membership.receive(peer, params)
-      },
+    this.#bound ??= await this.#listen(resources)
+    await this.#register(await identify(this.#bound.port))
+    return this.#bound
+  }
+
+  /**
+   * Goes on with the life of the last run, as after a pause. Takes the place of `start`, and must run after this node has
+   * loaded its data.
+   * @returns the bound address
+   */
+  async resume(resources: CleanupStack, { life, credentials, peers }: SavedLife): Promise<Address> {
+    const { identify, applier } = this.#options
+    const { position } = applier.applied()
+    this.#tracker.skippedTo(position)
+    this.arrivals.record(position)
+    this.#credentials = credentials
+    this.#transport.rekey(credentials)
+    this.#bound ??= await this.#listen(resources)
+    const identity = await identify(this.#bound.port)
+    if (this.#stopping.signal.aborted) throw new TransportStopped()
+    this.#live({ identity, life })
+    const rows = peers.map((peer) => ({ ...peer, status: 'alive' as const, expired: false, silentMs: 0 }))
+    this.#membership.reconcile(rows, 0)
+    return this.#bound
+  }
+
+  /** Ends a resumed life with the next heartbeat. Resolves once the node has a new registration. */
+  registerAgain(): Promise<void> {
+    this.#heartbeat?.forceRenewal('resumed')
+    return new Promise((resolve) => {
+      this.#onRenewed = resolve
     })
-    resources.use('transport', this.#transport)
-    resources.defer('membership', () => this.#leave())
-    await this.#register(await identify(bound.port))
-    return bound
   }
 
   /** Returns the head of the log, and writes the heartbeat if it is due. @throws {DatastoreAway} */
@@ -277,7 +320,7 @@ export class Cluster {
     const changes = nodeChanges(events)
     const registration = this.#heartbeat?.registration
     if (registration && this.#tracker.record(changes, registration)) {
-      this.#freshness.setLease(undefined)
+      this.#setLease(undefined)
       this.#heartbeat?.writeSoon()
     }
     const all = this.#options.purgeOnJoin === 'all'
@@ -298,7 +341,7 @@ export class Cluster {
    * again.
    */
   onLoaded({ position }: Stamp, reason: string): void {
-    this.#freshness.setLease(undefined)
+    this.#setLease(undefined)
     this.#tracker.skippedTo(position)
     this.#heartbeat?.writeSoon()
     const mayBeOfAnother = reason === 'other-history' || reason === 'pruned'
@@ -358,11 +401,26 @@ export class Cluster {
     return registered || known
   }
 
-  /** Announces that this node is leaving. If the datastore is unreachable, the row expires later. */
+  /**
+   * Announces that this node is leaving, unless it pauses (see departure.ts). If the datastore is unreachable, the row
+   * expires later.
+   */
   async announceLeave(): Promise<void> {
-    this.#stopping.abort()
+    if ((await this.depart()) === 'paused') return
     this.#membership.announceLeave()
     await this.#recordLeave('leaving')
+  }
+
+  /** Begins the stop, and decides once whether the node leaves or pauses. */
+  depart(): Promise<Departure> {
+    this.#stopping.abort()
+    this.#departure ??= prepareDeparture(this.#options)
+    return this.#departure
+  }
+
+  /** Returns true if a stop at this moment would keep the node's lease. */
+  wouldPause(): Promise<boolean> {
+    return wouldPause(this.#options)
   }
 
   /** Returns the registered nodes that have neither left nor expired. */
@@ -384,15 +442,39 @@ export class Cluster {
       onFenced: (certain) => (certain ? this.#heartbeat?.forceRenewal() : this.#heartbeat?.writeSoon()),
       onStatus: (member) => {
         for (const watcher of this.#memberWatchers) watcher(member)
+        this.#options.receipts?.update()
       },
       onReturned: ({ name, life }) => void this.#rejoin(name, life),
     })
   }
 
+  async #listen(resources: CleanupStack): Promise<Address> {
+    const { isAway } = this.#options
+    const bound = await this.#transport.start({
+      instance: () => (isAway() ? undefined : this.#instance),
+      onMismatch: () => this.#heartbeat?.writeSoon(),
+      onConnected: (peer) => this.#membership.onConnected(peer),
+      handle: (peer, method, params) => this.#handleRequest(peer, method, params),
+      receive: (peer, method, params) => {
+        if (method === membershipMethod) this.#membership.receive(peer, params)
+      },
+    })
+    resources.use('transport', this.#transport)
+    resources.defer('membership', () => this.#leave())
+    return bound
+  }
+
   async #register(identity: NodeIdentity): Promise<void> {
-    const { registry, log, applier, clock, logger } = this.#options
+    await this.#options.receipts?.begin()
     const registration = await this.#registrar.register(identity)
     await this.#requireRunning(registration)
+    this.#live(registration)
+    const { name, address } = identity
+    this.#options.logger.info('registered', { name, address, life: registration.life })
+  }
+
+  #live(registration: ActiveRegistration): void {
+    const { registry, log, applier, clock, logger } = this.#options
     this.#startedAtMs = clock.monotonic()
     this.#heartbeat = new Heartbeat(
       {
@@ -403,7 +485,7 @@ export class Cluster {
         clock,
         logger,
         renew: (lost, why) => this.#renew(lost, why),
-        setLease: (until) => this.#freshness.setLease(until),
+        setLease: (until) => this.#setLease(until),
         onResult: (result, since) => {
           this.propagation.setDatabaseTime(result.now, since)
           this.#updateCredentials(result)
@@ -413,7 +495,11 @@ export class Cluster {
     )
     this.#enter(registration)
     void this.#registrySync.run(this.#stopping.signal)
-    logger.info('registered', { name: identity.name, address: identity.address, life: registration.life })
+  }
+
+  #setLease(until: ClockReading | undefined): void {
+    this.#freshness.setLease(until)
+    this.#options.receipts?.setLease(until)
   }
 
   /** Credentials change if the datastore is moved, restored or separated from its original. */
@@ -423,6 +509,7 @@ export class Cluster {
     this.#credentials = credentials
     this.#options.logger.warn('cluster id or secret changed in the datastore: reconnecting')
     this.#transport.rekey(credentials)
+    this.#options.receipts?.update()
   }
 
   async #renew(lost: ActiveRegistration, reported: RenewalReason): Promise<ActiveRegistration> {
@@ -430,16 +517,18 @@ export class Cluster {
     const { registration, why } = await this.#registrar.renew(lost, reported)
     await this.#requireRunning(registration)
     this.#renewals.add(why)
+    this.#onRenewed?.()
     this.#enter(registration)
     const fields = { why, name: registration.identity.name, life: registration.life }
-    this.#options.logger.warn('node lost its registration; it has registered anew', fields)
+    if (why === 'resumed') this.#options.logger.info('registered', fields)
+    else this.#options.logger.warn('node lost its registration; it has registered anew', fields)
     return registration
   }
 
   /** A stop during the registration must not leave a row behind, since writers would wait for this node. */
   async #requireRunning({ identity, life }: ActiveRegistration): Promise<void> {
     if (!this.#stopping.signal.aborted) return
-    await this.#registry.leave(identity.name, life, 'left')
+    if ((await this.depart()) === 'left') await this.#registry.leave(identity.name, life, 'left')
     throw new TransportStopped()
   }
 
@@ -536,10 +625,11 @@ export class Cluster {
   }
 
   async #leave(): Promise<void> {
-    this.#stopping.abort()
+    const departure = await this.depart()
     await this.#heartbeat?.stop()
-    this.#membership.stop()
-    await this.#recordLeave('left')
+    this.#membership.stop(departure)
+    if (departure === 'left') await this.#recordLeave('left')
+    await this.#options.receipts?.stop()
     this.#heartbeat = undefined
   }
 

@@ -73,3 +73,10 @@ export class LoopbackAdvertised extends TroopError {
     )
   }
 }
+
+/** The node has a change, but could forget it in a restart without the datastore. */
+export class ReceiptLate extends TroopError {
+  constructor(position: number) {
+    super('receipt-late', `the disk of this node has not recorded position ${position} in time`)
+  }
+}

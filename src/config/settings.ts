@@ -579,6 +579,12 @@ export const settings = {
     choices: ['all', 'self'],
     help: 'Nodes that revalidate their cache when a node joins: all of them, or only the new one.',
   },
+  'cluster.start_without_postgres': {
+    type: 'text',
+    default: 'counted',
+    choices: ['counted', 'always', 'never'],
+    help: 'When a node starts from its local copy while Postgres is unreachable: as long as writes count it, also after that, or never. With `never` it keeps no copy, which holds secrets ([starting without Postgres](cluster.md#can-a-node-start-without-postgres)).',
+  },
 
   send_anonymous_reports: ofKong('Troop sends no reports'),
   dns_resolver: ofKong("names are resolved by the system's hosts file and name servers"),

@@ -31,6 +31,8 @@ const nodeStatus = z.object({
   uptimeMs: z.number(),
   /** False while the node starts or stops. */
   ready: z.boolean(),
+  /** Why the start does not go on; missing unless the node waits for the datastore. */
+  waitsFor: z.string().exactOptional(),
   /** Last applied position of the log; null before the first load. */
   position: z.int().nullable(),
   /** Threads that are `hanging` can't be terminated and keep their connections. */
@@ -56,6 +58,10 @@ const reloaded = z.object({
 })
 export type Reloaded = z.infer<typeof reloaded>
 
+/** A node that `pauses` announces no leave. Versions up to 0.2.0 reply with nothing. */
+const stopping = z.object({ pauses: z.boolean() }).catch({ pauses: false })
+export type Stopping = z.infer<typeof stopping>
+
 export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
 
 export const forceLeaveParams = z.object({ name: z.string().min(1), prune: z.boolean() })
@@ -68,10 +74,12 @@ export interface ControlMethods {
   status(): Promise<NodeStatus>
   /** Changes nothing if it fails. */
   reload(): Promise<Reloaded>
-  /** Begins to stop the node and returns at once. */
-  stop(): Promise<void>
+  /** Begins to stop the node, and returns once it has decided whether it leaves the cluster. */
+  stop(): Promise<Stopping>
   /** Like `stop`, after open requests have finished. */
-  quit(): Promise<void>
+  quit(): Promise<Stopping>
+  /** Says what `stop` would decide now. */
+  wouldPause(): Promise<boolean>
   positions(): Promise<ClusterPositions>
   /** Measures each pair of nodes in both directions. */
   reachability(): Promise<readonly NodeReachability[]>
@@ -132,8 +140,9 @@ export async function connectControl(file: string, clock: Clock): Promise<Contro
   return {
     status: async () => nodeStatus.parse(await call('status')),
     reload: async () => reloaded.parse(await call('reload', reloadTimeoutMs)),
-    stop: async () => void (await call('stop')),
-    quit: async () => void (await call('quit')),
+    stop: async () => stopping.parse(await call('stop')),
+    quit: async () => stopping.parse(await call('quit')),
+    wouldPause: async () => z.boolean().parse(await call('wouldPause')),
     positions: async () => clusterPositions.parse(await call('positions', clusterTimeoutMs)),
     reachability: async () => z.array(nodeReachability).parse(await call('reachability', clusterTimeoutMs)),
     explain: async (question) => requestExplanation.parse(await call('explain', clusterTimeoutMs, question)),

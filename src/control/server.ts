@@ -16,6 +16,8 @@ export interface ControlServerOptions {
   readonly listen: Address
   readonly token: string
   readonly methods: ControlMethods
+  /** Throws while the node takes only `status`, `stop` and `quit`. */
+  readonly requireStarted?: () => void
   readonly logger: Logger
   readonly clock: Clock
 }
@@ -26,6 +28,8 @@ export interface ControlServer {
   /** Sends pending replies, then closes all connections. */
   stop(): Promise<void>
 }
+
+const earlyMethods: ReadonlySet<string> = new Set(['status', 'stop', 'quit'])
 
 /** More connections are closed at once: a user and their scripts need few. */
 const connectionsMax = 32
@@ -56,12 +60,14 @@ export async function createControlServer(options: ControlServerOptions): Promis
 }
 
 /** The first call must be `hello` with the token. */
-function serve(socket: Socket, { token, methods, logger, clock }: ControlServerOptions): RpcConnection {
+function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
+  const { token, methods, requireStarted, logger, clock } = options
   const commands = new Map<string, (params: unknown) => unknown>([
     ['status', () => methods.status()],
     ['reload', () => methods.reload()],
     ['stop', () => methods.stop()],
     ['quit', () => methods.quit()],
+    ['wouldPause', () => methods.wouldPause()],
     ['positions', () => methods.positions()],
     ['reachability', () => methods.reachability()],
     ['explain', (params) => methods.explain(requestQuestion.parse(params))],
@@ -91,6 +97,7 @@ function serve(socket: Socket, { token, methods, logger, clock }: ControlServerO
       }
       const command = commands.get(method)
       if (!command) throw new ControlUnknown(method)
+      if (!earlyMethods.has(method)) requireStarted?.()
       return command(params)
     },
   })

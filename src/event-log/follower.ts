@@ -75,6 +75,14 @@ export class Follower {
     return this.#caughtUp.promise
   }
 
+  /** Takes the place of `start` if the subscriber has loaded all data up to `stamp` in another way. */
+  resume(stamp: Stamp): void {
+    if (this.#state === 'stopped') return
+    this.#state = 'following'
+    this.#advance(stamp)
+    this.requestPull()
+  }
+
   /** Served data is at least this new. Position -1 before the first load. */
   applied(): Stamp {
     return this.#applied

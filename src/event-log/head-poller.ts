@@ -51,6 +51,11 @@ export class HeadPoller {
     this.#setReachable(true)
   }
 
+  /** Records that other code has found the datastore unreachable. */
+  markAway(error: unknown): void {
+    this.#setReachable(false, error)
+  }
+
   /** Returns true if the last read failed because the datastore was unreachable. */
   isAway(): boolean {
     return this.#away

@@ -38,3 +38,48 @@ export interface ReceiptStorage {
    */
   write(receipt: Receipt | undefined): Promise<void>
 }
+
+/** What a node that wants to start from its copy is like. */
+export interface Applicant {
+  /** Undefined if the working directory has no name. */
+  readonly name: string | undefined
+  readonly address: string
+  /** The receipt may have more: a plugin that is missing now closes only what it concerns. */
+  readonly circumstances: Receipt['circumstances']
+  /** See the setting `cluster.start_without_postgres`. */
+  readonly mode: 'counted' | 'always'
+  /** True with `cluster.on_stale: refuse`. */
+  readonly refusesStale: boolean
+}
+
+export const noReceipt = 'the last run left no complete copy'
+
+/** Returns the reason why the receipt does not permit a start at `now`, in ms since 1970; undefined if it does. */
+export function findObstacle(receipt: Receipt, applicant: Applicant, now: number): string | undefined {
+  const { name, address } = receipt.registration
+  const before: Receipt['circumstances'] = {
+    ...receipt.circumstances,
+    'the node name': name,
+    'the advertised address': address,
+  }
+  const [changed] =
+    Object.entries({
+      ...applicant.circumstances,
+      'the advertised address': applicant.address,
+      'the node name': applicant.name,
+    }).find(([subject, value]) => before[subject] !== value) ?? []
+  if (changed) return `${changed} has changed since the copy was made`
+  if (applicant.refusesStale) return 'cluster.on_stale is refuse'
+  if (applicant.mode === 'always') return undefined
+  const doubt = doubtOfLease(receipt, now)
+  return (
+    doubt && `${doubt}, so writes may have missed it (cluster.start_without_postgres: always accepts that)`
+  )
+}
+
+function doubtOfLease({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
+  if (leaseEndsAt === null) return 'this node has left the cluster or was removed from it'
+  if (now < writtenAt) return 'the clock of this node was set back'
+  if (now >= leaseEndsAt) return 'this node has not reached Postgres for longer than cluster.ttl_on_failure'
+  return undefined
+}

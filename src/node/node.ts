@@ -1,28 +1,25 @@
 // Starts and stops a node, and reloads its configuration. The start (`start`) goes in this order:
 //
 //   working directory, pid file, log, signals, free ports, certificates
-//   plugins, datastore, migrations
+//   plugins, datastore, the folder of the local copy
 //   workers, which receive the whole tables while the agent loads them
-//   agent.ts: notifications, registration, the load of all whole tables, the log from there on
+//   agent/startup.ts: migrations, registration, the load of all whole tables; without Postgres the copy, or a wait
 //   files that describe the gateway
 //   the proxy's ports
 //   Admin APIs, then the control port for commands
-import { rm } from 'node:fs/promises'
-import { hostname, networkInterfaces } from 'node:os'
+import { hostname } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { HealthMonitor } from '../balancing/health-monitor.ts'
 import { type Address, formatAddress } from '../base/address.ts'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock, withTimeout } from '../base/clock.ts'
 import { Deadline, deadlineBuffer } from '../base/deadline.ts'
-import { describeError, TroopError } from '../base/errors.ts'
+import { TroopError } from '../base/errors.ts'
 import type { JsonObject } from '../base/json.ts'
 import { type LogFile, openLog } from '../base/logger.ts'
 import { packageVersion } from '../base/os/version.ts'
 import { systemRandom } from '../base/random.ts'
 import type { ClusterOptions } from '../cluster/cluster.ts'
-import { advertisedAddress } from '../cluster/membership/advertised.ts'
-import type { NodeIdentity } from '../cluster/membership/registry.ts'
 import { parseKeys } from '../cluster/transport/keys.ts'
 import { TlsTransport } from '../cluster/transport/tls-transport.ts'
 import {
@@ -34,7 +31,7 @@ import {
   withoutSecrets,
 } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
-import type { NodeStatus, Reloaded } from '../control/control.ts'
+import type { NodeStatus, Reloaded, Stopping } from '../control/control.ts'
 import { createControlServer } from '../control/server.ts'
 import { makeToken } from '../control/token.ts'
 import { Database } from '../database/database.ts'
@@ -49,8 +46,10 @@ import { readSuspects } from '../store/suspect-rows.ts'
 import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin/admin-apis.ts'
 import { explain } from './admin/explain.ts'
 import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
+import { WaitingRoom } from './admin/waiting-room.ts'
 import { Agent } from './agent/agent.ts'
 import { postgresDatastore } from './agent/agent-datastore.ts'
+import { copyOptions } from './agent/copy-options.ts'
 import { probeTls } from './agent/probe-tls.ts'
 import { Sweeper } from './agent/sweeper.ts'
 import { TargetMarks } from './agent/target-marks.ts'
@@ -59,8 +58,10 @@ import { PostgresCounters } from './counters/postgres-counters.ts'
 import { ConfigurationProcesses } from './declarative/configuration-processes.ts'
 import { FileApplier } from './declarative/file-applier.ts'
 import { loadPair, loadUpstreamAuthorities } from './host/certificates.ts'
+import { openCopyFolder } from './host/copy-folder.ts'
 import { type Datastore, migrateDatastore, openDatastore, type SystemServices } from './host/datastore.ts'
-import { LookupsChanged, PluginMissing, StartInterrupted } from './host/errors.ts'
+import { LookupsChanged, NodeWaits, PluginMissing, StartInterrupted } from './host/errors.ts'
+import { identify, rename } from './host/identity.ts'
 import { NodeFiles } from './host/node-files.ts'
 import { nodeIdOf } from './host/node-id.ts'
 import {
@@ -72,16 +73,11 @@ import {
   pluginDirOf,
   pluginTypes,
   pluginVersions,
+  reportMissingPlugins,
 } from './host/plugins.ts'
 import { listenersOnOnePort, requireFreePorts } from './host/ports.ts'
 import { handleSignals } from './host/signals.ts'
-import {
-  loadOrCreateName,
-  prepareWorkingDir,
-  replaceName,
-  type WorkingDir,
-  workingDirAt,
-} from './host/working-dir.ts'
+import { prepareWorkingDir, type WorkingDir, workingDirAt } from './host/working-dir.ts'
 import { ClusterActivity } from './metrics/cluster-activity.ts'
 import { Metrics } from './metrics/metrics.ts'
 import { activityAnswers, NodeActivity } from './metrics/node-activity.ts'
@@ -188,6 +184,7 @@ class Node implements RunningNode {
   #agent!: Agent
   #upstreams!: HealthMonitor
   #counters!: PostgresCounters
+  #waitingRoom!: WaitingRoom
   #problems!: ProblemMonitor
   /** Undefined without files to apply. */
   #files: FileApplier | undefined
@@ -269,8 +266,7 @@ class Node implements RunningNode {
     report(`Setting working directory to ${this.#dir.path}`)
     this.#nodeFiles = await NodeFiles.acquire(this.#dir, systemRandom)
     this.#resources.defer('pid file', () => this.#nodeFiles.release())
-    // Left by a node that was killed. Commands should not try to reach it.
-    await rm(this.#dir.controlFile, { force: true })
+    await this.#nodeFiles.takeOver()
     this.#log = openLog(foreground ? 1 : this.#dir.logFile, config.log_level)
     this.#resources.defer('log', () => this.#log.flush())
     this.#services = { clock: systemClock, random: systemRandom, logger: this.#log.logger }
@@ -284,34 +280,6 @@ class Node implements RunningNode {
     })
     this.#proxySetup = await this.#readProxySetup(config)
     this.#adminPair = await this.#readAdminPair(config)
-  }
-
-  /** @param port  bound port for other nodes */
-  async #identify(port: number): Promise<NodeIdentity> {
-    const config = this.#config
-    const listen = { ...config.cluster_listen, port }
-    const found = advertisedAddress(config['cluster.advertise'], listen, networkInterfaces())
-    const address = formatAddress(found.address)
-    if (found.localOnly)
-      this.#options.report(`no address but ${found.address.host} was found; cluster.advertise sets one`)
-    if (found.interface !== undefined) {
-      const { logger } = this.#services
-      const fields = { address, interface: found.interface, setting: 'cluster.advertise' }
-      logger.scope('cluster').info('advertising the first address of this machine', fields)
-    }
-    const name = await loadOrCreateName(this.#dir.nameFile, newNodeName(address), systemRandom)
-    return {
-      name,
-      address,
-      version: this.#version,
-      ttlSeconds: Math.round(config['cluster.ttl_on_failure']),
-      refusesAfterMs: this.#staleness?.deadline ? this.#staleness.maxMs : null,
-    }
-  }
-
-  async #rename(): Promise<string> {
-    const { address } = await this.#identify(Number(this.#listeners.cluster_listen?.split(':').at(-1)))
-    return replaceName(this.#dir.nameFile, newNodeName(address), systemRandom)
   }
 
   async #openDatastore(): Promise<void> {
@@ -335,14 +303,15 @@ class Node implements RunningNode {
     })
     database.keepWarm()
     this.#database = database
-    await migrateDatastore(database, this.#plugins, this.#services, report, signal)
   }
 
   async #openAgent(): Promise<void> {
     const { clock, logger } = this.#services
     const config = this.#config
     const { 'cluster.encrypt': keys } = config
+    const folder = await openCopyFolder(config, this.#nodeFiles, this.#services, this.#resources)
     this.#agent = new Agent({
+      ...copyOptions(folder, config, this.#datastore, () => this.#plugins),
       datastore: postgresDatastore(this.#database, clock, logger.scope('database')),
       entities: entitiesOf(this.#plugins),
       heartbeatIntervalMs: config['cluster.heartbeat_interval'],
@@ -355,8 +324,8 @@ class Node implements RunningNode {
             logger: logger.scope('cluster'),
             keys: keys.length > 0 ? parseKeys(keys) : undefined,
           }),
-        identify: (port) => this.#identify(port),
-        rename: () => this.#rename(),
+        identify: (port) => identify(config, port, this.#options.report, logger.scope('cluster')),
+        rename: () => rename(config, this.#agent.cluster.address),
         profile: config['cluster.profile'],
         timing: {
           probeIntervalMs: config['cluster.probe_interval'],
@@ -383,7 +352,6 @@ class Node implements RunningNode {
       settle: () => this.#upstreams.settle(),
       services: this.#services,
     })
-    await this.#reportMissingPlugins()
     this.#upstreams = new HealthMonitor({
       resolver: new HostResolver({ clock }),
       tlsFor: probeTls(() => this.#proxySetup.upstreamTls),
@@ -402,20 +370,12 @@ class Node implements RunningNode {
     })
   }
 
-  /**
-   * A node starts without a plugin that is in use: it serves all other requests, and its Admin API can delete the
-   * configurations.
-   * @throws the error of a custom plugin that failed to load, if no configuration lacks its plugin
-   */
-  async #reportMissingPlugins(): Promise<void> {
+  /** A node that has started from its copy runs this when Postgres returns. */
+  async #prepareDatastore(isResumed: boolean): Promise<void> {
     const { report } = this.#options
-    const missing = await findMissingPlugins(this.#plugins, this.#agent.store)
-    for (const error of this.#pluginFailures.values()) {
-      if (missing.length === 0) throw error
-      report(describeError(error))
-    }
-    for (const name of missing)
-      report(`the plugin ${name} is configured but not loaded: its requests get 503`)
+    await migrateDatastore(this.#database, this.#plugins, this.#services, report, this.#interrupt.signal)
+    const loaded = { plugins: this.#plugins, failures: this.#pluginFailures }
+    if (!isResumed) await reportMissingPlugins(loaded, this.#agent.store, report)
   }
 
   async #startAgent(): Promise<void> {
@@ -428,7 +388,22 @@ class Node implements RunningNode {
       logger: this.#services.logger,
       clock: this.#services.clock,
     })
-    this.#addListener('cluster_listen', await this.#agent.start(this.#resources))
+    this.#waitingRoom = new WaitingRoom({
+      ...this.#options,
+      pair: this.#adminPair,
+      workers: () => this.#workers.state,
+      onOpen: () => this.#openControl(),
+      services: this.#services,
+    })
+    this.#resources.use('waiting room', this.#waitingRoom)
+    const bound = await this.#agent.start(this.#resources, {
+      prepare: (isResumed) => this.#prepareDatastore(isResumed),
+      onWaiting: (delay) => this.#waitingRoom.wait(delay),
+      onReturned: () => this.#files?.follow(),
+      onOutdated: (error) => this.#fail(error),
+    })
+    this.#waitingRoom.endWait()
+    this.#addListener('cluster_listen', bound)
     const sweeper = new Sweeper({
       ...this.#services,
       logger: this.#services.logger.scope('node'),
@@ -442,7 +417,6 @@ class Node implements RunningNode {
     this.#resources.use('configuration processes', this.#configurationProcesses)
     const { apply: names, apply_env: env, apply_skip_unknown: skip_unknown } = this.#config
     if (names.length === 0) return
-    this.#options.report(`Applying ${names.join(' and ')}`)
     this.#files = new FileApplier({
       names,
       reading: { env, skip_unknown },
@@ -454,7 +428,10 @@ class Node implements RunningNode {
       node: this.#agent.cluster.name,
       services: this.#services,
     })
-    const omitted = await this.#resources.use('files', this.#files).start()
+    this.#resources.use('files', this.#files)
+    if (this.#agent.copyState.resumedMs !== undefined) return
+    this.#options.report(`Applying ${names.join(' and ')}`)
+    const omitted = await this.#files.start()
     for (const line of omitted) this.#options.report(line)
   }
 
@@ -560,6 +537,7 @@ class Node implements RunningNode {
     })
     this.#resources.use('metrics', this.#metrics)
     this.#metrics.start()
+    await this.#waitingRoom.stop()
     await this.#admins.start(this.#adminOptions(), {
       resources: this.#resources,
       onListening: (setting, address) => this.#addListener(setting, address),
@@ -567,8 +545,9 @@ class Node implements RunningNode {
     })
   }
 
-  /** Last, so that commands reach a node that serves. */
+  /** Last, so that commands reach a node that serves, unless the node has to wait for Postgres. */
   async #openControl(): Promise<void> {
+    if (this.#listeners.cluster_listen_rpc) return
     const { clock, random, logger } = this.#services
     const token = makeToken(random)
     const server = await createControlServer({
@@ -577,13 +556,17 @@ class Node implements RunningNode {
       methods: {
         status: async () => this.#status(),
         reload: () => this.#reload(),
-        stop: async () => this.stop('stop'),
-        quit: async () => this.stop('quit'),
+        stop: () => this.#stopOnCommand('stop'),
+        quit: () => this.#stopOnCommand('quit'),
+        wouldPause: () => this.#agent.cluster.wouldPause(),
         positions: () => this.#agent.cluster.positions(),
         reachability: () => this.#agent.cluster.reachability(),
         explain: (question) => explain(question, this.#agent.store, this.#workers),
         verify: async (limitMs) => Object.fromEntries(await this.#agent.cluster.verify(limitMs)),
         forceLeave: (name, prune) => this.#agent.cluster.forceLeave(name, prune),
+      },
+      requireStarted: () => {
+        if (!this.#ready && !this.#ending) throw new NodeWaits(this.#waitingRoom.reason ?? 'it starts')
       },
       logger: logger.scope('control'),
       clock,
@@ -593,6 +576,11 @@ class Node implements RunningNode {
     this.#resources.defer('control file', () => this.#nodeFiles.withdraw())
     const access = { address: formatAddress(server.address), token }
     await this.#nodeFiles.publish(access, { clock, logger: logger.scope('node') })
+  }
+
+  async #stopOnCommand(how: 'stop' | 'quit'): Promise<Stopping> {
+    this.stop(how)
+    return { pauses: this.#ending !== undefined && (await this.#agent.cluster.depart()) === 'paused' }
   }
 
   #handleSignals(): void {
@@ -686,6 +674,7 @@ class Node implements RunningNode {
   }
 
   #status(): NodeStatus {
+    const { reason: waitsFor } = this.#waitingRoom
     return {
       pid: process.pid,
       version: this.#version,
@@ -697,7 +686,8 @@ class Node implements RunningNode {
       listeners: this.#listeners,
       datastore: this.#datastore.description,
       datastoreAnswers: this.#agent.reachability.reachable,
-      problems: this.#problems.problems.slice(0, problemsMax),
+      ...(waitsFor !== undefined && { waitsFor }),
+      problems: this.#problems?.problems.slice(0, problemsMax) ?? [],
       ...flagVariables(this.#options.env ?? process.env),
     }
   }
@@ -848,9 +838,4 @@ function filesOf({ pair, upstreamTls }: ProxySetup, adminPair: KeyPair | undefin
 /** Settings whose files have changed, even if their paths have not. */
 function changedFiles(before: Files, after: Files): SettingName[] {
   return (Object.keys(after) as SettingName[]).filter((name) => before[name] !== after[name])
-}
-
-/** `<host>_<advertised address>_<id>`. */
-function newNodeName(advertised: string): string {
-  return `${hostname()}_${advertised}_${systemRandom.hex(16)}`
 }

@@ -1,11 +1,13 @@
 // Pushes committed changes to the other nodes, and collects their acknowledgements.
 import { z } from 'zod'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { SharedCounters } from '../../base/shared-counters.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
+import { ReceiptLate } from '../errors.ts'
 import { Acknowledgements, type DeliveryReport, type Recipient } from './acknowledgements.ts'
+import type { Receipts } from './receipts.ts'
 
 export interface Applier {
   offer(events: readonly LogEvent[]): 'applied' | 'known' | 'gap' | 'other-history'
@@ -30,6 +32,8 @@ export interface PushTarget {
 
 export interface ChangePusherDeps {
   readonly applier: Applier
+  /** Undefined without a local copy. */
+  readonly receipts?: Pick<Receipts, 'cover'> | undefined
   readonly peer: (name: string) => PushTarget | undefined
   readonly connectedNames: () => readonly string[]
   /** Returns false for failed, left and unknown nodes. Writes do not wait for them. */
@@ -66,6 +70,9 @@ export type ChangePusherStats = Readonly<Record<(typeof pushCounterNames)[number
 /** Longer than a write waits, since a node without access to the datastore answers late. */
 const pullTimeoutMs = 5000
 
+/** A write that waits for no other node still waits this long for its own disk, so that it need not name this node. */
+const ownReceiptMs = 250
+
 export class ChangePusher {
   readonly #deps: ChangePusherDeps
   readonly #counts = new SharedCounters(pushCounterNames)
@@ -92,12 +99,9 @@ export class ChangePusher {
     events: readonly LogEvent[],
     limitMs: number,
   ): Promise<DeliveryReport> {
-    const { applier, clock, self, connectedNames, mayAcknowledge } = this.#deps
+    const { receipts, clock, connectedNames, mayAcknowledge } = this.#deps
     const acknowledgements = new Acknowledgements(recipients)
-    const isHeld = applier.contains(stamp)
-    const acknowledge = (held: boolean) => held && acknowledgements.record(self().name, self().life)
-    if (typeof isHeld === 'boolean') acknowledge(isHeld)
-    else void isHeld.then(acknowledge)
+    const own = this.#acknowledgeOwn(stamp, acknowledgements, Math.max(limitMs, ownReceiptMs))
     const message = { to: stamp.position, events: fits(events) ? [...events] : [] }
     const deadline = clock.monotonic() + Math.max(limitMs, pullTimeoutMs)
     const isWorthAWait = (name: string) => mayAcknowledge(name) || acknowledgements.lapses(name)
@@ -110,21 +114,36 @@ export class ChangePusher {
       await Promise.race([clock.sleep(pollIntervalMs), acknowledgements.changed()])
       acknowledgements.removeLapsed(clock.monotonic() - start)
     }
+    if (receipts && limitMs === 0) await waitAtMost(clock, ownReceiptMs, own)
     if (limitMs > 0) this.#counts.add('missed', acknowledgements.missing.length)
     return acknowledgements.report()
   }
 
-  /** Applies a pushed transaction, or reads it from the log if events before it are missing. */
+  /**
+   * Applies a pushed transaction, or reads it from the log if events before it are missing.
+   * @throws {NotReached} {ReceiptLate}
+   */
   async receive(params: unknown): Promise<z.infer<typeof acknowledgement>> {
     const { to, events } = pushMessage.parse(params)
-    const { applier, self } = this.#deps
+    const { applier, receipts, self } = this.#deps
     const outcome = events.length > 0 ? applier.offer(events) : 'gap'
     if (outcome === 'gap') await applier.waitForPosition(to, pullTimeoutMs, 'push')
     const settled = applier.settle?.()
     if (settled) await settled
     // A full reload may have skipped `to`. Then the applied position is acknowledged.
     const position = applier.digestAt(to) === undefined ? applier.applied().position : to
-    return { life: self().life, position, digest: applier.digestAt(position) ?? applier.applied().digest }
+    const digest = applier.digestAt(position) ?? applier.applied().digest
+    if (receipts && !(await receipts.cover(position, pullTimeoutMs))) throw new ReceiptLate(position)
+    return { life: self().life, position, digest }
+  }
+
+  /** Counts this node under the same conditions as the others. Synchronous for a recent change without a local copy. */
+  async #acknowledgeOwn(stamp: Stamp, acknowledgements: Acknowledgements, limitMs: number): Promise<void> {
+    const { applier, receipts, self } = this.#deps
+    const isHeld = applier.contains(stamp)
+    if (isHeld !== true && !(await isHeld)) return
+    if (receipts && !(await receipts.cover(stamp.position, limitMs))) return
+    acknowledgements.record(self().name, self().life)
   }
 
   /** Sends the change until it is acknowledged. Stops early if the node has failed; it reads the log when it returns. */

@@ -8,9 +8,11 @@ import type { Random } from '../../base/random.ts'
 import { SharedCounters } from '../../base/shared-counters.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Peer, Transport } from '../transport/transport.ts'
+import type { Departure } from './departure.ts'
 import type { PeerAddress as Known, Member, MemberStatus } from './member.ts'
 import {
   type MemberEvent,
+  type MemberRow,
   type MembershipEffects,
   MembershipState,
   membershipCounterNames,
@@ -18,7 +20,6 @@ import {
 } from './membership-state.ts'
 import { type MembershipMessage, membershipMessage, type Progress } from './message.ts'
 import type { Profile } from './profile.ts'
-import type { RegisteredNode } from './registry.ts'
 
 export interface MembershipDeps {
   readonly transport: Transport
@@ -111,7 +112,7 @@ export class Membership {
   }
 
   /** Adds registered nodes, and dials the unknown ones. */
-  reconcile(rows: readonly RegisteredNode[], asOf: Position): void {
+  reconcile(rows: readonly MemberRow[], asOf: Position): void {
     this.#act((members, now) => members.reconcile(rows, asOf, now))
   }
 
@@ -126,9 +127,9 @@ export class Membership {
     this.#act((members, now) => members.leave(now))
   }
 
-  /** Announces that this node has left, and sends nothing more. */
-  stop(): void {
-    this.#act((members, now) => members.left(now))
+  /** Sends nothing more, after it has announced that this node has left. A node that pauses announces nothing. */
+  stop(departure: Departure = 'left'): void {
+    if (departure === 'left') this.#act((members, now) => members.left(now))
     this.#timer?.cancel()
     this.#state = undefined
   }

@@ -50,8 +50,11 @@ export type RegistrationState =
   /** The node was removed by force. */
   | 'forced-out'
 
-/** Reasons for a new registration of a running node. `other-history`: the log has lost the last one, or may have. */
-export const renewalReasons = ['taken', 'forced-out', 'other-history'] as const
+/**
+ * Reasons for a new registration of a running node. `other-history`: the log has lost the last one, or may have.
+ * `resumed`: the node had started without the datastore.
+ */
+export const renewalReasons = ['taken', 'forced-out', 'other-history', 'resumed'] as const
 export type RenewalReason = (typeof renewalReasons)[number]
 
 export interface HeartbeatResult {

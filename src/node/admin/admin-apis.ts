@@ -52,6 +52,13 @@ export function adminAddresses(config: Config): Readonly<Record<string, Address>
   return Object.fromEntries(given)
 }
 
+/** The configured listeners of both APIs. */
+export function adminListeners(config: Config): { address: Address; isTls: boolean }[] {
+  return apis.flatMap(([plain, tls]) =>
+    [plain, tls].flatMap((name) => (config[name] ? { address: config[name], isTls: name === tls } : [])),
+  )
+}
+
 /** Another program may have the default port of the newer API, as older nodes start beside it. */
 function isOptional({ derived }: Config, setting: Api[number]): boolean {
   return setting === 'admin_listen' && derived.includes(setting)

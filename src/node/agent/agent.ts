@@ -2,6 +2,7 @@
 
 import type { Address } from '../../base/address.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import { describeError } from '../../base/errors.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { Cluster, type ClusterOptions } from '../../cluster/cluster.ts'
@@ -18,6 +19,8 @@ import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
 import { EventFeed } from './event-feed.ts'
+import { Resumption, type ResumptionOptions } from './resumption.ts'
+import { type StartSteps, Startup } from './startup.ts'
 
 export interface AgentOptions {
   readonly datastore: AgentDatastore
@@ -44,6 +47,8 @@ export interface AgentOptions {
   readonly partRows?: number | undefined
   /** Without it, the node keeps no local copy. */
   readonly copy?: CopyOptions | undefined
+  /** Without it, the node writes no receipts and never starts from its copy. */
+  readonly resumption?: ResumptionOptions | undefined
   readonly retention: Retention
   /** See `Applier`. Default: changes remove nothing that requests need. */
   readonly settle?: () => Promise<void> | undefined
@@ -67,6 +72,8 @@ export class Agent {
   readonly #listener: NotificationListener
   readonly #pull: HeadPoller
   readonly #prune: LogPruner
+  readonly #resumption: Resumption | undefined
+  readonly #startup: Startup
   readonly #settle: NonNullable<AgentOptions['settle']>
 
   constructor(options: AgentOptions) {
@@ -76,8 +83,23 @@ export class Agent {
     const logger = services.logger.scope('event-log')
     const { log, history, subscribe, store, registry } = datastore
     this.events = new EventFeed(history)
+    const copyLogger = services.logger.scope('local-copy')
+    this.copy = options.copy && new LocalCopy({ ...options.copy, clock, random, logger: copyLogger })
+    this.#resumption =
+      this.copy &&
+      options.resumption &&
+      new Resumption({
+        ...options.resumption,
+        refusesStale: cluster.staleness?.deadline !== undefined,
+        copy: this.copy,
+        catalog: () => this.catalog,
+        savedLife: () => this.cluster.savedLife,
+        clock,
+        logger: copyLogger,
+      })
     this.cluster = new Cluster({
       ...cluster,
+      receipts: this.#resumption?.receipts,
       registry,
       log,
       // The follower is created below, and not used before.
@@ -96,9 +118,6 @@ export class Agent {
       random,
       logger: services.logger.scope('cluster'),
     })
-    this.copy =
-      options.copy &&
-      new LocalCopy({ ...options.copy, clock, random, logger: services.logger.scope('local-copy') })
     this.catalog = new AgentCatalog({
       entities,
       projected: entities.filter(({ whole }) => whole),
@@ -119,7 +138,9 @@ export class Agent {
     })
     const subscriber: Subscriber = {
       apply: (events, path) => {
+        this.#resumption?.check(events)
         this.catalog.apply(events)
+        this.#resumption?.onApplied(this.catalog.applied)
         if (this.cluster.onApplied(events, path)) this.catalog.revalidate()
         this.events.apply(events)
       },
@@ -128,6 +149,7 @@ export class Agent {
       load: async (reason) => {
         this.cluster.clear()
         const stamp = await this.catalog.load(reason)
+        this.#resumption?.onLoaded()
         // The caches are empty, so lookups should not wait for the next poll before they query Postgres.
         this.#pull.markReachable()
         this.catalog.loadCommonRows()
@@ -147,6 +169,15 @@ export class Agent {
       clock,
       logger,
     })
+    this.#startup = new Startup({
+      cluster: this.cluster,
+      follower: this.#follower,
+      pull: this.#pull,
+      events: this.events,
+      resumption: this.#resumption,
+      clock,
+      logger: services.logger.scope('node'),
+    })
     this.#prune = new LogPruner({ log, clock, random, logger }, retention)
     this.#listener = new NotificationListener({
       subscribe,
@@ -157,8 +188,8 @@ export class Agent {
     })
   }
 
-  /** The order matters. Events before the registration are part of the load, and writers after it know this node. */
-  async start(resources: CleanupStack): Promise<Address> {
+  /** Resolves with the address bound for other nodes, once the node may serve. */
+  async start(resources: CleanupStack, steps: StartSteps = {}): Promise<Address> {
     resources.use('listener', this.#listener)
     // The listener connects meanwhile, and then pulls the events that it has missed.
     const listening = this.#listener.start()
@@ -166,10 +197,7 @@ export class Agent {
     resources.use('catalog', this.catalog)
     // Stops after the cluster, so that this node acknowledges changes until it has left.
     resources.use('follower', this.#follower)
-    const bound = await this.cluster.start(resources)
-    await this.#follower.start()
-    resources.use('pull', this.#pull)
-    this.#pull.start()
+    const bound = await this.#startup.run(resources, steps)
     resources.use('prune', this.#prune)
     this.#prune.start()
     await listening
@@ -204,7 +232,13 @@ export class Agent {
   }
 
   get copyState(): CopyState {
-    return { state: 'off' }
+    if (!this.copy) return { state: 'off' }
+    const { resumedMs } = this.#startup
+    const failure = this.#resumption?.receipts.failure
+    const { state, reason } = failure
+      ? { state: 'failed' as const, reason: describeError(failure) }
+      : this.copy.status
+    return { state, ...(reason !== undefined && { reason }), ...(resumedMs !== undefined && { resumedMs }) }
   }
 
   get followed(): FollowerStats {

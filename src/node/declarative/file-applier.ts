@@ -82,6 +82,14 @@ export class FileApplier {
     const files = await this.#watch.next(signal)
     if (!files) return []
     const omitted = await this.#apply(files)
+    this.follow()
+    return omitted
+  }
+
+  /** Takes the place of `start` in a node that serves already: errors in the files are only logged. */
+  follow(): void {
+    const { signal } = this.#stopping
+    if (signal.aborted) return
     const compare = () =>
       void this.#compare().catch((error) => this.#logger.debug('files not compared', { error }))
     const watcher = this.#options.log.watch({
@@ -92,7 +100,6 @@ export class FileApplier {
     })
     signal.addEventListener('abort', () => watcher.end())
     void this.#follow()
-    return omitted
   }
 
   stop(): void {

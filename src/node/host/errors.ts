@@ -25,6 +25,21 @@ export class NodeRunning extends TroopError {
   }
 }
 
+/** Adds to the error of an unreachable datastore why the node cannot start from its copy either. */
+export function withObstacle(error: unknown, obstacle: string | undefined): unknown {
+  if (obstacle === undefined) return error
+  const message = `${describeError(error)}; the node cannot start from its local copy: ${obstacle}`
+  const hint = error instanceof TroopError ? error.hint : undefined
+  return new TroopError('datastore-away', message, { hint })
+}
+
+/** The node takes only some commands before it serves. */
+export class NodeWaits extends TroopError {
+  constructor(reason: string) {
+    super('node-waits', `the node does not serve yet: ${reason}`)
+  }
+}
+
 export interface TakenPort {
   /** Name of the setting with the address. */
   readonly setting: string

@@ -12,6 +12,9 @@ const pollMs = 50
 /** Time for the system to remove a killed process. */
 const killedLimitMs = 5000
 
+const pauseNotice =
+  'the leave cannot be recorded, so the node stays a member: others see it as failed, and it can start from its local copy. To retire it, run "troop cluster force-leave" once Postgres answers'
+
 export class NodeClient {
   readonly pid: number
   readonly #dir: WorkingDir
@@ -62,7 +65,8 @@ export class NodeClient {
 
   async #order(order: 'quit' | 'stop', warn: (line: string) => void): Promise<void> {
     try {
-      await this.ask((client) => client[order]())
+      const { pauses } = await this.ask((client) => client[order]())
+      if (pauses) warn(pauseNotice)
     } catch (error) {
       const signal = order === 'quit' ? 'SIGQUIT' : 'SIGTERM'
       if (!(await this.#isRunning())) return

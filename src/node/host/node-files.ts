@@ -6,8 +6,10 @@ import { LogThrottle } from '../../base/log-throttle.ts'
 import type { Logger } from '../../base/logger.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import type { PidLockFile } from '../../base/os/pid-lock-file.ts'
+import { syncFolder } from '../../base/os/sync-folder.ts'
 import type { Random } from '../../base/random.ts'
-import { type ControlAccess, writeControlAccess } from '../../control/token.ts'
+import { type ControlAccess, readCopyId, writeControlAccess } from '../../control/token.ts'
+import type { Seal } from '../../local-copy/receipt-file.ts'
 import { acquirePidFile, type WorkingDir } from './working-dir.ts'
 
 /** Commands miss the node for at most this long. A check costs two system calls. */
@@ -18,12 +20,16 @@ interface Services {
   readonly logger: Logger
 }
 
-export class NodeFiles {
+export class NodeFiles implements Seal {
   readonly #dir: WorkingDir
   readonly #random: Random
   #lock: PidLockFile
   #timer: Timer | undefined
   #check: Promise<void> | undefined
+  #access: ControlAccess | undefined
+  #copyId: string | undefined
+  /** Writes of the control file run one after the other. */
+  #writing: Promise<unknown> = Promise.resolve()
 
   private constructor(dir: WorkingDir, random: Random, lock: PidLockFile) {
     this.#dir = dir
@@ -36,27 +42,50 @@ export class NodeFiles {
     return new NodeFiles(dir, random, await acquirePidFile(dir.pidFile, random))
   }
 
+  get copyId(): string | undefined {
+    return this.#copyId
+  }
+
+  /** Removes the address that a killed node has left, since commands should not try it. The id of the copy stays. */
+  async takeOver(): Promise<void> {
+    this.#copyId = await readCopyId(this.#dir.controlFile)
+    await this.#clearAccess()
+  }
+
+  async setCopyId(id: string | undefined): Promise<void> {
+    const before = this.#copyId
+    this.#copyId = id
+    try {
+      await this.#write()
+      await syncFolder(this.#dir.path)
+    } catch (error) {
+      this.#copyId = before
+      throw error
+    }
+  }
+
   /** Writes the control file, and keeps both files in place until `withdraw`. */
   async publish(access: ControlAccess, { clock, logger }: Services): Promise<void> {
-    await writeControlAccess(this.#dir.controlFile, access, this.#random)
+    this.#access = access
+    await this.#write()
     const throttle = new LogThrottle(clock)
     const onError = (error: unknown) =>
       throttle.log('failed', (keptBack) => logger.warn('commands cannot find this node', { error, keptBack }))
     const schedule = () => {
       this.#timer = clock.after(checkIntervalMs, () => {
-        this.#check = this.#restore(access, logger).catch(onError).then(schedule)
+        this.#check = this.#restore(logger).catch(onError).then(schedule)
       })
     }
     schedule()
   }
 
-  /** Removes the control file, unless another node has taken the directory. */
+  /** Removes the address from the control file, unless another node has taken the directory. */
   async withdraw(): Promise<void> {
     this.#timer?.cancel()
     await this.#check
     // A check that was under way has set a new timer.
     this.#timer?.cancel()
-    if (await this.#lock.isInPlace()) await rm(this.#dir.controlFile, { force: true })
+    if (await this.#lock.isInPlace()) await this.#clearAccess()
   }
 
   /** Removes the pid file. */
@@ -64,8 +93,24 @@ export class NodeFiles {
     return this.#lock.release()
   }
 
+  /** On a full disk, the id of the copy is lost with the address. */
+  async #clearAccess(): Promise<void> {
+    this.#access = undefined
+    await this.#write().catch(() => rm(this.#dir.controlFile, { force: true }))
+  }
+
+  #write(): Promise<void> {
+    const written = this.#writing.then(() => {
+      const contents = { ...this.#access, ...(this.#copyId !== undefined && { copy: this.#copyId }) }
+      if (Object.keys(contents).length === 0) return rm(this.#dir.controlFile, { force: true })
+      return writeControlAccess(this.#dir.controlFile, contents, this.#random)
+    })
+    this.#writing = written.catch(() => undefined)
+    return written
+  }
+
   /** @throws {NodeRunning} if another node has taken the directory, whose files then stay */
-  async #restore(access: ControlAccess, logger: Logger): Promise<void> {
+  async #restore(logger: Logger): Promise<void> {
     const { path, pidFile, controlFile } = this.#dir
     const hasLock = await this.#lock.isInPlace()
     if (hasLock && (await ifExists(stat(controlFile)))) return
@@ -75,7 +120,7 @@ export class NodeFiles {
       this.#lock = await acquirePidFile(pidFile, this.#random)
       await lost.release()
     }
-    await writeControlAccess(controlFile, access, this.#random)
+    await this.#write()
     logger.warn('deleted files of the working directory were written again', { path })
   }
 }

@@ -1,5 +1,6 @@
 // Loads plugins for a node, decides which of them routes run, and lists their entities.
 import { dirname } from 'node:path'
+import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
@@ -166,4 +167,22 @@ export async function findMissingPlugins(plugins: readonly Plugin[], store: Stor
     missingIn(gatewayTables.plugins, routePlugins(plugins)),
   ])
   return [...new Set(missing.flat())]
+}
+
+/**
+ * A node starts without a plugin that is in use: it serves all other requests, and its Admin API can delete the
+ * configurations.
+ * @throws the error of a custom plugin that failed to load, if no configuration lacks its plugin
+ */
+export async function reportMissingPlugins(
+  { plugins, failures }: Pick<LoadedPlugins, 'plugins' | 'failures'>,
+  store: Store,
+  report: (line: string) => void,
+): Promise<void> {
+  const missing = await findMissingPlugins(plugins, store)
+  for (const error of failures.values()) {
+    if (missing.length === 0) throw error
+    report(describeError(error))
+  }
+  for (const name of missing) report(`the plugin ${name} is configured but not loaded: its requests get 503`)
 }

@@ -14,10 +14,13 @@ export interface WorkingDir {
   readonly logFile: string
   /** Other output: of plugins, warnings of Node, the cause of a crash. */
   readonly outputFile: string
-  /** Address and token for commands, see control/token.ts. */
+  /** Address and token for commands, and the id of the local copy, see control/token.ts. */
   readonly controlFile: string
   /** Keeps the node's name across restarts. */
   readonly nameFile: string
+  /** The local copy of the datastore, and the receipt in it. Only the owner may enter. */
+  readonly copyDir: string
+  readonly receiptFile: string
   /** The self-signed certificate and its key. */
   readonly certificateFile: string
   readonly keyFile: string
@@ -31,6 +34,8 @@ export function workingDirAt(path: string): WorkingDir {
     outputFile: join(path, 'logs', 'output.log'),
     controlFile: join(path, 'control.json'),
     nameFile: join(path, 'node-name'),
+    copyDir: join(path, 'copy'),
+    receiptFile: join(path, 'copy', 'receipt'),
     certificateFile: join(path, 'ssl', 'troop-default.crt'),
     keyFile: join(path, 'ssl', 'troop-default.key'),
   }

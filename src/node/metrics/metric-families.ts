@@ -268,7 +268,7 @@ export const familyGroups: readonly FamilyGroup[] = [
       counters(
         ['reason'],
         'cluster_renewals_total',
-        'Registrations repeated while the node ran: it had been removed (`forced-out`), its name was `taken`, or the log had lost its registration or may have (`other-history`).',
+        'Registrations repeated while the node ran: it had been removed (`forced-out`), its name was `taken`, it had started from its local copy (`resumed`), or the log had lost its registration or may have (`other-history`).',
         ({ cluster }) => by('reason', cluster.renewals),
       ),
     ],

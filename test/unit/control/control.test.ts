@@ -72,8 +72,9 @@ describe('the control port', () => {
     const methods: ControlMethods = {
       status: async () => status,
       reload: async () => ({ applied: ['trusted_ips'], restart: [] }),
-      stop: async () => void asked.push('stop'),
-      quit: async () => void asked.push('quit'),
+      stop: async () => ({ pauses: asked.push('stop') === 1 }),
+      quit: async () => ({ pauses: asked.push('quit') === 1 }),
+      wouldPause: async () => true,
       positions: async () => positions,
       reachability: async () => reaches,
       explain: () => Promise.reject(new Error('there is no worker')),
@@ -97,8 +98,9 @@ describe('the control port', () => {
     const client = await connectControl(file, systemClock)
     expect(await client.status()).to.deep.equal(status)
     expect(await client.reload()).to.deep.equal({ applied: ['trusted_ips'], restart: [] })
-    await client.stop()
-    await client.quit()
+    expect(await client.wouldPause()).to.equal(true)
+    expect(await client.stop()).to.deep.equal({ pauses: true })
+    expect(await client.quit()).to.deep.equal({ pauses: false })
     expect(asked).to.deep.equal(['stop', 'quit'])
     expect(await client.forceLeave('a', false)).to.equal(true)
     expect(await client.forceLeave('b', true)).to.equal(false)

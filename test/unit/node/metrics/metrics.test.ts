@@ -55,7 +55,7 @@ const snapshot: MetricsSnapshot = {
     push: { acknowledged: 3, missed: 2 },
     membership: { accusations: 1, refutations: 0, syncs: 4 },
     roundTrips: histogram(1),
-    renewals: { taken: 0, 'forced-out': 1, 'other-history': 0 },
+    renewals: { taken: 0, 'forced-out': 1, resumed: 0, 'other-history': 0 },
   },
   transport: undefined,
   datastore: { reachable: true, pools: { primary: { inUse: 1, idle: 2, waiting: 3 } } },

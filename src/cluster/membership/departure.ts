@@ -1,0 +1,41 @@
+// Decides whether a node that stops leaves the cluster, or only pauses. Writers do not count a node that has left, so it
+// must not start from its copy. During an outage it therefore keeps its lease, tells no one, and is seen as failed.
+import { type Clock, withTimeout } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Stamp } from '../../base/stamp.ts'
+import type { Receipts } from '../delivery/receipts.ts'
+
+export type Departure = 'left' | 'paused'
+
+export interface DepartureDeps {
+  /** Undefined without a local copy. */
+  readonly receipts?: Receipts | undefined
+  readonly log: { head(): Promise<Stamp> }
+  readonly isAway: () => boolean
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** A datastore that takes longer for one small read would hardly record the leave. */
+const probeLimitMs = 2000
+
+/** After `left`, the lease is gone from the disk: a leave may commit although its answer is lost. */
+export async function prepareDeparture(deps: DepartureDeps): Promise<Departure> {
+  const { receipts, logger } = deps
+  if (!receipts) return 'left'
+  if (await wouldPause(deps)) logger.warn('no leave is announced, since the datastore does not answer')
+  else if (await receipts.endLease()) return 'left'
+  else logger.warn('no leave is announced, since the disk does not record it')
+  return 'paused'
+}
+
+/** Asks the datastore, since an outage may have begun after the last heartbeat. */
+export async function wouldPause({ receipts, log, isAway, clock }: DepartureDeps): Promise<boolean> {
+  if (!receipts?.hasLease) return false
+  if (isAway()) return true
+  const probe = withTimeout(clock, probeLimitMs, log.head(), () => new Error('no answer'))
+  return probe.then(
+    () => false,
+    () => true,
+  )
+}

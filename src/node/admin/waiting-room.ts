@@ -1,0 +1,107 @@
+// Stands in for a node that waits for Postgres at its start: says why, and answers probes on the ports of the Admin APIs.
+import Koa from 'koa'
+import { send } from '../../admin/server/reply.ts'
+import type { Health } from '../../admin/server/routes/information.ts'
+import { CleanupStack } from '../../base/cleanup-stack.ts'
+import { describeError, TroopError } from '../../base/errors.ts'
+import type { Config } from '../../config/config.ts'
+import { LoginRefused } from '../../database/errors.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
+import type { Delay } from '../agent/startup.ts'
+import type { SystemServices } from '../host/datastore.ts'
+import { withObstacle } from '../host/errors.ts'
+import { adminListeners } from './admin-apis.ts'
+import { AdminServer } from './admin-server.ts'
+
+export interface WaitingRoomOptions {
+  readonly config: Config
+  /** For HTTPS; undefined without it. */
+  readonly pair: KeyPair | undefined
+  /** A supervisor runs the node, so it waits without a limit. */
+  readonly foreground: boolean
+  readonly workers: () => Health['workers']
+  /** Called once, when the wait begins. */
+  readonly onOpen: () => Promise<void>
+  readonly report: (line: string) => void
+  readonly services: SystemServices
+}
+
+/** A person waits for a start in the background. This is enough for a Postgres that was started at the same time. */
+const backgroundLimitMs = 10_000
+
+export class WaitingRoom {
+  readonly #options: WaitingRoomOptions
+  readonly #servers = new CleanupStack()
+  readonly #sinceMs: number
+  #reason: string | undefined
+  /** Probes need no token, so they learn no address and no user of Postgres. */
+  #publicReason = ''
+
+  constructor(options: WaitingRoomOptions) {
+    this.#options = options
+    this.#sinceMs = options.services.clock.monotonic()
+  }
+
+  /** Undefined unless the node waits. */
+  get reason(): string | undefined {
+    return this.#reason
+  }
+
+  /** Records a failed attempt to start. @throws the reason, if the node must not wait any longer */
+  async wait({ error, obstacle, isCatchingUp }: Delay): Promise<void> {
+    const { foreground, onOpen, report, services } = this.#options
+    const failure = withObstacle(error, obstacle)
+    const isOver = !foreground && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
+    // A wrong password does not heal by itself.
+    if (isOver || (error instanceof LoginRefused && !isCatchingUp)) throw failure
+    const before = this.#reason
+    this.#reason = describeError(failure)
+    this.#publicReason = `the node waits for Postgres${obstacle ? `, since ${obstacle}` : ''}`
+    if (before === this.#reason) return
+    if (before === undefined) await this.#listen().then(onOpen)
+    const hint = failure instanceof TroopError ? failure.hint : undefined
+    services.logger.scope('node').warn('waiting for the datastore', { reason: this.#reason, hint })
+    report(`Waiting for Postgres: ${this.#reason}`)
+  }
+
+  /** Probes are answered until `stop`, since the rest of the start takes time. */
+  endWait(): void {
+    this.#reason = undefined
+    this.#publicReason = 'the node starts'
+  }
+
+  /** Frees the ports. */
+  stop(): Promise<void> {
+    return this.#servers.release()
+  }
+
+  async #listen(): Promise<void> {
+    const { config, pair, services } = this.#options
+    const logger = services.logger.scope('admin')
+    const setup = {
+      tokens: [],
+      origins: [],
+      logger,
+      clock: services.clock,
+      createApp: () => this.#createApp(),
+    }
+    for (const { address, isTls } of adminListeners(config)) {
+      const server = this.#servers.use('probes', new AdminServer(setup, isTls ? pair : undefined))
+      // The Admin APIs decide later whether a port in use ends the start.
+      await (isTls ? server.startTls(address) : server.start(address)).catch((error) => {
+        logger.debug('probes are not answered', { address, error })
+      })
+    }
+  }
+
+  #createApp(): Koa {
+    return new Koa().use((ctx) => {
+      const readiness = { ready: false, reason: this.#publicReason }
+      const state = { workers: this.#options.workers(), datastore: { reachable: false }, position: null }
+      // The connection must not outlive this server.
+      ctx.set('Connection', 'close')
+      if (ctx.path === '/health') send(ctx, 200, { ...readiness, ...state })
+      else send(ctx, 503, ctx.path === '/ready' ? readiness : { message: readiness.reason })
+    })
+  }
+}

@@ -1,0 +1,28 @@
+// The options of an agent for its local copy, from the node's settings and its working directory.
+import { memoize } from '../../base/memoize.ts'
+import type { Config } from '../../config/config.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+import { applicantOf, circumstancesOf, modeOf } from '../host/applicant.ts'
+import type { CopyFolder } from '../host/copy-folder.ts'
+import type { Datastore } from '../host/datastore.ts'
+import type { AgentOptions } from './agent.ts'
+
+/** @param plugins  returns those of the last reload */
+export function copyOptions(
+  folder: CopyFolder | undefined,
+  config: Config,
+  datastore: Datastore,
+  plugins: () => readonly Plugin[],
+): Pick<AgentOptions, 'copy' | 'resumption'> {
+  if (!folder) return {}
+  const describe = memoize((loaded: readonly Plugin[]) => circumstancesOf(datastore, loaded))
+  return {
+    copy: { storage: folder.storage, isAskedFirst: config['cluster.profile'] === 'wan' },
+    resumption: {
+      receipts: folder.receipts,
+      mode: modeOf(config),
+      self: () => applicantOf(config),
+      circumstances: () => describe(plugins()),
+    },
+  }
+}

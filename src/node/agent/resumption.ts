@@ -1,0 +1,128 @@
+// Keeps the receipt up to date, and loads the catalog from the local copy if the receipt of the last run permits that.
+import { type Clock, withTimeout } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Stamp } from '../../base/stamp.ts'
+import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
+import type { SavedLife } from '../../cluster/delivery/receipts.ts'
+import type { LogEvent } from '../../event-log/event.ts'
+import { CopyUnusable } from '../../local-copy/errors.ts'
+import type { LocalCopy } from '../../local-copy/local-copy.ts'
+import {
+  type Applicant,
+  findObstacle,
+  noReceipt,
+  type Receipt,
+  type ReceiptStorage,
+} from '../../local-copy/receipt.ts'
+import { ReceiptKeeper } from '../../local-copy/receipt-keeper.ts'
+
+export interface ResumptionOptions {
+  readonly receipts: ReceiptStorage
+  readonly mode: Applicant['mode']
+  /** Called for each receipt, since a reload can bring plugins. */
+  readonly circumstances: () => Receipt['circumstances']
+  readonly self: () => Promise<Pick<Applicant, 'name' | 'address'>>
+}
+
+export interface ResumptionDeps extends ResumptionOptions {
+  readonly refusesStale: boolean
+  readonly copy: LocalCopy
+  readonly catalog: () => Pick<AgentCatalog, 'applied' | 'loadFromCopy'>
+  readonly savedLife: () => SavedLife | undefined
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** The catalog is loaded up to `stamp`, and the node may go on with `life`. */
+export interface Resumed {
+  readonly life: SavedLife
+  readonly stamp: Stamp
+}
+
+/** A disk that stalls must not keep the node from asking Postgres again. */
+const inspectionLimitMs = 10_000
+
+export class Resumption {
+  readonly receipts: ReceiptKeeper
+  readonly #deps: ResumptionDeps
+  /** The stamp of the last run's receipt, until the catalog has reached it. */
+  #owed: Stamp | undefined
+  /** A load that has failed is not repeated. */
+  #loadFailure: string | undefined
+
+  constructor(deps: ResumptionDeps) {
+    const { receipts: storage, copy, clock, logger } = deps
+    this.#deps = deps
+    const copyId = () => copy.completeId
+    this.receipts = new ReceiptKeeper({ storage, copyId, contents: () => this.#contents(), clock, logger })
+    copy.onCompleteId(() => this.receipts.update())
+  }
+
+  /** Returns why a node that has resumed its life may not serve; undefined if it may. */
+  get obstacle(): string | undefined {
+    if (this.#owed)
+      return `the copy lacks changes up to position ${this.#owed.position}, and no other node has sent them`
+    if (this.#deps.mode === 'always' || this.receipts.hasLease) return undefined
+    return 'writes may no longer count this node'
+  }
+
+  /** Returns the reason as text if the node may not start from its copy. */
+  async load(): Promise<Resumed | string> {
+    const { catalog, clock } = this.#deps
+    if (this.#loadFailure) return this.#loadFailure
+    const late = () => new CopyUnusable('the disk does not answer')
+    const receipt = await withTimeout(clock, inspectionLimitMs, this.#inspect(), late).catch(describeError)
+    if (typeof receipt === 'string') return receipt
+    try {
+      const stamp = await catalog().loadFromCopy()
+      if (stamp.position < receipt.stamp.position) this.#owed = receipt.stamp
+      this.receipts.adopt(receipt)
+      return { life: receipt.registration, stamp }
+    } catch (error) {
+      this.#loadFailure = describeError(error)
+      return this.#loadFailure
+    }
+  }
+
+  /**
+   * Must see each transaction before the copy does.
+   * @throws if it passes the receipt's position in another history, which lacks changes that this node has acknowledged
+   */
+  check(events: readonly LogEvent[]): void {
+    const owed = this.#owed
+    if (!owed || (events.at(-1) as LogEvent).position < owed.position) return
+    if (!events.some(({ position, digest }) => position === owed.position && digest === owed.digest))
+      throw new CopyUnusable('the log has another history than the receipt')
+  }
+
+  /** Records that the catalog has applied a transaction that ends at `stamp`. */
+  onApplied({ position }: Stamp): void {
+    if (this.#owed && position >= this.#owed.position) this.#owed = undefined
+  }
+
+  /** Records a load from Postgres, whose history counts from now on. */
+  onLoaded(): void {
+    this.#owed = undefined
+  }
+
+  async #inspect(): Promise<Receipt | string> {
+    const { receipts, copy, self, circumstances, mode, refusesStale, clock } = this.#deps
+    // This run has begun to register, which may have ended the last run's life.
+    if (!this.receipts.isUntouched) return 'Postgres failed while this node registered'
+    const receipt = await receipts.read()
+    if (!receipt) return noReceipt
+    const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }
+    const obstacle = findObstacle(receipt, applicant, clock.now())
+    if (obstacle) return obstacle
+    return (await copy.inspect())?.id === receipt.copyId ? receipt : noReceipt
+  }
+
+  #contents(): Pick<Receipt, 'stamp' | 'registration' | 'circumstances'> | undefined {
+    const { savedLife, catalog, circumstances } = this.#deps
+    const registration = savedLife()
+    if (!registration) return undefined
+    const { position, digest } = this.#owed ?? catalog().applied
+    return { stamp: { position, digest }, registration, circumstances: circumstances() }
+  }
+}

@@ -1,0 +1,183 @@
+// Brings an agent to the point where it may serve: from Postgres if that answers, else from the local copy, else it waits.
+// After a start from the copy, it runs the skipped steps when Postgres returns.
+import type { Address } from '../../base/address.ts'
+import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Follower } from '../../event-log/follower.ts'
+import type { HeadPoller } from '../../event-log/head-poller.ts'
+import { StartInterrupted } from '../host/errors.ts'
+import type { EventFeed } from './event-feed.ts'
+import type { Resumed, Resumption } from './resumption.ts'
+
+export interface StartSteps {
+  /** Checks and migrates the schema before a registration. It is repeated while it throws {DatastoreAway}. */
+  readonly prepare?: (isResumed: boolean) => Promise<void>
+  /** Called after each attempt that has failed. The start ends if it throws. Default: throws the error. */
+  readonly onWaiting?: (delay: Delay) => void | Promise<void>
+  /** Called after a start from the copy, once Postgres is back and the node has registered again. */
+  readonly onReturned?: () => void
+  /** Called after a start from the copy, if Postgres returns with rows that this version must not serve. */
+  readonly onOutdated?: (error: unknown) => void
+}
+
+export interface Delay {
+  /** Why Postgres cannot be used. */
+  readonly error: unknown
+  /** Why the copy cannot be used; undefined if the node keeps no copy. */
+  readonly obstacle: string | undefined
+  /** True if the node has resumed its life, so that other nodes may remove the obstacle. */
+  readonly isCatchingUp: boolean
+}
+
+export interface StartupDeps {
+  readonly cluster: Cluster
+  readonly follower: Follower
+  readonly pull: HeadPoller
+  readonly events: EventFeed
+  /** Undefined without a local copy. */
+  readonly resumption: Resumption | undefined
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** Each attempt opens one connection to Postgres. */
+const retryMs = 500
+
+const outageCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'outcome-unknown'])
+
+export class Startup {
+  readonly #deps: StartupDeps
+  readonly #stopping = new AbortController()
+  /** The phases of a start from the copy. It is `reloading` if Postgres has returned before the node could serve. */
+  #phase: 'catching-up' | 'reloading' | 'serving' = 'catching-up'
+  #resumedAtMs: number | undefined
+
+  constructor(deps: StartupDeps) {
+    this.#deps = deps
+  }
+
+  /** Time since the start from the copy; undefined after another start, and once the skipped steps are done. */
+  get resumedMs(): number | undefined {
+    if (this.#resumedAtMs === undefined) return undefined
+    return Math.round(this.#deps.clock.monotonic() - this.#resumedAtMs)
+  }
+
+  /** Resolves with the address bound for other nodes, once the node may serve. */
+  async run(resources: CleanupStack, steps: StartSteps): Promise<Address> {
+    resources.defer('startup', () => this.#stopping.abort())
+    for (;;) {
+      try {
+        return await this.#join(resources, steps)
+      } catch (error) {
+        if (!outageCodes.has(codeOf(error))) throw error
+        this.#requireRunning()
+        const found = await this.#deps.resumption?.load()
+        this.#requireRunning()
+        if (typeof found === 'object') return this.#resume(found, error, resources, steps)
+        await this.#wait({ error, obstacle: found, isCatchingUp: false }, steps)
+      }
+    }
+  }
+
+  /** The order matters. Events before the registration are part of the load, and writers after it know this node. */
+  async #join(resources: CleanupStack, { prepare }: StartSteps): Promise<Address> {
+    const { cluster, follower, pull } = this.#deps
+    await prepare?.(false)
+    this.#requireRunning()
+    const bound = await cluster.start(resources)
+    await follower.start()
+    resources.use('pull', pull).start()
+    return bound
+  }
+
+  async #resume(
+    { life, stamp }: Resumed,
+    error: unknown,
+    resources: CleanupStack,
+    steps: StartSteps,
+  ): Promise<Address> {
+    const { cluster, follower, pull, events, clock, logger } = this.#deps
+    pull.markAway(error)
+    events.onReload(stamp)
+    follower.resume(stamp)
+    const bound = await cluster.resume(resources, life)
+    resources.use('pull', pull).start()
+    // The skipped steps end before the node leaves.
+    resources.defer('skipped steps', () => this.#stopping.abort())
+    void this.#runSkipped(steps)
+    for (let obstacle = this.#findObstacle(); obstacle; obstacle = this.#findObstacle())
+      await this.#wait({ error, obstacle, isCatchingUp: true }, steps)
+    if (this.#phase === 'serving') return bound
+    this.#phase = 'serving'
+    this.#resumedAtMs = clock.monotonic()
+    logger.warn('started from the local copy', { position: follower.applied().position, error })
+    return bound
+  }
+
+  #findObstacle(): string | undefined {
+    if (this.#phase === 'catching-up') return this.#deps.resumption?.obstacle
+    return this.#phase === 'reloading' ? 'the node loads from Postgres, which has just returned' : undefined
+  }
+
+  /** Never rejects. */
+  async #runSkipped({ prepare, onReturned, onOutdated }: StartSteps): Promise<void> {
+    const { cluster, follower, pull, logger } = this.#deps
+    try {
+      if (prepare) await this.#repeat(() => prepare(true))
+      const registered = cluster.registerAgain()
+      pull.readNow()
+      await registered
+      if (this.#phase === 'catching-up') {
+        // Postgres may have lost the changes for which the node waits.
+        this.#phase = 'reloading'
+        follower.reset('start')
+        await this.#repeat(() => follower.waitForPosition(0, retryMs))
+        this.#phase = 'serving'
+      }
+      this.#requireRunning()
+      this.#resumedAtMs = undefined
+      logger.info('the start from the local copy is completed')
+      onReturned?.()
+    } catch (error) {
+      if (!this.#stopping.signal.aborted) onOutdated?.(error)
+    }
+  }
+
+  /**
+   * Repeats a step until it succeeds. The node goes on meanwhile, as it would if it had never stopped.
+   * @throws {DatastoreTooNew} {StartInterrupted}
+   */
+  async #repeat(step: () => Promise<void>): Promise<void> {
+    let logged: string | undefined
+    for (;;) {
+      await this.#pause()
+      try {
+        return await step()
+      } catch (error) {
+        const code = codeOf(error)
+        if (code === 'datastore-too-new') throw error
+        if (outageCodes.has(code) || code === 'not-reached' || logged === describeError(error)) continue
+        logged = describeError(error)
+        this.#deps.logger.error('the start from the local copy cannot be completed', { error })
+      }
+    }
+  }
+
+  async #wait(delay: Delay, { onWaiting }: StartSteps): Promise<void> {
+    if (!onWaiting) throw delay.error
+    await onWaiting(delay)
+    await this.#pause()
+  }
+
+  async #pause(): Promise<void> {
+    await this.#deps.clock.sleep(retryMs, this.#stopping.signal)
+    this.#requireRunning()
+  }
+
+  #requireRunning(): void {
+    if (this.#stopping.signal.aborted) throw new StartInterrupted()
+  }
+}

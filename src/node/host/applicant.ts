@@ -1,0 +1,56 @@
+// Describes a node for the comparison with its receipt, which decides whether it may start from its copy.
+import { createHash } from 'node:crypto'
+import { hostname } from 'node:os'
+import { formatAddress } from '../../base/address.ts'
+import { packageVersion } from '../../base/os/version.ts'
+import type { Config } from '../../config/config.ts'
+import type { MigrationModule } from '../../database/migrate.ts'
+import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
+import type { Applicant, Receipt } from '../../local-copy/receipt.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Table } from '../../tables/define.ts'
+import { type Datastore, migrationModules } from './datastore.ts'
+import { findAdvertised } from './identity.ts'
+import { entitiesOf } from './plugins.ts'
+import { readName, workingDirAt } from './working-dir.ts'
+
+/** The embedded Postgres starts with the node, so a copy would serve no purpose. */
+export function keepsCopy(config: Config): boolean {
+  return config.database !== undefined && config['cluster.start_without_postgres'] !== 'never'
+}
+
+export function modeOf(config: Config): Applicant['mode'] {
+  return config['cluster.start_without_postgres'] === 'always' ? 'always' : 'counted'
+}
+
+export async function applicantOf(config: Config): Promise<Omit<Applicant, 'circumstances'>> {
+  return {
+    name: await readName(workingDirAt(config.working_dir).nameFile),
+    address: formatAddress(findAdvertised(config).address),
+    mode: modeOf(config),
+    refusesStale: config['cluster.on_stale'] === 'refuse',
+  }
+}
+
+/** Each custom plugin has its own entry, so that a node can start without one of them. */
+export function circumstancesOf(datastore: Datastore, plugins: readonly Plugin[]): Receipt['circumstances'] {
+  const custom = plugins
+    .filter((plugin) => !kong08Plugins.includes(plugin))
+    .filter(({ entities, migrations }) => entities.length + Object.keys(migrations).length > 0)
+    .map((plugin) => [`the schema of the plugin ${plugin.name}`, schemaHash([plugin], plugin.entities)])
+  return {
+    'the version of Troop': packageVersion(),
+    'the schema of Troop': schemaHash(migrationModules(kong08Plugins), entitiesOf(kong08Plugins)),
+    'the address, database or user of Postgres': datastore.description,
+    'the host name': hostname(),
+    ...Object.fromEntries(custom),
+  }
+}
+
+function schemaHash(modules: readonly MigrationModule[], entities: readonly Table[]): string {
+  const schema = [
+    modules.map(({ name, migrations }) => [name, Object.keys(migrations)]),
+    entities.map(({ name, lookups }) => [name, lookups]),
+  ]
+  return createHash('sha256').update(JSON.stringify(schema)).digest('hex').slice(0, 16)
+}

@@ -1,0 +1,40 @@
+// The folder of the local copy. It holds credentials, private keys and the cluster's secret.
+import { chmod, mkdir, rm } from 'node:fs/promises'
+import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import type { Config } from '../../config/config.ts'
+import type { CopyStorage } from '../../local-copy/copy-storage.ts'
+import type { ReceiptStorage } from '../../local-copy/receipt.ts'
+import { ReceiptFile, type Seal } from '../../local-copy/receipt-file.ts'
+import { SqliteStorage } from '../../local-copy/sqlite-storage.ts'
+import { keepsCopy } from './applicant.ts'
+import type { SystemServices } from './datastore.ts'
+import { workingDirAt } from './working-dir.ts'
+
+export interface CopyFolder {
+  readonly storage: CopyStorage
+  readonly receipts: ReceiptStorage
+}
+
+/** Returns undefined, and deletes the folder, if the node keeps no copy. A faulty folder never ends the start. */
+export async function openCopyFolder(
+  config: Config,
+  seal: Seal,
+  { clock, logger }: SystemServices,
+  resources: CleanupStack,
+): Promise<CopyFolder | undefined> {
+  const { copyDir: path, receiptFile } = workingDirAt(config.working_dir)
+  const warn = (sentence: string) => (error: unknown) => logger.scope('node').warn(sentence, { path, error })
+  if (!keepsCopy(config)) {
+    // This run acknowledges without receipts, so the receipt of an earlier one must be void, even if its file stays.
+    if (seal.copyId !== undefined) await seal.setCopyId(undefined)
+    await rm(path, { recursive: true, force: true }).catch(warn('the local copy cannot be deleted'))
+    return undefined
+  }
+  await mkdir(path, { recursive: true, mode: 0o700 })
+    .then(() => chmod(path, 0o700))
+    .catch(warn('the folder of the local copy cannot be prepared'))
+  return {
+    storage: resources.use('copy storage', new SqliteStorage(path, clock)),
+    receipts: resources.use('receipt file', new ReceiptFile(receiptFile, seal)),
+  }
+}

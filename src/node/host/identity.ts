@@ -1,0 +1,56 @@
+// The name and the address under which a node registers.
+import { hostname, networkInterfaces } from 'node:os'
+import { formatAddress } from '../../base/address.ts'
+import type { Logger } from '../../base/logger.ts'
+import { packageVersion } from '../../base/os/version.ts'
+import { systemRandom } from '../../base/random.ts'
+import { advertisedAddress } from '../../cluster/membership/advertised.ts'
+import type { NodeIdentity } from '../../cluster/membership/registry.ts'
+import type { Config } from '../../config/config.ts'
+import { loadOrCreateName, replaceName, workingDirAt } from './working-dir.ts'
+
+/**
+ * Gives the node a name if it has none.
+ * @param port  bound port for other nodes
+ */
+export async function identify(
+  config: Config,
+  port: number,
+  report: (line: string) => void,
+  logger: Logger,
+): Promise<NodeIdentity> {
+  const found = findAdvertised(config, port)
+  const address = formatAddress(found.address)
+  if (found.localOnly) report(`no address but ${found.address.host} was found; cluster.advertise sets one`)
+  if (found.interface !== undefined) {
+    const fields = { address, interface: found.interface, setting: 'cluster.advertise' }
+    logger.info('advertising the first address of this machine', fields)
+  }
+  const { nameFile } = workingDirAt(config.working_dir)
+  const refuses = config['cluster.on_stale'] === 'refuse'
+  return {
+    name: await loadOrCreateName(nameFile, newNodeName(address), systemRandom),
+    address,
+    version: packageVersion(),
+    ttlSeconds: Math.round(config['cluster.ttl_on_failure']),
+    refusesAfterMs: refuses ? (config['cluster.max_staleness'] ?? null) : null,
+  }
+}
+
+/** Stores and returns a new name. */
+export function rename(config: Config, address: string): Promise<string> {
+  return replaceName(workingDirAt(config.working_dir).nameFile, newNodeName(address), systemRandom)
+}
+
+export function findAdvertised(
+  config: Config,
+  port = config.cluster_listen.port,
+): ReturnType<typeof advertisedAddress> {
+  const listen = { ...config.cluster_listen, port }
+  return advertisedAddress(config['cluster.advertise'], listen, networkInterfaces())
+}
+
+/** `<host>_<advertised address>_<id>`. */
+function newNodeName(advertised: string): string {
+  return `${hostname()}_${advertised}_${systemRandom.hex(16)}`
+}

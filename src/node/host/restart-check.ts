@@ -1,0 +1,57 @@
+// Finds out whether a node could start again, before `troop restart` stops it.
+import { CleanupStack } from '../../base/cleanup-stack.ts'
+import { systemClock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { systemRandom } from '../../base/random.ts'
+import type { LoadedConfig } from '../../config/config.ts'
+import { readCopyId } from '../../control/token.ts'
+import { Database } from '../../database/database.ts'
+import { requirePostgres15 } from '../../database/migrate.ts'
+import { findObstacle, noReceipt } from '../../local-copy/receipt.ts'
+import { readReceipt } from '../../local-copy/receipt-file.ts'
+import { applicantOf, circumstancesOf, keepsCopy } from './applicant.ts'
+import { type Datastore, openDatastore } from './datastore.ts'
+import { withObstacle } from './errors.ts'
+import { loadUsablePlugins, pluginVersions } from './plugins.ts'
+import { workingDirAt } from './working-dir.ts'
+
+/**
+ * @param wouldPause  asks the running node whether it would keep its lease
+ * @throws the error with which a start would fail, if neither Postgres nor the local copy permits one
+ */
+export async function requireRestartable(
+  loaded: LoadedConfig,
+  wouldPause: () => Promise<boolean>,
+): Promise<void> {
+  // The embedded Postgres starts with the node.
+  if (loaded.config.database === undefined) return
+  const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
+  const datastore = await openDatastore(loaded.config, services, new CleanupStack())
+  const database = new Database({ ...datastore.options, poolSize: 1 }, services)
+  try {
+    await requirePostgres15(database.primary)
+  } catch (error) {
+    if (codeOf(error) !== 'datastore-away' || !keepsCopy(loaded.config)) throw error
+    const obstacle = await findRestartObstacle(loaded, datastore, await wouldPause())
+    if (obstacle) throw withObstacle(error, obstacle)
+  } finally {
+    await database.stop()
+  }
+}
+
+async function findRestartObstacle(
+  { config, path }: LoadedConfig,
+  datastore: Datastore,
+  keepsLease: boolean,
+): Promise<string | undefined> {
+  const { receiptFile, controlFile } = workingDirAt(config.working_dir)
+  const receipt = await readReceipt(receiptFile, await readCopyId(controlFile))
+  if (!receipt) return noReceipt
+  const versions = await pluginVersions(config.custom_plugins, path)
+  const { plugins } = await loadUsablePlugins(config.custom_plugins, path, versions)
+  const applicant = { ...(await applicantOf(config)), circumstances: circumstancesOf(datastore, plugins) }
+  const obstacle = findObstacle(receipt, applicant, systemClock.now())
+  if (obstacle || keepsLease || applicant.mode === 'always') return obstacle
+  return 'the running node reaches Postgres, so it would leave the cluster'
+}
