@@ -8,6 +8,7 @@ import type { BenchOptions } from './bench.ts'
 import { timeDetection } from './cluster/detection.ts'
 import { type Fleet, type FleetOptions, withFleet } from './cluster/fleet.ts'
 import { measureIdle } from './cluster/idle.ts'
+import { compareReceipts } from './cluster/receipts.ts'
 import { type ServingOptions, timeServing } from './cluster/serving.ts'
 import { timeWrites } from './cluster/writes.ts'
 
@@ -107,13 +108,16 @@ const toySize: Plan = {
 /** Some ten minutes instead of most of an hour. */
 const quickly: Plan = { ...full, writes: 60, pulls: 8, faults: 4, idleMs: 20_000 }
 
-export async function bench({ toy, quick, nodes, report = () => {} }: BenchOptions): Promise<string> {
+/** `--only receipts` measures only what the local copy adds to a write. */
+export async function bench({ toy, quick, nodes, only, report = () => {} }: BenchOptions): Promise<string> {
   const all = toy ? toySize : quick ? quickly : full
   const plan = nodes === undefined ? all : { ...all, sizes: [nodes] }
   const machine = `${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)} before it began`
   const results = new Results(report)
   const server = await testServer(durable)
   try {
+    const receipts = await compareReceipts(server, plan.writes)
+    if (only?.includes('receipts')) return `${machine}\n\n${receipts}`
     for (const size of plan.sizes) {
       for (const { sections, ...options } of plan.fleets) {
         await withFleet(server, { size, ...options }, async (fleet) => {
@@ -121,10 +125,10 @@ export async function bench({ toy, quick, nodes, report = () => {} }: BenchOptio
         })
       }
     }
+    return `${machine}\n\n${results}\n\n${receipts}`
   } finally {
     await server.remove()
   }
-  return `${machine}\n\n${results}`
 }
 
 async function timeAnswers(fleet: Fleet, { writes }: Plan, results: Results): Promise<void> {
