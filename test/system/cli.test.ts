@@ -5,11 +5,13 @@ import type { ServerResponse } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.ts'
 import { lockHolderPid } from '../../src/base/os/pid-lock-file.ts'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate } from '../support/certificate.ts'
 import { CommandLine } from '../support/command-line.ts'
+import { freePort } from '../support/free-port.ts'
 import { until } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
@@ -222,6 +224,23 @@ describe('command line', () => {
       expect(ended.code).to.equal(0)
       expect(ended.stderr).to.match(/\[OK\] Started\n/)
       for (const text of ended.stdout.trim().split('\n')) JSON.parse(text)
+    })
+
+    it('gives Postgres ten seconds in the background, then says why the copy is of no use either', async () => {
+      await line.configure({ postgres: { host: '127.0.0.1', port: await freePort() } })
+      const startMs = systemClock.monotonic()
+      const { code, stdout } = await line.troop('start')
+      expect(systemClock.monotonic() - startMs).to.be.above(10_000)
+      expect(stdout).to.match(/\[ERR\] the datastore cannot be reached.*cannot start from its local copy: /)
+      expect([code, await runs()]).to.deep.equal([1, false])
+    })
+
+    it('does not wait in the foreground if Postgres refuses the login', async () => {
+      const { host, port, user } = database
+      await line.configure({ postgres: { host, port, user, database: database.database, password: 'wrong' } })
+      const { code, stderr } = await line.troop('start', '--foreground')
+      expect(stderr).to.match(/\[ERR\] the datastore refused the login.*\n +check postgres.user/)
+      expect(code).to.equal(1)
     })
 
     it('exits with 0 in the foreground when it is stopped before it serves', async () => {

@@ -1,4 +1,5 @@
-// The datastore goes away and comes back: cached traffic does not notice, nothing unknown is called absent.
+// The datastore goes away and comes back, for a node without a local copy (resume.test.ts has one with): cached traffic does
+// not notice, nothing unknown is called absent.
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
@@ -20,7 +21,7 @@ describe('datastore outage', () => {
     server = await testServer()
     database = await server.database()
     upstream = await new Upstream().start()
-    node = await NodeProcess.start(database, { workers: 2 })
+    node = await NodeProcess.start(database, { workers: 2, cluster: { start_without_postgres: 'never' } })
     for (const name of ['open', 'guarded', 'unseen']) {
       await node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url })
     }

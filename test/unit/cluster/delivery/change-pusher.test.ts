@@ -60,6 +60,22 @@ describe('the change pusher', () => {
     })
   })
 
+  it('names the writer, and acknowledges no push, if the disk has not recorded the change', async () => {
+    const { push } = make(acknowledging({}), { receipts: { cover: async () => false } })
+    expect(await push.deliver(stamp, recipients, [event], 50)).to.deep.equal({
+      applied: 1,
+      of: 2,
+      lagging: ['self'],
+    })
+    expect(await push.receive({ to: 7, events: [event] }).catch(({ code }) => code)).to.equal('receipt-late')
+  })
+
+  it('waits for the receipt of the writer even if it waits for no other node', async () => {
+    const cover = () => systemClock.sleep(1).then(() => true)
+    const { push } = make(acknowledging({ life: 0 }), { receipts: { cover } })
+    expect((await push.deliver(stamp, recipients, [event], 0)).lagging).to.deep.equal(['other'])
+  })
+
   it('counts an acknowledgement of a later position in the same history', async () => {
     const { push } = make(acknowledging({ position: 9, digest: later }))
     expect((await push.deliver(stamp, recipients, [event], 1000)).applied).to.equal(2)
