@@ -1,19 +1,23 @@
 // Things that go wrong one upon the other, in the order in which they do most harm: chance alone would bring each of these
 // about once in hundreds of seeds.
+import {
+  askAll,
+  askForEverything,
+  cutFromDatastore,
+  cutFromNodes,
+  Ends,
+  heardMs,
+  isolate,
+  lookMs,
+  once,
+  servingBut,
+  when,
+} from './ambush-steps.ts'
 import type { FaultSpec } from './faults.ts'
-import type { SimulatedNode } from './node.ts'
-import type { Question } from './request.ts'
-import { datastoreHost } from './session.ts'
 import type { World } from './world.ts'
 
-/** From a commit until those who listen have applied it, about. */
-const heardMs = 25
-/** Between looks at whether something has come about. */
-const lookMs = 3
 /** Whoever looks for changes himself has done so by then, and nobody else has helped. */
 const restMs = 5500
-/** What has not come about by then does not. */
-const patienceMs = 4000
 
 export const ambushes = {
   /** What has just been purged is needed, and can't be read. */
@@ -108,13 +112,13 @@ export const ambushes = {
       ends.add(held.call)
       ends.add(away.call)
       const before = datastore.head.position
-      workload.changeBy(writer)
+      void workload.changeBy(writer)
       scheduler.after(heardMs, () => {
         if (ends.areOver) return
         held.add(network.cut(writer.host, late.host))
         ends.add(world.disturb())
         cutFromDatastore(world, late.host, away)
-        workload.changeBy(writer)
+        void workload.changeBy(writer)
       })
       scheduler.after(2 * heardMs, () => {
         if (ends.areOver) return
@@ -210,77 +214,6 @@ export const ambushes = {
     },
   },
 } as const satisfies Readonly<Record<string, FaultSpec>>
-
-/** What is to be undone, each thing once; what is added when all is over, at once. */
-class Ends {
-  areOver = false
-  readonly #calls: (() => void)[] = []
-
-  readonly call = (): void => {
-    this.areOver = true
-    for (const call of this.#calls.splice(0)) call()
-  }
-
-  add(call: () => void): void {
-    if (this.areOver) call()
-    else this.#calls.push(call)
-  }
-}
-
-function once(act: () => void): () => void {
-  let isDone = false
-  return () => {
-    if (!isDone) act()
-    isDone = true
-  }
-}
-
-/** Looks until something is so, and acts then, unless it is all over before. */
-function when(world: World, ends: Ends, isSo: () => boolean, act: () => void): void {
-  const until = world.scheduler.now + patienceMs
-  const look = () => {
-    if (ends.areOver || world.scheduler.now > until) return
-    if (isSo()) act()
-    else world.scheduler.after(lookMs, look)
-  }
-  look()
-}
-
-/** One of those that serve, by a draw. */
-function servingBut(world: World, draw: number, but?: SimulatedNode): SimulatedNode | undefined {
-  const serving = world.nodes.filter((node) => node !== but && node.serves())
-  return serving[Math.floor(draw * serving.length)]
-}
-
-function askForEverything(world: World): void {
-  for (const question of world.workload.everything()) askAll(world, question)
-}
-
-/** Every worker of those that serve. */
-function askAll(world: World, question: Question): void {
-  for (const node of world.nodes) {
-    if (!node.serves()) continue
-    for (let worker = 0; worker < node.workers.length; worker++) world.ask(node, worker, question)
-  }
-}
-
-function isolate(world: World, host: string, ends: Ends): void {
-  cutFromNodes(world, host, ends)
-  cutFromDatastore(world, host, ends)
-}
-
-function cutFromNodes(world: World, host: string, ends: Ends): void {
-  for (const other of world.hosts()) {
-    if (other === host) continue
-    ends.add(world.network.cut(host, other))
-    ends.add(world.network.cut(other, host))
-  }
-}
-
-function cutFromDatastore(world: World, host: string, ends: Ends): void {
-  ends.add(world.network.cut(host, datastoreHost))
-  ends.add(world.network.cut(datastoreHost, host))
-}
 
 function deafen(world: World, hosts: readonly string[], ends: Ends): void {
   const { server } = world

@@ -1,7 +1,8 @@
 // What can go wrong. Each begins at a time, hits whom its draws say, and ends when the call that it returns is made.
 
 import { ambushes } from './ambushes.ts'
-import type { SimulatedNode } from './node.ts'
+import { copyFaults } from './copy-faults.ts'
+import { cloneOf, type SimulatedNode } from './node.ts'
 import { datastoreHost } from './session.ts'
 import type { World } from './world.ts'
 
@@ -12,6 +13,10 @@ export interface FaultSpec {
   readonly losesWrites?: boolean
   /** Who does that takes the promise of `refuse` back himself. */
   readonly breaksRefusal?: boolean
+  /** After it, a row of `nodes` may expire or be gone although the lease of its node holds. */
+  readonly breaksLeases?: boolean
+  /** It outlasts the unrest of its plan. That takes time, so few seeds have it. */
+  readonly isLong?: boolean
   /** @returns the call that ends it, or undefined when there was nobody to hit */
   readonly begin: (world: World, draws: readonly [number, number, number]) => (() => void) | undefined
 }
@@ -176,6 +181,7 @@ export const faultSpecs = {
       const others = [...world.hosts().filter((other) => other !== host), datastoreHost]
       const ends = others.flatMap((other) => [world.network.cut(host, other), world.network.cut(other, host)])
       node.process.kill()
+      directory.disk?.losePower()
       return () => {
         all(ends)()
         world.start(host, directory)
@@ -274,12 +280,13 @@ export const faultSpecs = {
       const node = world.running(who)
       if (!node) return undefined
       const host = world.newHost()
-      world.start(host, { ...node.directory })
+      world.start(host, cloneOf(node.directory))
       return () => world.retire(host)
     },
   },
   'set clock': {
     forMs: [0, 1],
+    breaksLeases: true,
     begin(world, [who, much, way]) {
       world.running(who)?.process.setClock((way < 0.5 ? -1 : 1) * 1000 * 4000 ** much)
       return nothing
@@ -289,6 +296,7 @@ export const faultSpecs = {
     forMs: [0, 1],
     // How long one that was forced out may serve still is told by that clock.
     breaksRefusal: true,
+    breaksLeases: true,
     begin(world, [much, way]) {
       // Ahead, mostly: by seconds, or by more than rows live.
       world.datastore.setClock((way < 0.2 ? -1 : 1) * 1000 * 4000 ** much)
@@ -298,6 +306,7 @@ export const faultSpecs = {
   'row deleted': {
     forMs: [0, 1],
     breaksRefusal: true,
+    breaksLeases: true,
     begin(world, [who]) {
       const { datastore } = world
       const names = [...datastore.nodes.keys()]
@@ -321,6 +330,7 @@ export const faultSpecs = {
     },
   },
   ...ambushes,
+  ...copyFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 export type FaultKind = keyof typeof faultSpecs

@@ -24,7 +24,7 @@ import type {
   WrittenRow,
 } from '../../src/store/store.ts'
 import { type Lookup, type Table, wholeFilter } from '../../src/tables/define.ts'
-import type { Committed, Datastore, NodeRow } from './datastore.ts'
+import type { Committed, Datastore, NodeRow, State } from './datastore.ts'
 import type { Session, Statement } from './session.ts'
 import { Changes, rowsOf, type Tables } from './tables.ts'
 
@@ -50,6 +50,11 @@ export function simulatedForms(session: Session): AgentDatastore {
 /** What a watcher is told of who reads which keys a table has. */
 export function keysOf(table: string): string {
   return `keys of ${table}`
+}
+
+/** The key under which a watcher learns that a whole table was read for the local copy. */
+export function copyOf(table: string): string {
+  return `copy of ${table}`
 }
 
 function stampOf({ position, digest }: Stamp): Stamp {
@@ -84,6 +89,8 @@ abstract class SimulatedReader implements RowReader {
 
 export class SimulatedStore extends SimulatedReader implements Store {
   readonly #session: Session
+  /** The state at which the first page of each table was last read for the copy. */
+  readonly #passes = new Map<string, State>()
 
   constructor(session: Session) {
     super()
@@ -120,11 +127,12 @@ export class SimulatedStore extends SimulatedReader implements Store {
     return { value: count, stamp: stampOf(state) }
   }
 
-  page(entity: Table, { after, size }: KeyPage): Promise<Stamped<Row[]>> {
+  page(entity: Table, { columns, after, size }: KeyPage): Promise<Stamped<Row[]>> {
     return this.#session.ask(({ head }) => {
-      this.#session.watcher.read(keysOf(entity.name), head)
       const rows = rowsOf(head.tables, entity.name).filter(({ id }) => after === null || String(id) > after)
       const page = rows.sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1)).slice(0, size)
+      if (columns) this.#session.watcher.read(keysOf(entity.name), head)
+      else this.#watchPass(entity, head, after === null, page.length < size)
       return { value: page, stamp: stampOf(head) }
     })
   }
@@ -145,6 +153,12 @@ export class SimulatedStore extends SimulatedReader implements Store {
 
   protected look<T>(look: (tables: Tables) => T): Promise<T> {
     return this.#session.ask(({ head }) => look(head.tables))
+  }
+
+  /** A table counts as copied after its last page, and as of its first. */
+  #watchPass({ name }: Table, head: State, isFirst: boolean, isLast: boolean): void {
+    if (isFirst) this.#passes.set(name, head)
+    if (isLast) this.#session.watcher.read(copyOf(name), this.#passes.get(name) as State)
   }
 }
 

@@ -22,6 +22,9 @@ const cache = 'src/cache/cache.ts'
 const push = 'src/cluster/delivery/change-pusher.ts'
 const members = 'src/cluster/membership/membership-state.ts'
 const cluster = 'src/cluster/cluster.ts'
+const receipt = 'src/local-copy/receipt.ts'
+const keeper = 'src/local-copy/receipt-keeper.ts'
+const resumption = 'src/node/agent/resumption.ts'
 
 export const mutations: readonly Mutation[] = [
   one(
@@ -258,9 +261,9 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a node loads before it registers',
-    'src/node/agent/agent.ts',
-    'const bound = await this.cluster.start(resources)\n    await this.#follower.start()',
-    'await this.#follower.start()\n    const bound = await this.cluster.start(resources)',
+    'src/node/agent/startup.ts',
+    'const bound = await cluster.start(resources)\n    await follower.start()',
+    'await follower.start()\n    const bound = await cluster.start(resources)',
   ),
   one(
     'a join does not make nodes revalidate their caches',
@@ -349,5 +352,84 @@ export const mutations: readonly Mutation[] = [
     'src/balancing/health-monitor.ts',
     'return this.#isSettled() ? undefined : this.#waitUntilSettled()',
     'return undefined',
+  ),
+  one(
+    'a node acknowledges before its receipt is durable',
+    push,
+    'if (receipts && !(await receipts.cover(position, pullTimeoutMs))) throw new ReceiptLate(position)',
+    'void receipts?.cover(position, pullTimeoutMs)',
+  ),
+  one(
+    'a writer counts itself before its receipt is durable',
+    push,
+    'if (receipts && !(await receipts.cover(stamp.position, limitMs))) return',
+    'void receipts?.cover(stamp.position, limitMs)',
+  ),
+  one(
+    'a node that discards its copy acknowledges before the receipt is void',
+    keeper,
+    'if (permit === undefined) return true',
+    'if (permit === undefined || copyId() === undefined) return true',
+  ),
+  one(
+    'a receipt that cannot be written counts as void',
+    keeper,
+    'this.#failure = error',
+    'this.#failure = error; this.#permit = undefined',
+  ),
+  one(
+    'a node starts from a copy that is behind its receipt',
+    resumption,
+    'this.#owed = receipt.stamp',
+    'this.#owed = undefined',
+  ),
+  {
+    mistake: 'a node starts from its copy without a lease',
+    edits: [
+      { file: receipt, from: "applicant.mode === 'always'", to: 'true' },
+      { file: resumption, from: "this.#deps.mode === 'always'", to: 'true' },
+    ],
+  },
+  one(
+    'a restart extends the lease',
+    keeper,
+    '{ wall: leaseEndsAt, monotonic: clock.monotonic() + leaseEndsAt - clock.now() }',
+    '{ wall: clock.now() + 60_000, monotonic: clock.monotonic() + 60_000 }; this.update()',
+  ),
+  one(
+    'a leave is sent before the removal of the lease is durable',
+    'src/cluster/membership/departure.ts',
+    'await receipts.endLease()',
+    'receipts.endLease()',
+  ),
+  one(
+    'a clone starts from the copy of its original',
+    receipt,
+    "'the advertised address': applicant.address,",
+    '',
+  ),
+  one(
+    'a node with `on_stale: refuse` starts from its copy',
+    receipt,
+    'if (applicant.refusesStale)',
+    'if (false)',
+  ),
+  one(
+    'the copy is not asked while Postgres is down',
+    'src/catalog/agent-catalog.ts',
+    'const copied = await copy?.find(query, copyLastLimitMs)',
+    'const copied = undefined as Answer | undefined',
+  ),
+  one(
+    'a page of the fill overwrites a newer event',
+    'src/local-copy/table-copy.ts',
+    ' && !pass.changed?.has(id)',
+    '',
+  ),
+  one(
+    'a copy that is asked first is not read again after a purge',
+    'src/local-copy/local-copy.ts',
+    'if (this.#options.isAskedFirst) this.#content?.reread(entity)',
+    '',
   ),
 ]

@@ -11,15 +11,18 @@ import type { Position, Stamp } from '../../src/base/stamp.ts'
 import { WorkerCatalog } from '../../src/catalog/worker-catalog.ts'
 import { AgentLink } from '../../src/catalog/worker-link.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
+import { pushMethod } from '../../src/cluster/delivery/change-pusher.ts'
 import type { Timing } from '../../src/cluster/membership/profile.ts'
 import { MeshTransport } from '../../src/cluster/transport/mesh-transport.ts'
+import type { Transport } from '../../src/cluster/transport/transport.ts'
 import { coreEntities } from '../../src/kong08/entities/entities.ts'
 import { correlationId } from '../../src/kong08/plugins/correlation-id.ts'
 import { ipRestriction } from '../../src/kong08/plugins/ip-restriction.ts'
 import { keyAuth } from '../../src/kong08/plugins/key-auth.ts'
 import { ApiRouting } from '../../src/kong08/routing/api-routing.ts'
 import { Router } from '../../src/kong08/routing/router.ts'
-import { Agent } from '../../src/node/agent/agent.ts'
+import { Agent, type AgentOptions } from '../../src/node/agent/agent.ts'
+import type { Delay } from '../../src/node/agent/startup.ts'
 import { UpstreamFeed } from '../../src/node/agent/upstream-feed.ts'
 import { keyAuth as guardRoutes } from '../../src/plugins/key-auth/key-auth.ts'
 import { storedEntities } from '../../src/plugins/plugins.ts'
@@ -28,17 +31,38 @@ import { createProxy, type Gateway } from '../../src/proxy/proxy.ts'
 import { RouteTables } from '../../src/proxy/routing/route-tables.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import type { WriteResult } from '../../src/store/store.ts'
+import type { Disk } from './disk.ts'
 import { simulatedForms } from './forms.ts'
 import { type OpenRequest, SimulatedOutbound } from './outbound.ts'
 import { SimulatedPort } from './port.ts'
 import { Process } from './process.ts'
 import { type Question, sendTo, upstreams } from './request.ts'
 import { type Server, Session, type SessionWatcher } from './session.ts'
+import { type CopyFile, SimulatedCopyStorage, simulatedReceipts } from './storage.ts'
 import { SimulatedWire } from './wire.ts'
 
 /** What outlives a process: its working directory. */
 export interface Directory {
   name: string | undefined
+  /** Undefined if the node keeps no copy. */
+  disk?: Disk | undefined
+}
+
+export function cloneOf({ name, disk }: Directory): Directory {
+  return { name, disk: disk?.clone() }
+}
+
+export interface CopySettings {
+  /** As `cluster.start_without_postgres`. */
+  readonly start: 'counted' | 'always'
+  /** As with `cluster.profile: wan`. */
+  readonly isAskedFirst: boolean
+  readonly pageRows: number
+  readonly queueBytesMax: number
+  /** As `--foreground`. Otherwise a node that may not serve exits, and is started again. */
+  readonly waitsAtStart: boolean
+  /** So many of the first machines keep no copy, like nodes of an older version. */
+  readonly machinesWithout: number
 }
 
 export interface NodeSettings {
@@ -57,6 +81,7 @@ export interface NodeSettings {
   readonly hasRoutes?: boolean
   /** Whether there is an upstream with targets. */
   readonly hasTargets?: boolean
+  readonly copy?: CopySettings
 }
 
 export interface SimulatedNodeOptions {
@@ -72,6 +97,10 @@ export interface SimulatedNodeOptions {
   readonly watcher: SessionWatcher
   /** Called just before the first byte of a request leaves for `target`. */
   readonly onSend: (target: string) => void
+  /** Called just before the acknowledgement of a push leaves. */
+  readonly onAcknowledge: (stamp: Stamp) => void
+  readonly onWaiting: (delay: Delay) => void
+  readonly onCommit: (copy: CopyFile) => void
 }
 
 const listenPort = 7946
@@ -105,8 +134,11 @@ export class SimulatedNode {
   /** When it began to serve; undefined before. */
   servesSinceMs: number | undefined
   isLeaving = false
+  /** Why it could not start from its copy, when it last tried. */
+  obstacle: string | undefined
   readonly workers: Worker[] = []
   readonly #options: SimulatedNodeOptions
+  readonly #session: Session
   readonly #resources = new CleanupStack()
   readonly #deadline: SharedArrayBuffer | undefined
   readonly #upstreams: HealthMonitor
@@ -128,19 +160,23 @@ export class SimulatedNode {
       ...{ workers: settings.workers, clock, logger: logger.scope('balancing') },
     })
     this.process.onDeath(() => this.close())
+    this.#session = new Session(server, this.process, host, options.watcher)
     this.agent = new Agent({
-      datastore: simulatedForms(new Session(server, this.process, host, options.watcher)),
+      datastore: simulatedForms(this.#session),
       entities: [...coreEntities, ...keyAuth.entities, ...(hasGateway(settings) ? storedEntities : [])],
       heartbeatIntervalMs: settings.heartbeatIntervalMs,
       cluster: {
         makeTransport: (urgent) =>
-          new MeshTransport({
-            streams: new SimulatedWire({
-              ...{ network: server.network, process: this.process },
-              listen: { host, port: listenPort },
+          watchAcknowledgements(
+            new MeshTransport({
+              streams: new SimulatedWire({
+                ...{ network: server.network, process: this.process },
+                listen: { host, port: listenPort },
+              }),
+              ...{ urgent, clock, logger: logger.scope('cluster') },
             }),
-            ...{ urgent, clock, logger: logger.scope('cluster') },
-          }),
+            options.onAcknowledge,
+          ),
         identify: async (port) => {
           directory.name ??= this.#newName()
           return {
@@ -165,6 +201,7 @@ export class SimulatedNode {
       cacheBytes: settings.cacheBytes,
       filterKeysMax,
       partRows,
+      ...this.#copyOptions(),
       retention: { keepDays: 90, keepEvents: settings.keepEvents },
       settle: () => this.#upstreams.settle(),
       services: { clock, random, logger },
@@ -174,9 +211,20 @@ export class SimulatedNode {
 
   /** As node.ts: the agent first, then the workers, then traffic. Rejects with what kept it from starting. */
   async start(): Promise<void> {
-    await this.agent.start(this.#resources)
+    const { server, onWaiting } = this.#options
+    const waits = this.directory.disk && this.settings.copy?.waitsAtStart
+    await this.agent.start(this.#resources, {
+      // As the check of the migrations.
+      prepare: async () => void (await this.#session.ask(() => undefined)),
+      onWaiting: (delay) => {
+        const { error, obstacle, isCatchingUp } = delay
+        this.obstacle = obstacle
+        onWaiting(delay)
+        if (!waits && !isCatchingUp) throw error
+      },
+    })
     for (let i = 1; i <= this.settings.workers; i++) await this.addWorker(i)
-    this.servesSinceMs = this.#options.server.scheduler.now
+    this.servesSinceMs = server.scheduler.now
   }
 
   /** Leaves, and ends. */
@@ -308,9 +356,40 @@ export class SimulatedNode {
     }
   }
 
+  #copyOptions(): Pick<AgentOptions, 'copy' | 'resumption'> {
+    const { directory, host, settings, onCommit } = this.#options
+    const { disk } = directory
+    if (!disk || !settings.copy) return {}
+    const address = `${host}:${listenPort}`
+    return {
+      copy: { ...settings.copy, storage: new SimulatedCopyStorage(disk, this.process, onCommit) },
+      resumption: {
+        receipts: simulatedReceipts(disk, this.process),
+        mode: settings.copy.start,
+        circumstances: () => ({ version: 'simulated' }),
+        self: async () => ({ name: directory.name, address }),
+      },
+    }
+  }
+
   #newName(): string {
     return `sim_${this.host}:${listenPort}_${this.#options.random.hex(4)}`
   }
+}
+
+function watchAcknowledgements(transport: Transport, onAcknowledge: (stamp: Stamp) => void): Transport {
+  const start = transport.start.bind(transport)
+  const watch = (stamp: unknown) => onAcknowledge(stamp as Stamp)
+  transport.start = (handlers) =>
+    start({
+      ...handlers,
+      handle(peer, method, params) {
+        const answer = handlers.handle(peer, method, params)
+        if (method === pushMethod) Promise.resolve(answer).then(watch, () => undefined)
+        return answer
+      },
+    })
+  return transport
 }
 
 function hasGateway({ hasRoutes, hasTargets }: NodeSettings): boolean {

@@ -2,17 +2,20 @@
 
 import type { LogWatcher } from '../../src/admin/server/log-view.ts'
 import type { Row } from '../../src/base/json.ts'
-import type { Position } from '../../src/base/stamp.ts'
+import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
+import type { SavedLife } from '../../src/cluster/delivery/receipts.ts'
 import type { RegistrationRef } from '../../src/database/database.ts'
 import type { WriteResult } from '../../src/store/store.ts'
+import { watchCopy } from './copy-oracle.ts'
 import type { State } from './datastore.ts'
-import { keysOf } from './forms.ts'
+import { copyOf, keysOf } from './forms.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Question } from './request.ts'
+import { RestartOracle } from './restart-oracle.ts'
 import { keysOfGatewayRow } from './routes.ts'
 import type { Tables } from './tables.ts'
-import { hasTarget } from './targets.ts'
+import { hasTarget, hasUpstream } from './targets.ts'
 import { answerAt, isAtOrAfter, keysFor, valueAt } from './truth.ts'
 import type { World } from './world.ts'
 
@@ -30,6 +33,8 @@ export type Claim =
   | 'C9'
   | 'targets'
   | 'refuse'
+  | 'lease'
+  | 'copy'
   | 'spread'
   | 'health'
 
@@ -53,6 +58,7 @@ interface Record {
   readonly lostReads: Map<string, State>
   /** How often it began to load everything, and how often it had: what is answered in between is answered from what it drops. */
   loads: number
+  lastJump?: { readonly from: State | undefined; readonly atMs: number }
   /** Whether it has found that a history was lost, and has not registered since: then its life is over. */
   isOutlived: boolean
   /** Since when it hears notifications; undefined when it does not. */
@@ -76,11 +82,14 @@ const calmMs = 3000
 const lookupMostMs = 10_000
 /** As src/proxy/pipeline/request-resolver.ts has it: a request that meets another change each time is given up. */
 const attemptsMax = 5
+/** As in src/balancing/health-monitor.ts. */
+const lingerMs = 100
 /** Clocks of different machines are not the same. */
 const clockSlackMs = 3
 
 export class Oracle {
   violation: Violation | undefined
+  readonly restarts: RestartOracle
   readonly #world: World
   readonly #records = new Map<SimulatedNode, Record>()
   /** The newest write that was answered complete, when all nodes refuse, and when. */
@@ -94,6 +103,7 @@ export class Oracle {
 
   constructor(world: World) {
     this.#world = world
+    this.restarts = new RestartOracle(world)
     world.datastore.watchers.add((state) => this.#committed(state))
   }
 
@@ -119,13 +129,18 @@ export class Oracle {
     }
     this.#records.set(node, record)
     // Nobody is told before the catalog is.
-    const { catalog } = node.agent
+    const { catalog, cluster } = node.agent
     const apply = catalog.apply.bind(catalog)
     catalog.apply = (events) => {
       const state = this.#world.datastore.state(events.at(-1)?.digest ?? '')
       const newer = state ? this.#heldNewer(node, record, state) : []
       apply(events)
       for (const held of newer) this.#checkNotOlder(node, held, state as State)
+    }
+    const resume = cluster.resume.bind(cluster)
+    cluster.resume = (resources, saved) => {
+      this.#resumes(node, saved)
+      return resume(resources, saved)
     }
     node.agent.events.watch({
       apply: (changes) => this.#applied(node, record, changes),
@@ -144,6 +159,16 @@ export class Oracle {
     if (last) last.toMs = now
     this.#recordOf(node).isOutlived = false
     lives.push({ name, life, fromMs: now, toMs: Number.POSITIVE_INFINITY })
+  }
+
+  /** It goes on with the life of an earlier process, which must have run on the same machine. */
+  #resumes(node: SimulatedNode, { name, life }: SavedLife): void {
+    const wasHere = [...this.#records].some(
+      ([{ host }, { lives }]) =>
+        host === node.host && lives.some((one) => one.name === name && one.life === life),
+    )
+    if (!wasHere) this.fail('lease', `${node.label} resumes the life ${life}, which began on another machine`)
+    this.registered(node, name, life)
   }
 
   /** It deletes all that it knows, to load it anew. */
@@ -200,12 +225,23 @@ export class Oracle {
 
   begunToServe(node: SimulatedNode): void {
     const { states, lives } = this.#recordOf(node)
-    const position = states.at(-1)?.position ?? -1
+    const state = states.at(-1) as State
+    const { position } = state
     const { name, life } = lives.at(-1) ?? { name: '', life: 0 }
+    this.restarts.checkAcknowledged(node, state)
+    if (!hasLoadedFromDatastore(this.#recordOf(node))) this.restarts.checkResumed(node, name, life, state)
     // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew, and catches up.
     const isFirst = lives.length === 1 && this.#world.datastore.nodes.get(name)?.life === life
     if (isFirst && position < life)
       this.fail('C2', `${node.label} serves at ${position}, registered at ${life}`)
+  }
+
+  /** The node tells a writer that it has applied `stamp`. */
+  acknowledged(node: SimulatedNode, { digest }: Stamp): void {
+    const state = this.#world.datastore.state(digest)
+    const applied = this.#recordOf(node).states.at(-1)
+    // It may have moved to another history while the answer waited for the disk.
+    if (state && applied && isAtOrAfter(applied, state)) this.restarts.onAcknowledged(node, state)
   }
 
   /** A request is sent; tells what is to be called with its answer. */
@@ -215,13 +251,16 @@ export class Oracle {
     const { scheduler } = this.#world
     const startMs = scheduler.now
     const complete = this.#complete
+    const hasHadCopy = watchCopy(this.#world, node)
     return (answer) => {
       const what = () => `${node.label} answered ${question.path} with ${question.key}: ${answer}`
       const states = record.states.slice(from)
       // Of what was asked for it can't tell any more what has become of it, where that was evicted meanwhile.
       const hasChangedTooOften = states.length > attemptsMax
       if (answer === '503')
-        return hasChangedTooOften ? undefined : this.#unanswered(node, worker, question, startMs, what)
+        return hasChangedTooOften
+          ? undefined
+          : this.#unanswered(node, worker, question, startMs, hasHadCopy(), what)
       if (states.length > 1) this.#world.marks.note('request: met several positions')
       if ((question.minPosition ?? 0) > (states[0]?.position ?? 0)) {
         this.#world.marks.note('request: waited for a position')
@@ -246,6 +285,7 @@ export class Oracle {
     marks.note('request: to a target')
     const applied = this.#recordOf(node).states.at(-1)
     const what = `${node.label} sends a request to ${target}`
+    if (applied && !hasUpstream(applied.tables) && this.#lingers(node, target)) return
     if (!applied || !hasTarget(applied.tables, target))
       return this.fail('targets', `${what}, which is none at ${applied?.position}`)
     const complete = this.#complete
@@ -253,6 +293,15 @@ export class Oracle {
     if (!this.#isRemovedSince(complete.state, target)) return
     const agoMs = scheduler.now - complete.atMs
     this.fail('targets', `${what}; ${complete.state.position}, without it, was complete ${agoMs} ms before`)
+  }
+
+  /** A removed upstream serves the requests that were matched before it for a moment. Only a lost history removes it here. */
+  #lingers(node: SimulatedNode, target: string): boolean {
+    const { lastJump } = this.#recordOf(node)
+    if (!lastJump?.from || !hasTarget(lastJump.from.tables, target)) return false
+    return (
+      this.#world.scheduler.now < Math.max(lastJump.atMs, node.process.resumedAtMs) + lingerMs + clockSlackMs
+    )
   }
 
   /** Whether no state from this one on has the target. */
@@ -338,6 +387,7 @@ export class Oracle {
       if (!this.#has(name, life, state))
         return this.fail('C9', `${what}; ${name} in its life ${life} has not got it`)
     }
+    if (names.includes(node.name) && !lagging.includes(node.name)) this.acknowledged(node, stamp)
     if (applied === of && waitMs > 0) this.#checkOpenRequests(state, nodes, what)
     if (applied === of) this.#completed(state)
     else if (waitMs > 1000 && this.isCalm() && !this.#isLost(state) && this.#world.nodes.some(isMissing))
@@ -484,10 +534,13 @@ export class Oracle {
     if (!state || state.position !== position) {
       return this.fail('C1', `${node.label} jumped to ${position}, which the log never had`)
     }
+    record.lastJump = { from: record.states.at(-1), atMs: this.#world.scheduler.now }
     record.states.push(state)
     record.loads++
     // All was deleted, and is read anew in any case.
     record.joined = undefined
+    if (hasLoadedFromDatastore(record)) this.restarts.onLoaded(node, state)
+    if (node.servesSinceMs !== undefined) this.restarts.checkAcknowledged(node, state)
     this.#world.trace.say(node.label, `has loaded everything at ${position}`)
   }
 
@@ -522,6 +575,7 @@ export class Oracle {
     if (this.#world.isDisturbed(node.host)) return
     for (const key of keysFor(state, question)) {
       if (isReadSince(record, key) || wasKnownAbsent(record, key)) continue
+      if (node.settings.copy?.isAskedFirst && isReadSince(record, copyOf(tableOf(key)))) continue
       return this.fail(
         'C6',
         `${what()}; ${key} was not read again since the join at ${joined.state.position}`,
@@ -552,7 +606,9 @@ export class Oracle {
   #completed(state: State): void {
     const { scheduler, plan } = this.#world
     // The answer may come when the datastore has lost the write.
-    if (plan.settings.onStale !== 'refuse' || this.#isLost(state)) return
+    if (this.#isLost(state)) return
+    this.restarts.onComplete(state)
+    if (plan.settings.onStale !== 'refuse') return
     if (this.#complete && this.#complete.state.position > state.position) return
     this.#complete = { state, atMs: scheduler.now }
   }
@@ -571,6 +627,7 @@ export class Oracle {
     worker: object,
     question: Question,
     startMs: number,
+    hasHadCopy: boolean,
     what: () => string,
   ): undefined {
     const record = this.#recordOf(node)
@@ -581,7 +638,9 @@ export class Oracle {
     const { server, scheduler } = this.#world
     // It may have died over it.
     if (!node.workers.some((one) => one === worker)) return
-    if (node.hasForgotten() || scheduler.now - server.lastErrorMs < lookupMostMs) return
+    if (scheduler.now - server.lastErrorMs < lookupMostMs) return
+    if (hasHadCopy) return this.fail('C7', `${what()}; and its copy is complete`)
+    if (node.hasForgotten()) return
     const before = this.#answerable.get(worker)?.get(question.text)
     const state = record.states.at(-1)
     if (!before || !state || before.loads !== record.loads) return
@@ -682,10 +741,18 @@ function pluginKeys({ api_id, consumer_id }: Row, tables: Tables): string[] {
 
 /** By the keys that there are, all of which were read since the join; what has become of the key since, the log says. */
 function wasKnownAbsent(record: Record, key: string): boolean {
-  const [family = ''] = key.split(':')
   const { states, joined } = record
-  if (!joined || !isReadSince(record, keysOf(family.replace(/^(gateway_\w+)_key$/, '$1')))) return false
+  if (!joined || !isReadSince(record, keysOf(tableOf(key)))) return false
   return states.slice(states.indexOf(joined.state)).some((state) => valueAt(state, key) === null)
+}
+
+function tableOf(key: string): string {
+  const [family = ''] = key.split(':')
+  return family === 'consumer_plugins' ? 'plugins' : family.replace(/^(gateway_\w+)_(id|key|consumer)$/, '$1')
+}
+
+function hasLoadedFromDatastore({ reads }: Record): boolean {
+  return reads.has('apis')
 }
 
 function isReadSince({ reads, joined }: Record, key: string): boolean {

@@ -2,8 +2,9 @@
 import type { Random } from '../../src/base/random.ts'
 import { ambushes } from './ambushes.ts'
 import { between, chanceFor, pick, whole } from './chance.ts'
+import { copyFaults } from './copy-faults.ts'
 import { type FaultKind, type FaultSpec, faultKinds, faultSpecs } from './faults.ts'
-import type { NodeSettings } from './node.ts'
+import type { CopySettings, NodeSettings } from './node.ts'
 import { routeWeights } from './routes.ts'
 import { targetWeights } from './targets.ts'
 import { type OperationKind, operationWeights } from './workload.ts'
@@ -60,11 +61,15 @@ export function planOf(options: PlanOptions): Plan {
   const isKept = !options.faults?.some((kind) => specs[kind].breaksRefusal)
   const isRefusing = random.fraction() < 0.25 && isKept
   const unrestMs = options.unrestMs ?? unrestOf(random)
-  const allowed = options.faults ?? someFaults(random, isRefusing)
+  const copy = copySettingsOf(chanceFor(seed, 'copy'), options.faults)
+  const allowed = options.faults ?? [
+    ...someFaults(random, isRefusing),
+    ...(copy ? someCopyFaults(chanceFor(seed, 'copy faults')) : []),
+  ]
   // Drawn apart, so that the other seeds stay what they were before there were routes.
   const hasRoutes = chanceFor(seed, 'routes').fraction() < 0.5
   const hasTargets = !hasRoutes && chanceFor(seed, 'targets').fraction() < 0.5
-  const settings = { ...settingsOf(random, isRefusing), hasRoutes, hasTargets }
+  const settings = { ...settingsOf(random, isRefusing), hasRoutes, hasTargets, ...(copy && { copy }) }
   const replicaLagMs = random.fraction() < 0.3 ? between(random, 50, 800) : 0
   const clockRates = Array.from({ length: nodes }, () => 1 + (random.fraction() - 0.5) * 1e-4)
   const operations = operationsOf(chanceFor(seed, 'operations'), unrestMs, settings)
@@ -102,12 +107,37 @@ function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
   // Nobody promises anything of a primary that comes back as an older one.
   const possible = faultKinds.filter((kind) => {
     const { losesWrites, breaksRefusal } = specs[kind]
-    return !isRefusing || !(losesWrites || breaksRefusal)
+    return !needsCopy(kind) && (!isRefusing || !(losesWrites || breaksRefusal))
   })
   const chosen = possible.filter(() => random.fraction() < part)
   const ambush = pick(random, possible.filter(isAmbush))
   const isOneMore = part > 0 && random.fraction() < 0.5 && !chosen.includes(ambush)
   return isOneMore ? [...chosen, ambush] : chosen
+}
+
+/** Half of the seeds have copies, and all that are asked for a fault that needs one. */
+function copySettingsOf(random: Random, faults: readonly FaultKind[] = []): CopySettings | undefined {
+  if (random.fraction() < 0.5 && !faults.some(needsCopy)) return undefined
+  return {
+    start: pick(random, ['counted', 'counted', 'counted', 'always'] as const),
+    isAskedFirst: random.fraction() < 0.3,
+    pageRows: pick(random, [2, 1000]),
+    queueBytesMax: pick(random, [1_000_000, 1_000_000, 6000]),
+    waitsAtStart: random.fraction() < 0.7,
+    machinesWithout: pick(random, [0, 0, 0, 1]),
+  }
+}
+
+function someCopyFaults(random: Random): FaultKind[] {
+  const specs: Readonly<Record<FaultKind, FaultSpec>> = faultSpecs
+  const part = pick(random, [0.3, 0.6, 1])
+  return faultKinds
+    .filter(needsCopy)
+    .filter((kind) => random.fraction() < (specs[kind].isLong ? part / 3 : part))
+}
+
+function needsCopy(kind: FaultKind): boolean {
+  return Object.hasOwn(copyFaults, kind)
 }
 
 function isAmbush(kind: FaultKind): boolean {

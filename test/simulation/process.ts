@@ -17,6 +17,8 @@ export const epochMs = 1_700_000_000_000
 export class Process {
   readonly clock: Clock
   state: 'running' | 'paused' | 'dead' = 'running'
+  /** When it last went on after a pause. */
+  resumedAtMs = Number.NEGATIVE_INFINITY
   readonly #scheduler: Scheduler
   readonly #random: Random
   readonly #rate: number
@@ -65,6 +67,7 @@ export class Process {
   resume(slept = false): void {
     if (this.state !== 'paused') return
     this.state = 'running'
+    this.resumedAtMs = this.#scheduler.now
     if (slept) this.#sleptMs += this.#scheduler.now - this.#pausedAtMs
     const { timers, rest } = this.#late
     this.#late = { timers: [], rest: [] }

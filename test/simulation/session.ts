@@ -37,8 +37,10 @@ export class Server {
   lastErrorMs = Number.NEGATIVE_INFINITY
   /** Machines that get no connection to listen by, each as often as somebody says so. */
   readonly deaf: string[] = []
+  /** Machines for which the server is down, each as often as a fault says so. */
+  readonly refused: string[] = []
   readonly random: Random
-  readonly #open = new Set<() => void>()
+  readonly #open = new Map<() => void, string>()
   readonly #subscriptions = new Map<() => void, string>()
   readonly #locks = new Map<string, { holder: object; waiting: (() => void)[] }>()
 
@@ -49,13 +51,17 @@ export class Server {
     this.random = random
   }
 
-  /** Everybody's connection breaks. */
-  breakAll(): void {
-    for (const end of [...this.#open]) end()
+  isDownFor(host: string): boolean {
+    return this.mode === 'down' || this.refused.includes(host)
   }
 
-  track(end: () => void): () => void {
-    this.#open.add(end)
+  /** Breaks the connections of one machine, or of all. */
+  breakAll(host?: string): void {
+    for (const [end, from] of [...this.#open]) if (host === undefined || from === host) end()
+  }
+
+  track(host: string, end: () => void): () => void {
+    this.#open.set(end, host)
     return () => this.#open.delete(end)
   }
 
@@ -65,7 +71,7 @@ export class Server {
   }
 
   trackSubscription(host: string, end: () => void): () => void {
-    const untrack = this.track(end)
+    const untrack = this.track(host, end)
     this.#subscriptions.set(end, host)
     return () => {
       untrack()
@@ -231,14 +237,16 @@ export class Session {
     }
     const back = network.pipe(datastoreHost, this.#host)
     const timer = process.clock.after(queryTimeoutMs, () => finish(() => reject(lost('Query read timeout'))))
-    const untrack = this.server.track(() => back.send(() => finish(() => reject(lost('ECONNRESET')))))
+    const untrack = this.server.track(this.#host, () =>
+      back.send(() => finish(() => reject(lost('ECONNRESET')))),
+    )
     const answer = (settle: () => void) => back.send(() => finish(settle), this.server.answerMs())
     network.pipe(this.#host, datastoreHost).send(() => {
-      if (this.server.mode === 'down') {
+      if (this.server.isDownFor(this.#host)) {
         return answer(() => reject(new DatastoreAway(new Error('ECONNREFUSED'))))
       }
       scheduler.after(this.server.serviceMs(), () => {
-        if (this.server.mode === 'down') return
+        if (this.server.isDownFor(this.#host)) return
         const refusal = this.#refusal(kind)
         if (refusal) return answer(() => reject(refusal))
         try {
@@ -296,7 +304,7 @@ class SimulatedSubscription implements Subscription {
     const back = network.pipe(datastoreHost, host)
     const fail = (cause: string) => process.hand(() => this.#end(new Error(cause)))
     network.pipe(host, datastoreHost).send(() => {
-      if (server.mode === 'down' || server.deaf.includes(host)) return back.send(() => fail('ECONNREFUSED'))
+      if (server.isDownFor(host) || server.deaf.includes(host)) return back.send(() => fail('ECONNREFUSED'))
       const tell = (first: number) =>
         back.send(() => process.hand(() => this.#isClosed || hear(String(first))))
       datastore.listeners.add(tell)

@@ -64,3 +64,7 @@ export function answerOfTargets(tables: Tables): string {
 export function hasTarget(tables: Tables, target: string): boolean {
   return rowsOf(tables, targets.name, { target }).some(({ weight }) => Number(weight) > 0)
 }
+
+export function hasUpstream(tables: Tables): boolean {
+  return rowsOf(tables, upstreams.name).length > 0
+}

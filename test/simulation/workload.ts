@@ -107,11 +107,11 @@ export class Workload {
   }
 
   /** Points an API elsewhere by this node, and waits for all to have that. */
-  changeBy(node: SimulatedNode): void {
+  async changeBy(node: SimulatedNode): Promise<void> {
     const { datastore } = this.#world
     const kind = 'point api elsewhere'
     const write = this.#writeOf(kind, node.agent.store, datastore.head.tables, [0, 0, 0])
-    if (write) void this.#carryOut(node, kind, write, 10_000)
+    if (write) await this.#carryOut(node, kind, write, 10_000)
   }
 
   /** People do nothing for a while. */

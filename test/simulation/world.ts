@@ -1,9 +1,13 @@
 // A whole cluster in one process: its machines and their network, its datastore, what people do with it, what goes wrong,
 // and the oracle that looks on. One plan, one history.
 import type { LogFields, Logger } from '../../src/base/logger.ts'
+import type { CopyState } from '../../src/reports/copy-state.ts'
+import { askForEverything } from './ambush-steps.ts'
 import { chanceFor } from './chance.ts'
+import { checkCommit } from './copy-oracle.ts'
 import { Datastore, type State } from './datastore.ts'
-import { faultSpecs } from './faults.ts'
+import { Disk } from './disk.ts'
+import { type FaultSpec, faultSpecs } from './faults.ts'
 import { Marks } from './marks.ts'
 import { Network } from './network.ts'
 import { type Directory, SimulatedNode } from './node.ts'
@@ -37,6 +41,9 @@ const restartMs = 700
 const calmLimitMs = 15_000
 /** After everything was mended: the slowest of what was under way has ended by then, and all have met again. */
 const settleMs = 45_000
+
+/** A start from a complete copy on a healthy disk takes no longer. */
+const resumeLimitMs = 2000
 
 export class World {
   readonly plan: Plan
@@ -77,7 +84,9 @@ export class World {
   /** Everything, from the first start to the last check. In a turn of its own: see scheduler.ts. */
   run(): Outcome {
     this.begin()
-    this.scheduler.run(this.plan.warmUpMs + this.plan.unrestMs)
+    const { warmUpMs, unrestMs, faults } = this.plan
+    const long = faults.filter(({ kind }) => specOf(kind).isLong)
+    this.scheduler.run(Math.max(warmUpMs + unrestMs, ...long.map(({ atMs, forMs }) => atMs + forMs)))
     return this.end()
   }
 
@@ -136,6 +145,9 @@ export class World {
     this.#incarnations.set(host, time)
     const index = this.#seats.indexOf(host)
     const label = `n${index + 1}${time > 1 ? `.${time}` : ''}`
+    if (index >= (plan.settings.copy?.machinesWithout ?? Number.POSITIVE_INFINITY)) {
+      directory.disk ??= new Disk(this.scheduler, chanceFor(plan.seed, `disk of ${label}`))
+    }
     const node: SimulatedNode = new SimulatedNode({
       ...{ label, host, directory, server, settings: plan.settings },
       random: chanceFor(plan.seed, label),
@@ -148,6 +160,13 @@ export class World {
         beat: (life, standing) => this.oracle.beat(node, life, standing),
       },
       onSend: (target) => this.oracle.sentTo(node, target),
+      onAcknowledge: (stamp) => this.oracle.acknowledged(node, stamp),
+      onWaiting: ({ obstacle, isCatchingUp }) => {
+        if (obstacle === undefined) return
+        trace.say(label, 'waits', { obstacle })
+        this.marks.note(isCatchingUp ? 'start: waited for other nodes' : 'start: refused by the copy')
+      },
+      onCommit: (copy) => checkCommit(this, node, copy),
     })
     trace.say(label, 'starts')
     // It registers soon: what is read until then is to be read again.
@@ -212,8 +231,10 @@ export class World {
 
   /** Begins a fault, now. Returns the call that ends it before its time. */
   strike({ kind, id, forMs, draws }: Omit<Fault, 'atMs'>): () => void {
-    const end = faultSpecs[kind].begin(this, draws)
+    const { begin, breaksLeases, losesWrites } = specOf(kind)
+    const end = begin(this, draws)
     if (!end) return () => undefined
+    if (breaksLeases || losesWrites) this.oracle.restarts.breakLeases()
     this.trace.say('fault', `${kind} begins`, { id, forMs: Math.round(forMs) })
     this.marks.note(`fault: ${kind}`)
     this.#lastFaultMs = this.scheduler.now
@@ -263,13 +284,31 @@ export class World {
       scheduler.run(2 * this.plan.settings.heartbeatIntervalMs + 200)
     }
     oracle.settled()
-    for (const node of this.nodes) {
-      for (let worker = 0; worker < node.workers.length; worker++) {
-        for (const question of this.workload.everything()) this.ask(node, worker, question)
-      }
-    }
+    askForEverything(this)
     scheduler.run(1000)
     this.#writeByAll()
+    if (!oracle.violation) this.#outliveDatastore()
+  }
+
+  /** Whatever they have been through, nodes with a copy survive the loss of the datastore and of all power. */
+  #outliveDatastore(): void {
+    const { scheduler, plan } = this
+    const nodes = this.nodes.filter(({ directory }) => directory.disk)
+    // A restart undoes the setting of a clock, which may then be before the time of the receipt.
+    if (nodes.length === 0 || plan.settings.onStale === 'refuse' || this.marks.counts.has('fault: set clock'))
+      return
+    this.strike({ id: plan.faults.length, kind: 'datastore down', forMs: settleMs, draws: [0, 0, 0] })
+    for (const { process, directory, host } of nodes) {
+      process.kill()
+      directory.disk?.losePower()
+      scheduler.after(restartMs, () => this.start(host, directory))
+    }
+    scheduler.run(restartMs)
+    if (scheduler.runUntil(() => this.nodes.every((node) => node.serves()), resumeLimitMs) === undefined) {
+      this.oracle.fail('C7', `after ${resumeLimitMs} ms: not all nodes have started from their copies`)
+    }
+    askForEverything(this)
+    scheduler.run(1000)
   }
 
   /** Whoever has come together reaches everybody: a write by any node is complete. */
@@ -279,7 +318,7 @@ export class World {
       oracle.fail('C5', `after ${calmLimitMs} ms: not all are registered as what they are`)
       return
     }
-    for (const node of this.nodes) this.workload.changeBy(node)
+    for (const node of this.nodes) void this.workload.changeBy(node)
     scheduler.run(plan.settings.ackTimeoutMs + 200)
   }
 
@@ -288,6 +327,8 @@ export class World {
     const behind = this.nodes.find((node) => !node.serves() || node.applied.digest !== head.digest)
     if (this.nodes.length < this.#seats.filter((host) => !host.endsWith(')')).length) return 'C4: not all run'
     if (behind) return `C4: ${behind.label} is at ${behind.applied.position}, the log at ${head.position}`
+    const uncopied = this.nodes.find(({ agent: { copyState } }) => !isAtRest(copyState))
+    if (uncopied) return `C4: the copy of ${uncopied.label} is ${JSON.stringify(uncopied.agent.copyState)}`
     const disagreement = this.oracle.disagreement()
     return disagreement && `C5: ${disagreement}`
   }
@@ -318,7 +359,7 @@ export class World {
         this.oracle.registered(node(), String(rest.name), Number(rest.life), String(rest.why))
       }
       if (sentence === 'catalog loads') this.oracle.forgets(node(), rest.reason)
-      if (level === 'error' && !this.#mayFail(sentence)) {
+      if (level === 'error' && !this.#mayFail(sentence, node())) {
         this.oracle.fail('health', `${label}: ${sentence} ${String(error ?? '')}`)
       }
     }
@@ -332,8 +373,19 @@ export class World {
     return logger
   }
 
-  /** A server that answers with errors of its own is reported as one. */
-  #mayFail(sentence: string): boolean {
+  /** The errors of a server or a disk are reported as errors. */
+  #mayFail(sentence: string, { directory }: SimulatedNode): boolean {
+    if (sentence === 'the receipt of the local copy cannot be written') {
+      return !directory.disk?.isHealthySince(this.scheduler.now - aftermathMs)
+    }
     return /^(log not read|full reload failed)$/.test(sentence) && this.plan.faults.length > 0
   }
+}
+
+function isAtRest({ state, resumedMs }: CopyState): boolean {
+  return state === 'off' || (state === 'complete' && resumedMs === undefined)
+}
+
+function specOf(kind: Fault['kind']): FaultSpec {
+  return faultSpecs[kind]
 }

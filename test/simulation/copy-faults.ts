@@ -1,0 +1,238 @@
+// Faults of nodes that keep a local copy: troubles of their disks, and restarts at the worst times.
+import { cutFromNodes, Ends, heardMs, servingBut, when } from './ambush-steps.ts'
+import type { Trouble } from './disk.ts'
+import type { FaultSpec } from './faults.ts'
+import { cloneOf, type SimulatedNode } from './node.ts'
+import type { World } from './world.ts'
+
+const troubles = {
+  stall: { kind: 'stall', files: ['receipt', 'copy'] },
+  failure: { kind: 'failure', files: ['receipt', 'copy'] },
+  readOnly: { kind: 'failure', files: ['receipt', 'copy'], sparesReads: true },
+  /** A receipt is overwritten in place and needs no room. */
+  full: { kind: 'failure', files: ['copy'], sparesReads: true },
+  /** As during a large transaction. */
+  busyCopy: { kind: 'stall', files: ['copy'] },
+} as const satisfies Record<string, Trouble>
+
+/** The time that a machine stays off. */
+const rebootMs = 150
+/** The time that writers need to give up an expired row, see registry-sync.ts. */
+const givenUpMs = 45_000
+
+export const copyFaults = {
+  'disk stalls': diskFault(troubles.stall),
+  'disk fails': diskFault(troubles.failure),
+  'disk read-only': diskFault(troubles.readOnly),
+  'disk full': diskFault(troubles.full),
+  'copy busy': diskFault(troubles.busyCopy),
+  /** A file is deleted or damaged while the node is down. */
+  'file lost': {
+    forMs: [500, 3000],
+    begin(world, [who, which]) {
+      const node = withCopy(world, who)
+      if (!node) return undefined
+      const ends = new Ends()
+      cutOff(world, node, ends)
+      node.process.kill()
+      node.directory.disk?.overwrite(which < 0.5 ? 'copy' : 'receipt', undefined)
+      world.start(node.host, node.directory)
+      return ends.call
+    },
+  },
+  /** A node restarts, and rows change while it reads their pages for its new copy. */
+  'changes during a fill': {
+    forMs: [300, 1000],
+    begin(world, [who, which]) {
+      const node = withCopy(world, who)
+      if (!node) return undefined
+      const { scheduler, workload } = world
+      node.process.kill()
+      world.start(node.host, node.directory)
+      const changes = Array.from({ length: 25 }, (_, i) =>
+        scheduler.after(8 * i, () => workload.changePast(1, which + i / 7)),
+      )
+      return () => {
+        for (const change of changes) change.cancel()
+      }
+    },
+  },
+  /** The datastore goes down. Then one node or all are killed, lose power or are stopped, and start again. */
+  'restart in an outage': {
+    forMs: [1000, 9000],
+    begin(world, [who, how, many]) {
+      const node = withCopy(world, who)
+      if (!node) return undefined
+      const { server } = world
+      const ends = new Ends()
+      ends.add(world.disturb())
+      server.mode = 'down'
+      server.breakAll()
+      ends.add(() => {
+        server.mode = 'up'
+      })
+      for (const one of many < 0.5 ? [node] : world.nodes) restart(world, one, how)
+      return ends.call
+    },
+  },
+  /** The other nodes keep the datastore and go on writing. The node may be cut off from them, too. */
+  'restart in a partition': {
+    forMs: [1000, 12_000],
+    begin(world, [who, how, alone]) {
+      const node = withCopy(world, who)
+      if (!node) return undefined
+      const ends = new Ends()
+      cutOff(world, node, ends)
+      if (alone < 0.3) cutFromNodes(world, node.host, ends)
+      restart(world, node, how)
+      return ends.call
+    },
+  },
+  /** The disk is in trouble, a write is answered, the power fails at once, and the node starts without the datastore. */
+  'power loss after a write': {
+    forMs: [1500, 9000],
+    begin(world, [who, how, by]) {
+      const node = withCopy(world, who)
+      const writer = by < 0.4 ? node : servingBut(world, by)
+      const disk = node?.directory.disk
+      if (!node || !writer || !disk) return undefined
+      const ends = new Ends()
+      const kinds = Object.values(troubles)
+      const mend = disk.trouble(kinds[Math.floor(how * kinds.length)] as Trouble)
+      ends.add(mend)
+      void world.workload.changeBy(writer).then(() => {
+        if (ends.areOver) return
+        cutOff(world, node, ends)
+        // In half of the cases, the other nodes can supply the events that the copy lacks.
+        if ((how * kinds.length) % 1 < 0.5) cutFromNodes(world, node.host, ends)
+        losePower(world, node)
+        mend()
+      })
+      return ends.call
+    },
+  },
+  /** A leave commits, its answer is lost, and the node starts again without the datastore. Its disk may be in trouble. */
+  'leave unanswered': {
+    forMs: [2000, 9000],
+    begin(world, [who, how]) {
+      const node = withCopy(world, who)
+      const disk = node?.directory.disk
+      if (!node || !disk) return undefined
+      const { datastore, scheduler, workload } = world
+      const { name, host } = node
+      const ends = new Ends()
+      const mend = how < 0.5 ? disk.trouble(how < 0.25 ? troubles.stall : troubles.readOnly) : () => {}
+      ends.add(mend)
+      ends.add(world.disturb([host]))
+      ends.add(() => {
+        node.process.kill()
+        world.start(host, node.directory)
+      })
+      void node.stop()
+      when(
+        world,
+        ends,
+        () => datastore.nodes.get(name)?.status === 'left',
+        () => {
+          refuse(world, host, ends)
+          cutFromNodes(world, host, ends)
+          losePower(world, node)
+          mend()
+          const writer = servingBut(world, 0)
+          if (writer) scheduler.after(heardMs, () => void workload.changeBy(writer))
+        },
+      )
+      return ends.call
+    },
+  },
+  /** A node is cut off until writers have given it up. It restarts twice meanwhile, and is down for a moment only. */
+  'cut off beyond the ttl': {
+    forMs: [110_000, 115_000],
+    isLong: true,
+    begin(world, [who, how]) {
+      const node = withCopy(world, who)
+      if (!node) return undefined
+      const { scheduler, workload } = world
+      const { host, settings } = node
+      const ends = new Ends()
+      const ttlMs = settings.ttlSeconds * 1000
+      const later = (delayMs: number, act: () => void) =>
+        scheduler.after(delayMs, () => ends.areOver || act())
+      const restartHost = () => {
+        for (const one of world.nodes) if (one.host === host) restart(world, one, how)
+      }
+      cutOff(world, node, ends)
+      cutFromNodes(world, host, ends)
+      later(10_000, () => workload.fallSilent(ttlMs + givenUpMs - 10_000))
+      later(0.9 * ttlMs, restartHost)
+      later(ttlMs + givenUpMs, () => {
+        const writer = world.nodes.find((one) => one.host !== host && one.serves())
+        if (writer) void workload.changeBy(writer)
+      })
+      later(ttlMs + givenUpMs + 2000, restartHost)
+      return ends.call
+    },
+  },
+  /** A clone of a working directory starts on a machine that does not reach the datastore. */
+  'clone in a partition': {
+    forMs: [1000, 8000],
+    begin(world, [who]) {
+      const node = withCopy(world, who)
+      if (!node) return undefined
+      const ends = new Ends()
+      const host = world.newHost()
+      ends.add(() => world.retire(host))
+      ends.add(world.disturb([host]))
+      refuse(world, host, ends)
+      world.start(host, cloneOf(node.directory))
+      return ends.call
+    },
+  },
+} as const satisfies Readonly<Record<string, FaultSpec>>
+
+function diskFault(trouble: Trouble): FaultSpec {
+  return {
+    forMs: [50, 6000],
+    begin: (world, [who]) => world.running(who)?.directory.disk?.trouble(trouble),
+  }
+}
+
+function withCopy(world: World, draw: number): SimulatedNode | undefined {
+  const node = servingBut(world, draw)
+  return node?.directory.disk && node
+}
+
+export function cutOff(world: World, { host }: SimulatedNode, ends: Ends): void {
+  ends.add(world.disturb([host]))
+  refuse(world, host, ends)
+}
+
+/** The datastore refuses the connections of a machine, so its node need not wait for a timeout. */
+function refuse({ server }: World, host: string, ends: Ends): void {
+  server.refused.push(host)
+  server.breakAll(host)
+  ends.add(() => server.refused.splice(server.refused.indexOf(host), 1))
+}
+
+/** By a kill, a power loss or a stop. */
+function restart(world: World, node: SimulatedNode, how: number): void {
+  if (how < 0.35) {
+    node.process.kill()
+    reboot(world, node)
+  } else if (how < 0.7 || !node.serves()) losePower(world, node)
+  else {
+    node.process.onDeath(() => reboot(world, node))
+    void node.stop()
+  }
+}
+
+export function losePower(world: World, node: SimulatedNode): void {
+  if (!node.isRunning()) return
+  node.process.kill()
+  node.directory.disk?.losePower()
+  reboot(world, node)
+}
+
+function reboot(world: World, { host, directory }: SimulatedNode): void {
+  world.scheduler.after(rebootMs, () => world.start(host, directory))
+}
