@@ -18,7 +18,7 @@ import {
 import type { LogEvent, RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
 import type { ConsistencyReport } from '../reports/node-reports.ts'
-import type { StampedReader, TakeRows } from '../store/store.ts'
+import type { ReadSource, StampedReader, TakeRows } from '../store/store.ts'
 import type { Lookup, Table } from '../tables/define.ts'
 import {
   applyOperation,
@@ -67,7 +67,7 @@ export interface AgentCatalogOptions {
   readonly store: StampedReader
   readonly follower: LogFollower
   /**
-   * True while the datastore is known to be unreachable. Lookups then fail or return stale entries at once, instead of
+   * True while the datastore is known to be unreachable. Lookups then turn to the other sources at once, instead of
    * waiting for a timeout each.
    */
   readonly isAway: () => boolean
@@ -643,7 +643,6 @@ export class AgentCatalog implements Subscriber {
     }
   }
 
-  /** An answer of the copy in place of the datastore is stale, so that it is read again once the datastore is back. */
   async #readAnySource({ key, query, round }: Attempt<CachedValue, Query>): Promise<Answer> {
     const copy = this.#copy
     if (copy?.isFirstFor(query.entity)) {
@@ -654,17 +653,24 @@ export class AgentCatalog implements Subscriber {
     try {
       return await this.#readDatastore(query, round)
     } catch (error) {
-      // The flight falls back on a purged entry, which is as good as the copy and needs no disk.
-      if (codeOf(error) !== 'datastore-away' || this.#cache.peekStale(key)) throw error
-      const copied = await copy?.find(query, copyLastLimitMs)
-      if (!copied) throw error
-      return { ...copied, isStale: true }
+      const answer = codeOf(error) === 'datastore-away' && (await this.#readInOutage(key, query))
+      if (!answer) throw error
+      return answer
     }
+  }
+
+  /** The copy's answer is stale, so that it is read again once the datastore is back. */
+  async #readInOutage(key: string, query: Query): Promise<Answer | undefined> {
+    const read = await this.#readReplica(query, 'replica-only').catch(() => undefined)
+    // The flight falls back on a purged entry, which is as good as the copy and needs no disk.
+    if (read || this.#cache.peekStale(key)) return read
+    const copied = await this.#copy?.find(query, copyLastLimitMs)
+    return copied && { ...copied, isStale: true }
   }
 
   async #readDatastore(query: Query, round: number): Promise<Answer> {
     if (this.#options.isAway()) throw new DatastoreMarkedDown()
-    const read = round === 0 ? await this.#readReplica(query) : undefined
+    const read = round === 0 ? await this.#readReplica(query, 'replica') : undefined
     return read ?? this.#readPrimary(query)
   }
 
@@ -672,9 +678,9 @@ export class AgentCatalog implements Subscriber {
    * Returns undefined if the replica is behind this node or ahead of it. Only the primary can show that a newer position
    * belongs to the same history.
    */
-  async #readReplica({ entity, lookup, values }: Query): Promise<Stamped<readonly Row[]> | undefined> {
+  async #readReplica({ entity, lookup, values }: Query, source: ReadSource): Promise<Answer | undefined> {
     const sent = this.#applied
-    const read = await this.#options.store.find(entity, lookup, [values], 'replica')
+    const read = await this.#options.store.find(entity, lookup, [values], source)
     const isUsable =
       read.stamp.position >= sent.position &&
       read.stamp.position <= this.#applied.position &&

@@ -37,6 +37,13 @@ export class NodesTooOld extends TroopError {
   }
 }
 
+/** Has the code of a failed connection: the primary is known to be away, and no replica stands in for it. */
+export class NoReplica extends TroopError {
+  constructor() {
+    super('datastore-away', 'no read replica answers')
+  }
+}
+
 /** A row changed after the caller read it. */
 export class RowsChanged extends TroopError {
   /** Of the log; null if the log no longer reaches back to what the caller read. */

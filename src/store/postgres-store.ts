@@ -18,6 +18,7 @@ import { readStamped } from './stamped.ts'
 import type {
   Filter,
   KeyPage,
+  ReadSource,
   Store,
   StoreTransaction,
   TakeRows,
@@ -47,10 +48,11 @@ export class PostgresStore extends PostgresReader implements Store {
     entity: Table,
     lookup: Lookup,
     keys: readonly Key[],
-    source: 'primary' | 'replica',
+    source: ReadSource,
   ): Promise<Stamped<readonly Row[]>> {
     const read = (db: Kysely<Tables>) => readUnderKeys(db, entity, lookup, keys)
-    return source === 'primary' ? read(this.#database.primary) : this.#replica.read(read)
+    if (source === 'primary') return read(this.#database.primary)
+    return source === 'replica' ? this.#replica.read(read) : this.#replica.readAlone(read)
   }
 
   scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {

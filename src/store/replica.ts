@@ -1,9 +1,10 @@
 // Reads from the read replica if it answers, otherwise from the primary. Lookups never wait for a failed replica; it
 // is tested in the background.
 import { sql } from 'kysely'
-import { type Clock, withTimeout } from '../base/clock.ts'
+import { type Clock, waitAtMost, withTimeout } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Database } from '../database/database.ts'
+import { NoReplica } from './errors.ts'
 
 type Connections = Database['replica']
 
@@ -23,6 +24,8 @@ export class Replica {
   /** False until the first test succeeds, so that a misconfigured replica delays no lookup. */
   #isUsable = false
   #nextTrialMs = Number.NEGATIVE_INFINITY
+  /** Resolves at the end of the last test, or once that has taken as long as a lookup may. */
+  #trial: Promise<void> = Promise.resolve()
   /** True after the failure was logged. */
   #isReported = false
 
@@ -32,16 +35,36 @@ export class Replica {
 
   /** Runs `read`, a single statement, on the replica, or on the primary if the replica is unusable or fails. */
   async read<T>(read: (connections: Connections) => Promise<T>): Promise<T> {
-    const { primary, replica } = this.#deps.database
-    if (replica === primary) return read(primary)
-    if (this.#isUsable) {
-      try {
-        return await this.#withTimeout(read(replica))
-      } catch (error) {
-        this.#disable(error)
-      }
-    } else if (this.#deps.clock.monotonic() >= this.#nextTrialMs) void this.#try()
-    return read(primary)
+    this.#tryIfDue()
+    const answer = this.#isUsable ? await this.#ask(read) : undefined
+    return answer ? answer.result : read(this.#deps.database.primary)
+  }
+
+  /**
+   * Runs `read` on the replica only. It is for an outage of the primary, so it waits for the replica's first test.
+   * @throws {NoReplica}
+   */
+  async readAlone<T>(read: (connections: Connections) => Promise<T>): Promise<T> {
+    this.#tryIfDue()
+    if (!this.#isUsable && !this.#isReported) await this.#trial
+    const answer = this.#isUsable ? await this.#ask(read) : undefined
+    if (!answer) throw new NoReplica()
+    return answer.result
+  }
+
+  async #ask<T>(read: (connections: Connections) => Promise<T>): Promise<{ readonly result: T } | undefined> {
+    try {
+      return { result: await this.#withTimeout(read(this.#deps.database.replica)) }
+    } catch (error) {
+      this.#disable(error)
+      return undefined
+    }
+  }
+
+  #tryIfDue(): void {
+    const { database, clock } = this.#deps
+    if (database.replica === database.primary || this.#isUsable) return
+    if (clock.monotonic() >= this.#nextTrialMs) this.#trial = waitAtMost(clock, answerTimeoutMs, this.#try())
   }
 
   async #try(): Promise<void> {

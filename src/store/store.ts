@@ -101,19 +101,24 @@ export interface WriteResult {
 /** Takes some rows of one entity. */
 export type TakeRows = (entity: Table, rows: readonly Row[]) => void
 
+/**
+ * A replica may lag, as its stamp shows. If no replica answers, `replica` reads from the primary, and `replica-only` fails
+ * as an unreachable datastore does.
+ */
+export type ReadSource = 'primary' | 'replica' | 'replica-only'
+
 /** Reads for caches: rows with the head of the log, from one snapshot. */
 export interface StampedReader {
   /**
    * Returns the rows under any of the keys of one lookup, in a stable order.
-   * @param keys    distinct; a few hundred at most, since each adds a condition to the query
-   * @param source  `replica` may lag, as its stamp shows; without a replica, the primary is used
+   * @param keys  distinct; a few hundred at most, since each adds a condition to the query
    * @throws {DatastoreAway} {DatastoreError}
    */
   find(
     entity: Table,
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
-    source: 'primary' | 'replica',
+    source: ReadSource,
   ): Promise<Stamped<readonly Row[]>>
   /**
    * Reads all rows of some entities from one snapshot of the primary, one entity after the other, or those that

@@ -15,6 +15,7 @@ import { writeEach } from '../../src/store/row-changes.ts'
 import type {
   Filter,
   KeyPage,
+  ReadSource,
   RowChange,
   RowReader,
   Store,
@@ -101,10 +102,10 @@ export class SimulatedStore extends SimulatedReader implements Store {
     entity: Table,
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
-    source: 'primary' | 'replica',
+    source: ReadSource,
   ): Promise<Stamped<Row[]>> {
     return this.#session.ask((datastore) => {
-      const state = source === 'replica' ? datastore.replica() : datastore.head
+      const state = source === 'primary' ? datastore.head : datastore.replica()
       for (const values of keys) this.#session.watcher.read(cacheKey(lookup, values), state)
       return { value: rowsUnder(state.tables, entity, lookup, keys), stamp: stampOf(state) }
     })

@@ -7,12 +7,14 @@ import { systemRandom } from '../../../src/base/random.ts'
 import type { Position, Stamp, Stamped } from '../../../src/base/stamp.ts'
 import { AgentCatalog, type LogFollower } from '../../../src/catalog/agent-catalog.ts'
 import { byCreation, idOf } from '../../../src/catalog/apply.ts'
+import type { CatalogCopy } from '../../../src/catalog/catalog-copy.ts'
 import { cacheKey, keyOfRow } from '../../../src/catalog/keys.ts'
 import { isProjected } from '../../../src/catalog/projected-tables.ts'
 import type { LogEvent, Operation } from '../../../src/event-log/event.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
-import type { KeyPage, StampedReader, TakeRows } from '../../../src/store/store.ts'
+import { NoReplica } from '../../../src/store/errors.ts'
+import type { KeyPage, ReadSource, StampedReader, TakeRows } from '../../../src/store/store.ts'
 import { consumer } from '../../../src/tables/consumer.ts'
 import { commonFields, defineEntity, type Lookup, type Table } from '../../../src/tables/define.ts'
 
@@ -38,7 +40,7 @@ export interface Write {
 
 /** A read that was sent and not answered. */
 export interface Question {
-  readonly source: 'primary' | 'replica'
+  readonly source: ReadSource
   readonly key: string
   /** The head when it was sent: below it no primary answers. */
   readonly sent: Position
@@ -68,6 +70,8 @@ export class Datastore implements StampedReader {
   readonly lies = new Map<string, readonly Row[]>()
   /** Whether it is known not to answer. */
   isAway = false
+  /** Whether a replica answers while the primary is away. */
+  hasReplica = false
 
   get head(): Stamp {
     return this.stampAt(this.#events.length - 1)
@@ -133,9 +137,10 @@ export class Datastore implements StampedReader {
     entity: Table,
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
-    source: 'primary' | 'replica',
+    source: ReadSource,
   ): Promise<Stamped<readonly Row[]>> {
     const key = keys.map((values) => cacheKey(lookup, values)).join()
+    if (source === 'replica-only' && !this.hasReplica) return Promise.reject(new NoReplica())
     const lie = source === 'replica' ? this.lies.get(key) : undefined
     const read = (position: Position) =>
       lie ??
@@ -171,7 +176,7 @@ export class Datastore implements StampedReader {
   }
 
   #ask(
-    source: 'primary' | 'replica',
+    source: ReadSource,
     key: string,
     read: (position: Position) => readonly Row[],
   ): Promise<Stamped<readonly Row[]>> {
@@ -228,6 +233,10 @@ export class Follower implements LogFollower {
     const load = this.#loads.then(async () => this.#advance(await this.catalog.load(reason)))
     this.#loads = load.catch(() => undefined)
     return load
+  }
+
+  async loadFromCopy(): Promise<void> {
+    this.#advance(await this.catalog.loadFromCopy())
   }
 
   /** Resolves once nothing is to be loaded any more. */
@@ -287,8 +296,9 @@ export function makeWorld({
   pageRows = 2,
   partRows = 2,
   projected = [api] as readonly Table[],
+  copy = undefined as CatalogCopy | undefined,
+  datastore = new Datastore(),
 } = {}): World {
-  const datastore = new Datastore()
   const follower = new Follower(datastore)
   const catalog = new AgentCatalog({
     entities,
@@ -299,6 +309,7 @@ export function makeWorld({
     clock,
     logger,
     filter: filterKeysMax ? { keysMax: filterKeysMax, pageRows, random: systemRandom } : undefined,
+    copy,
     maxBytes,
     lookupMs,
     chunkRows: partRows,

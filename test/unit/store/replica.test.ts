@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { DummyDriver, Kysely, PostgresAdapter, PostgresIntrospector, PostgresQueryCompiler } from 'kysely'
+import { codeOf } from '../../../src/base/errors.ts'
 import { silentLogger } from '../../../src/base/logger.ts'
 import type { Tables } from '../../../src/database/tables.ts'
 import { Replica } from '../../../src/store/replica.ts'
@@ -59,7 +60,12 @@ describe('the read replica', () => {
       await settled()
       return `${by} ${clock.monotonic() - startMs}`
     }
-    return { state, clock, lines, look }
+    /** Resolves with the server that answered, or with the code of the error. */
+    const lookAlone = () =>
+      replica
+        .readAlone(async (connections) => (connections === database.replica ? 'replica' : 'primary'))
+        .catch(codeOf)
+    return { state, clock, lines, look, lookAlone }
   }
 
   it('is used after its first answer', async () => {
@@ -82,6 +88,17 @@ describe('the read replica', () => {
     clock.advance(10_000)
     expect([await look(), await look()]).to.deep.equal(['primary 0', 'replica 0'])
     expect(lines.at(-1)).to.equal('read replica used again')
+  })
+
+  it('answers the very first lookup if the primary is away', async () => {
+    expect(await make('well').lookAlone()).to.equal('replica')
+  })
+
+  it('holds up lookups for one second at most if it is as silent as the primary', async () => {
+    const { clock, lookAlone } = make('silent')
+    const first = lookAlone()
+    clock.advance(1000)
+    expect([await first, await lookAlone()]).to.deep.equal(['datastore-away', 'datastore-away'])
   })
 
   it('delays no lookup if it never answers, and is logged once', async () => {
