@@ -16,7 +16,16 @@ describe('benchmarks', () => {
 
   it('runs every benchmark at toy size', async () => {
     const names = await benchmarks()
-    expect(names).to.have.members([...left, 'changes', 'config-file', 'log', 'plugins', 'proxy', 'routing'])
+    expect(names).to.have.members([
+      ...left,
+      'changes',
+      'config-file',
+      'copy',
+      'log',
+      'plugins',
+      'proxy',
+      'routing',
+    ])
     for (const name of names.filter((one) => !left.includes(one)))
       expect(await runBenchmark(name, { toy: true }), name)
         .to.be.a('string')

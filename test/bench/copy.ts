@@ -1,0 +1,80 @@
+// What the local copy costs for N and 10 N credentials: the time and the disk of the fill, the memory of the process,
+// and a lookup while Postgres is away. The key filter is off, since its memory grows with the keys and has its own limit.
+import { hash } from 'node:crypto'
+import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { systemClock } from '../../src/base/clock.ts'
+import { keyauthCredential } from '../../src/kong08/plugins/key-auth-credential.ts'
+import { CopyNode } from '../support/copy-node.ts'
+import { openDatabase } from '../support/log.ts'
+import { p50p99, table } from '../support/measure.ts'
+import { type TestDatabase, testDatabase } from '../support/postgres.ts'
+import type { BenchOptions } from './bench.ts'
+
+const lookups = 1000
+
+export async function bench({ toy, quick }: BenchOptions): Promise<string> {
+  const most = toy ? 1000 : quick ? 100_000 : 1_000_000
+  const rows = [['credentials', 'fill, s', 'disk, MB', 'added memory, MB', 'lookup p50, ms', 'p99']]
+  // Both sizes start from here: the process keeps much of the memory that the first one frees.
+  const idleBytes = process.memoryUsage.rss()
+  for (const count of [most / 10, most]) {
+    const test = await testDatabase()
+    const folder = await mkdtemp(join(tmpdir(), 'troop-copy-'))
+    const database = openDatabase(test)
+    const node = new CopyNode(database, folder)
+    try {
+      await addCredentials(test, count)
+      const { seconds, peakBytes } = await fill(node)
+      const sizes = [await bytesIn(folder), peakBytes - idleBytes].map((bytes) => (bytes / 1e6).toFixed(0))
+      rows.push([String(count), seconds.toFixed(1), ...sizes, ...p50p99(await timeLookups(node, count))])
+    } finally {
+      await node.stop()
+      await database.stop()
+      await test.drop()
+      await rm(folder, { recursive: true })
+    }
+  }
+  return table(rows)
+}
+
+/** The rows get no events, which would take a minute per million. */
+async function addCredentials(test: TestDatabase, count: number): Promise<void> {
+  await test.query('alter table keyauth_credentials disable trigger log_change')
+  await test.query(`
+    with bob as (insert into consumers (username) values ('bob') returning id)
+    insert into keyauth_credentials (consumer_id, key) select id, md5(i::text) from bob, generate_series(1, ${count}) i`)
+  await test.query('analyze keyauth_credentials')
+}
+
+async function fill(node: CopyNode): Promise<{ readonly seconds: number; readonly peakBytes: number }> {
+  const startMs = systemClock.monotonic()
+  let peakBytes = 0
+  await node.start()
+  while (node.copy.status.state === 'filling') {
+    await systemClock.sleep(20)
+    peakBytes = Math.max(peakBytes, process.memoryUsage.rss())
+  }
+  await node.filled()
+  return { seconds: (systemClock.monotonic() - startMs) / 1000, peakBytes }
+}
+
+async function bytesIn(folder: string): Promise<number> {
+  const files = await Promise.all((await readdir(folder)).map((name) => stat(join(folder, name))))
+  return files.reduce((sum, { size }) => sum + size, 0)
+}
+
+/** Each key is used once, so no answer comes from the cache. */
+async function timeLookups(node: CopyNode, count: number): Promise<readonly number[]> {
+  node.isAway = true
+  const times: number[] = []
+  for (let n = 1; n <= Math.min(lookups, count); n++) {
+    const key = hash('md5', String(n))
+    const startMs = systemClock.monotonic()
+    const { value } = await node.catalog.find(keyauthCredential, keyauthCredential.lookups[0], [key])
+    times.push(systemClock.monotonic() - startMs)
+    if (value === null) throw new Error(`the copy lacks credential ${n}`)
+  }
+  return times
+}
