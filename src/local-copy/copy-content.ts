@@ -189,7 +189,10 @@ export class CopyContent {
       if (errors.some(isAway)) break
     }
     if (this.#phase !== 'open') return
-    this.#fault = errors.find((error) => !isAway(error))
+    const fault = errors.find((error) => !isAway(error))
+    // The attempts of a long outage must not lengthen the first wait after a fault.
+    if (fault && !this.#fault) this.#setbacks = 0
+    this.#fault = fault
     if (errors.length > 0) return this.#fillLater()
     this.#setbacks = 0
     this.#isFilling = false
