@@ -390,12 +390,21 @@ export const mutations: readonly Mutation[] = [
       { file: resumption, from: "this.#deps.mode === 'always'", to: 'true' },
     ],
   },
-  one(
-    'a restart extends the lease',
-    keeper,
-    '{ wall: leaseEndsAt, monotonic: clock.monotonic() + leaseEndsAt - clock.now() }',
-    '{ wall: clock.now() + 60_000, monotonic: clock.monotonic() + 60_000 }; this.update()',
-  ),
+  {
+    mistake: 'a restart extends the lease',
+    edits: [
+      {
+        file: keeper,
+        from: '{ wall: leaseEndsAt, monotonic: clock.monotonic() + leaseEndsAt - clock.now() }',
+        to: '{ wall: clock.now() + 60_000, monotonic: clock.monotonic() + 60_000 }',
+      },
+      {
+        file: cluster,
+        from: 'this.#membership.reconcile(rows, 0)',
+        to: 'this.#membership.reconcile(rows, 0); this.#options.receipts?.update()',
+      },
+    ],
+  },
   one(
     'a leave is sent before the removal of the lease is durable',
     'src/cluster/membership/departure.ts',
