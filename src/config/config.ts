@@ -2,13 +2,16 @@
 import { access } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { type Address, formatAddress, isLoopback } from '../base/address.ts'
 import { formatDuration } from '../base/duration.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
+import { parsePostgresUrl, parseReplicaUrl } from '../base/postgres-url.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
-import { type Setting, type SettingName, type settings, settingsList, type Values } from './settings.ts'
+import { readSecretFiles } from './secret-files.ts'
+import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
 
 /** Defaults of the server's settings. They don't apply to the embedded server. */
 const serverDefaults = {
@@ -117,18 +120,46 @@ export function changedSettings(
     ([name]) => JSON.stringify(before[name]) !== JSON.stringify(after[name]) && !isUnset(name),
   )
   const names = (reload: boolean) =>
-    changed.filter(([, setting]) => (setting.reload ?? false) === reload).map(([name]) => name)
+    changed.map(([name]) => name).filter((name) => isReloadable(name, before, after) === reload)
   return { applied: names(true), restart: names(false) }
 }
 
 /** The configuration after a reload: settings that need a restart keep their values. */
 export function reloadedConfig(before: Config, after: Config): Config {
-  const reloaded = settingsList.filter(([, { reload }]) => reload).map(([name]) => [name, after[name]])
+  const reloaded = changedSettings(before, after).applied.map((name) => [name, after[name]])
   return Object.freeze({ ...before, ...Object.fromEntries(reloaded) })
+}
+
+/** The configuration with the present content of its secret files. A file with a fault leaves its secret as it is. */
+export async function rotatedConfig(
+  before: Config,
+): Promise<{ config: Config; rotated: SettingName[]; faults: ConfigIssue[] }> {
+  const { values, faults } = await readSecretFiles(before)
+  const after = { ...before, ...values } as Config
+  const { applied, restart } = changedSettings(before, after)
+  const reason = 'this change takes effect on a restart'
+  return {
+    config: reloadedConfig(before, after),
+    rotated: applied,
+    faults: [...faults, ...restart.map((property) => ({ property, reason }))],
+  }
+}
+
+function isReloadable(name: SettingName, before: Config, after: Config): boolean {
+  if (name === 'postgres.url' || name === 'postgres.read_url') {
+    // Another address or user could mean another datastore.
+    const parse = name === 'postgres.url' ? parsePostgresUrl : parseReplicaUrl
+    const [one, other] = [before[name], after[name]].map((url) => url && { ...parse(url), password: '' })
+    return isDeepStrictEqual(one, other)
+  }
+  // Keys can be replaced, but a node cannot switch between them and the key in Postgres.
+  if (name === 'cluster.encrypt') return before[name].length > 0 && after[name].length > 0
+  return (settings[name] as Setting).reload ?? false
 }
 
 const connectionSettings: readonly SettingName[] = [
   'database',
+  'postgres.url',
   'postgres.host',
   'postgres.port',
   'postgres.user',
@@ -172,7 +203,7 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Conf
     ...adminListeners(values),
     workers,
     'proxy.connections_max': Math.min(room, connectionsMost),
-    ...(!isEmbedded(loaded) && serverDefaults),
+    ...(!isEmbedded(loaded) && { ...serverDefaults, ...shownParts(values['postgres.url']) }),
   }
   const missing = Object.entries(defaults).filter(([name]) => values[name as SettingName] === undefined)
   const derived = derivedNames.filter((name) => values[name] === undefined)
@@ -296,11 +327,42 @@ function withoutEffect(loaded: Loaded): ConfigIssue[] {
   if (!isEmbedded(loaded) && places.has('postgres.embedded_dir')) {
     say('postgres.embedded_dir', 'the server that `postgres` names is used, not the embedded one')
   }
+  for (const name of replacedByUrl(values['postgres.url'])) {
+    if (places.has(name)) say(name, '`postgres.url` has this part too, and comes first')
+  }
   const takesHttps = values.admin_api_ssl_listen ?? values.admin_ssl_listen
   if (values.admin_api_ssl_cert_path !== undefined && takesHttps === undefined) {
     say('admin_api_ssl_cert_path', 'the Admin API takes no HTTPS without `admin_api_ssl_listen`')
   }
   return notices
+}
+
+/** The URL is masked as a whole, so reports show its first server and its login under the separate settings. */
+function shownParts(text: string | undefined): Partial<Values> {
+  if (text === undefined) return {}
+  const { servers, user, dbname } = parsePostgresUrl(text)
+  const parts = {
+    // A server without a part of its own takes that of the setting, which must not become the first server's.
+    'postgres.host': servers.every(({ host }) => host) && servers[0]?.host,
+    'postgres.port': servers.every(({ port }) => port) && servers[0]?.port,
+    'postgres.user': user,
+    'postgres.database': dbname,
+  }
+  return Object.fromEntries(Object.entries(parts).filter(([, value]) => value))
+}
+
+function replacedByUrl(text: string | undefined): SettingName[] {
+  if (text === undefined) return []
+  const url = parsePostgresUrl(text)
+  const parts: Partial<Record<SettingName, unknown>> = {
+    ...shownParts(text),
+    'postgres.password': url.password,
+    'postgres.ssl.enabled': url.sslmode,
+    'postgres.ssl.verify': url.sslmode,
+    'postgres.ssl.certificate_authority': url.sslrootcert,
+    'postgres.connect_timeout': url.connectTimeoutMs,
+  }
+  return (Object.keys(parts) as SettingName[]).filter((name) => parts[name])
 }
 
 /** Warns if there are not enough file descriptors for `proxy.connections_max`, or if their limit makes it low. */

@@ -5,6 +5,7 @@ import { homeDir } from '../base/os/home.ts'
 import { decodeText } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationMissing, ConfigurationUnparsable } from './errors.ts'
 import { type ParsedSource, parseEnvironment, parseFile, shown, withoutLogin } from './parse.ts'
+import { listSecretFiles, readSecretFiles } from './secret-files.ts'
 import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
 import { type BaseDirs, type ParseResult, parseSetting } from './value.ts'
 
@@ -36,7 +37,7 @@ export interface Loaded {
 export async function load(path: string | undefined, options: LoadOptions): Promise<Loaded> {
   const { env = process.env, home = homeDir(), cwd = process.cwd() } = options
   const fromFile = path === undefined ? nothing : parseFile(await read(path), path)
-  const merged = merge(fromFile, parseEnvironment(env), { home, cwd })
+  const merged = await withSecretFiles(merge(fromFile, parseEnvironment(env), { home, cwd }))
   return { ...merged, faults: [...merged.faults, ...(await unreadableFiles(merged))] }
 }
 
@@ -61,7 +62,8 @@ function merge(fromFile: ParsedSource, fromEnvironment: ParsedSource, bases: Bas
     const setting: Setting = settings[name]
     const outcome = parseSetting(setting, raw, bases)
     if ('reason' in outcome) {
-      const reason = withoutLogin(outcome.reason)
+      // The reason for a secret repeats nothing of it, and may have an example.
+      const reason = setting.secret ? outcome.reason : withoutLogin(outcome.reason)
       faults.push({ property: name, ...outcome, reason, place, value: valueFor(outcome, setting, raw) })
     } else if (setting.type === 'ignored') {
       notices.push({ property: name, place, reason: setting.noEffectReason })
@@ -71,6 +73,22 @@ function merge(fromFile: ParsedSource, fromEnvironment: ParsedSource, bases: Bas
     }
   }
   return { values: values as Values, places, faults, notices }
+}
+
+/** A secret that is given twice is refused, since a rotation of the unused one would go unnoticed. */
+async function withSecretFiles(loaded: Loaded): Promise<Loaded> {
+  const read = await readSecretFiles(loaded.values)
+  const faults = [...read.faults]
+  const places = new Map(loaded.places)
+  for (const { property, holds } of listSecretFiles(loaded.values)) {
+    const other = places.get(holds)
+    if (other)
+      faults.push({ property, reason: `${holds} is given too (${other})`, remedy: 'keep one of them' })
+    places.set(holds, places.get(property) as string)
+  }
+  const placed = faults.map((fault) => ({ ...fault, place: places.get(fault.property as SettingName) }))
+  const values = { ...loaded.values, ...read.values }
+  return { ...loaded, values, places, faults: [...loaded.faults, ...placed] }
 }
 
 function defaultValue(setting: Setting, bases: BaseDirs): unknown {

@@ -129,7 +129,7 @@ export const otherVariables: Readonly<Record<string, string>> = {
 
 /** Masks the password of a URL, which may be given for any setting. */
 export function withoutLogin(text: string): string {
-  return text.replace(/:\/\/.*@/, '://******@')
+  return text.replace(/:\/\/.*@/, '://******@').replace(/(password\s*=).*/i, '$1******')
 }
 
 /** The value as JSON, shortened for messages. */

@@ -39,6 +39,8 @@ export type Setting = Common &
     | { type: 'paths'; default: readonly string[] }
     /** A path to a file that is readable at load time. */
     | { type: 'file' }
+    /** A path to a file with the value of the secret setting `holds`. A running node reads it again. */
+    | { type: 'secret-file'; holds: string }
     /** A list, or one text with commas. `items` is the format of each element. */
     | { type: 'list'; default: readonly string[]; items?: Form }
     /** Accepted without effect, and not parsed. */
@@ -46,7 +48,15 @@ export type Setting = Common &
   )
 
 /** Text formats, see value.ts. */
-export type Form = 'ip-or-cidr' | 'host' | 'origin' | 'key' | 'token' | 'postgres-url'
+export type Form =
+  | 'ip-or-cidr'
+  | 'host'
+  | 'origin'
+  | 'key'
+  | 'token'
+  | 'postgres-url'
+  | 'replica-url'
+  | 'schema'
 
 export const settings = {
   working_dir: {
@@ -342,6 +352,13 @@ export const settings = {
     reload: true,
     help: 'Bearer token that every request to an Admin API must carry.',
   },
+  admin_api_token_file: {
+    type: 'secret-file',
+    holds: 'admin_api_token',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the value of `admin_api_token`.',
+  },
   admin_api_tokens: {
     type: 'list',
     default: [],
@@ -349,6 +366,13 @@ export const settings = {
     secret: true,
     reload: true,
     help: 'More accepted tokens. With `name:token`, events record the name of the caller.',
+  },
+  admin_api_tokens_file: {
+    type: 'secret-file',
+    holds: 'admin_api_tokens',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the values of `admin_api_tokens`, one in each line.',
   },
   admin_api_insecure: {
     type: 'boolean',
@@ -369,6 +393,20 @@ export const settings = {
     defaultText: 'the embedded server, unless a `postgres` connection setting is given',
     choices: ['postgres'],
     help: '`postgres` uses the server in `postgres.*`.',
+  },
+  'postgres.url': {
+    type: 'text',
+    defaultText: 'the separate settings',
+    form: 'postgres-url',
+    secret: true,
+    help: "The server in [libpq's form](postgres.md), such as `postgres://troop@one,two/troop?sslmode=require`. Among several hosts a node finds the primary. The separate settings fill in the parts that the URL lacks. A reload takes a new password.",
+  },
+  'postgres.url_file': {
+    type: 'secret-file',
+    holds: 'postgres.url',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the value of `postgres.url`.',
   },
   'postgres.host': {
     type: 'text',
@@ -392,12 +430,26 @@ export const settings = {
     type: 'text',
     defaultText: 'none',
     secret: true,
+    reload: true,
     help: 'Its password. Without one, the environment variable `PGPASSWORD` counts, then `~/.pgpass` or the file in `PGPASSFILE`.',
+  },
+  'postgres.password_file': {
+    type: 'secret-file',
+    holds: 'postgres.password',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the value of `postgres.password`.',
   },
   'postgres.database': {
     type: 'text',
     defaultText: 'troop',
     help: 'Name of the database. It must exist.',
+  },
+  'postgres.schema': {
+    type: 'text',
+    defaultText: "the first one in the user's `search_path`",
+    form: 'schema',
+    help: 'Schema of all tables, which is created if it is missing. Nodes with different schemas form separate clusters in one database.',
   },
   'postgres.ssl.enabled': {
     type: 'boolean',
@@ -436,9 +488,16 @@ export const settings = {
   'postgres.read_url': {
     type: 'text',
     defaultText: 'all reads use the primary',
-    form: 'postgres-url',
+    form: 'replica-url',
     secret: true,
     help: '`postgres://…` of a read replica that fills caches, with the login of the primary if it has none. If it lags or does not answer, the primary is asked.',
+  },
+  'postgres.read_url_file': {
+    type: 'secret-file',
+    holds: 'postgres.read_url',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the value of `postgres.read_url`.',
   },
   'postgres.embedded_dir': {
     type: 'path',
@@ -487,7 +546,14 @@ export const settings = {
     default: [],
     items: 'key',
     secret: true,
-    help: 'Key for traffic between nodes: 16 or 32 bytes in base64. In a list, the first is used and all are accepted. Without one, nodes use a key kept in Postgres.',
+    help: 'Key for traffic between nodes: 16 or 32 bytes in base64. In a list, the first is used and all are accepted. A reload takes other keys. Without one, nodes use a key kept in Postgres.',
+  },
+  'cluster.encrypt_file': {
+    type: 'secret-file',
+    holds: 'cluster.encrypt',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the keys of `cluster.encrypt`, one in each line.',
   },
   'cluster.profile': {
     type: 'text',
@@ -609,6 +675,7 @@ interface Parsed {
   'ip-address': Address
   path: string
   file: string
+  'secret-file': string
   list: readonly string[]
   paths: readonly string[]
   ignored: undefined

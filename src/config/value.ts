@@ -5,6 +5,7 @@ import { type Address, parseAddress, parseHost } from '../base/address.ts'
 import { faultOfRange } from '../base/address-list.ts'
 import { parseDuration } from '../base/duration.ts'
 import { splitList } from '../base/list.ts'
+import { parsePostgresUrl, parseReplicaUrl } from '../base/postgres-url.ts'
 import { parseOrigin } from '../base/url.ts'
 import type { Form, Setting } from './settings.ts'
 
@@ -32,6 +33,7 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
       return parseListener(raw, setting)
     case 'path':
     case 'file':
+    case 'secret-file':
       return parsePath(raw, bases)
     case 'list':
       return parseList(raw, (text) => parseItem(text, setting.items))
@@ -178,7 +180,7 @@ const forms: Readonly<
   host: {
     parse: (text) => (text.startsWith('/') ? text : parseHost(text)),
     reason: (text) =>
-      `${text} is not a host: write a name or an address alone, and the port into postgres.port`,
+      `${text} is not a host: write a name or an address alone, and the port into postgres.port; a URL belongs in postgres.url`,
   },
   origin: {
     parse: parseOrigin,
@@ -195,9 +197,32 @@ const forms: Readonly<
     parse: (text) => (/^[\x21-\x7e]+$/.test(text) ? text : undefined),
     reason: () => 'must be visible ASCII characters without blanks',
   },
-  'postgres-url': {
-    // Without a host, `?host=` names a unix socket.
-    parse: (text) => (/^postgres(ql)?:\/\//i.test(text) && URL.canParse(text) ? text : undefined),
-    reason: () => 'must be a URL such as postgres://user@host:5432/database',
+  'postgres-url': urlForm(requirePrimaryUrl),
+  'replica-url': urlForm(parseReplicaUrl),
+  schema: {
+    // The channel of notifications, `troop_<schema>`, has 63 bytes at most.
+    parse: (text) => (/^(?!pg_)[\w-]{1,57}$/.test(text) ? text : undefined),
+    reason: () => 'must be at most 57 letters, digits, _ and -, and not begin with pg_',
   },
+}
+
+/** @param check  throws a SyntaxError with the reason */
+function urlForm(check: (text: string) => unknown): (typeof forms)[Form] {
+  const faultOf = (text: string) => {
+    try {
+      check(text.trim())
+      return undefined
+    } catch (error) {
+      return (error as SyntaxError).message
+    }
+  }
+  return { parse: (text) => (faultOf(text) ? undefined : text), reason: (text) => faultOf(text) as string }
+}
+
+function requirePrimaryUrl(text: string): void {
+  const { target_session_attrs: role = 'any' } = parsePostgresUrl(text)
+  if (['any', 'read-write', 'primary'].includes(role)) return
+  throw new SyntaxError(
+    `has target_session_attrs=${role}, but a node must write: that URL belongs in postgres.read_url`,
+  )
 }

@@ -7,6 +7,7 @@ import { Connection } from './connection.ts'
 import { DatastoreAway, DatastoreError } from './errors.ts'
 import { toDatastoreError } from './failure.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
+import type { ServerFinder } from './server-finder.ts'
 import { Session, type SessionConfig } from './session.ts'
 import { type PoolUse, SessionPool, WaitTimeout } from './session-pool.ts'
 
@@ -33,6 +34,7 @@ const loadQuery = `select sum(numbackends)::float / current_setting('max_connect
 export class ConnectionPool implements PostgresPool {
   /** Required by kysely's type, but unused. */
   readonly options = {}
+  readonly servers: ServerFinder
   readonly #pool: SessionPool
   readonly #max: number
   readonly #waitersMax: number
@@ -41,9 +43,10 @@ export class ConnectionPool implements PostgresPool {
   #answers = 0
   readonly #ended = new AbortController()
 
-  constructor(config: SessionConfig & { readonly max: number }, logger: Logger) {
+  constructor(config: SessionConfig & { readonly max: number }, servers: ServerFinder, logger: Logger) {
+    this.servers = servers
     this.#pool = new SessionPool({
-      create: () => new Session(config),
+      create: () => new Session({ ...config, link: servers.link() }),
       max: config.max,
       waitMs: config.connectionTimeoutMillis ?? 3000,
       idleMs,
@@ -68,6 +71,7 @@ export class ConnectionPool implements PostgresPool {
   }
 
   async connect(): Promise<Connection> {
+    if (!this.servers.current) await this.servers.find()
     if (this.#ended.signal.aborted) throw new DatastoreError('the connection pool is closed')
     const { waiting } = this.#pool.use
     if (waiting >= this.#waitersMax)
@@ -75,10 +79,13 @@ export class ConnectionPool implements PostgresPool {
     if (systemClock.monotonic() - this.#serverFullAtMs > serverFullMs) this.#pool.max = this.#max
     const answersBefore = this.#answers
     for (;;) {
+      const route = this.servers.current
       try {
         return await this.#checkOut()
       } catch (error) {
-        if (!this.#shrink(error)) throw this.#toError(error, this.#answers > answersBefore)
+        if (this.#shrink(error)) continue
+        const failure = this.#toError(error, this.#answers > answersBefore)
+        if (!(failure instanceof DatastoreAway && (await this.servers.replaces(route, error)))) throw failure
       }
     }
   }
@@ -96,7 +103,10 @@ export class ConnectionPool implements PostgresPool {
 
   async #checkOut(): Promise<Connection> {
     const session = await this.#pool.take()
-    const giveBack = (isBroken: boolean) => this.#pool.giveBack(session, isBroken)
+    const giveBack = (isBroken: boolean) => {
+      this.#pool.giveBack(session, isBroken)
+      if (isBroken) this.servers.doubt()
+    }
     return new Connection(session, () => this.#answers++, giveBack)
   }
 
@@ -112,6 +122,7 @@ export class ConnectionPool implements PostgresPool {
   /** Closes each connection as soon as it is released. */
   end(): Promise<void> {
     this.#ended.abort()
+    this.servers.stop()
     return this.#pool.end()
   }
 

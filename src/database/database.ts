@@ -1,43 +1,24 @@
 // Access to Postgres: pooled queries, transactions that return their log position, and separate connections.
-import type { ConnectionOptions } from 'node:tls'
+import type { Socket } from 'node:net'
+import { isDeepStrictEqual } from 'node:util'
 import { Kysely, PostgresDialect, type RawBuilder } from 'kysely'
 import pg from 'pg'
 import type { Logger } from '../base/logger.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { Connection } from './connection.ts'
 import { ConnectionPool, type PoolUse } from './connection-pool.ts'
+import type { DatabaseOptions } from './database-options.ts'
+import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
 import { DatastoreAway, DatastoreError, OutcomeUnknown } from './errors.ts'
 import { refusesStatement } from './failure.ts'
+import { clientConfig } from './route.ts'
+import { ServerFinder } from './server-finder.ts'
 import { defaultPassword, hideVariables, Session, type SessionConfig } from './session.ts'
 import { probeSharing } from './shared-sessions.ts'
 import type { Tables } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
 
-export interface DatabaseOptions {
-  readonly host: string
-  readonly port: number
-  readonly user: string
-  readonly password?: string | undefined
-  readonly database: string
-  /** False, true (verified against the system's authorities), or node:tls options. Default false. */
-  readonly ssl?: boolean | ConnectionOptions | undefined
-  /**
-   * Connections per pool. Default 10. Higher runs more reads and writes at once, and uses more of the server's
-   * `max_connections`: nodes × (poolSize + 1), and as many on a replica.
-   */
-  readonly poolSize?: number | undefined
-  /** Time to connect, or to wait for a free connection. Default 3000. */
-  readonly connectTimeoutMs?: number | undefined
-  /**
-   * Time per statement. Default 5000. Higher lets large reads finish on a slow server, and detects a silent server
-   * later. The server has the same limit, so that it reports the timeout first.
-   */
-  readonly queryTimeoutMs?: number | undefined
-  /** A postgres:// URL of a replica for stamped reads. Default: the primary. */
-  readonly readUrl?: string | undefined
-  /** Shown in pg_stat_activity. Default `troop`. */
-  readonly applicationName?: string | undefined
-}
+export type { DatabaseOptions }
 
 export interface Committed<T> {
   readonly value: T
@@ -71,16 +52,16 @@ export class Database {
   readonly primary: Kysely<Tables>
   /** For single statements that accept older data. Same as `primary` without a replica. */
   readonly replica: Kysely<Tables>
-  readonly #options: DatabaseOptions
+  #options: DatabaseOptions
   readonly #pool: ConnectionPool
   readonly #replicaPool: ConnectionPool
 
   constructor(options: DatabaseOptions, { logger }: { readonly logger: Logger }) {
     this.#options = options
-    const max = options.poolSize ?? 10
-    this.#pool = new ConnectionPool({ ...primaryConfig(options), max }, logger)
-    this.#replicaPool = options.readUrl
-      ? new ConnectionPool({ ...replicaConfig(options, options.readUrl), max }, logger)
+    const { readUrl } = options
+    this.#pool = createPool(() => primaryOf(this.#options), logger)
+    this.#replicaPool = readUrl
+      ? createPool(() => replicaOf(this.#options, this.#options.readUrl ?? readUrl), logger)
       : this.#pool
     this.primary = createKysely(this.#pool)
     this.replica = options.readUrl ? createKysely(this.#replicaPool) : this.primary
@@ -101,7 +82,7 @@ export class Database {
     connection.release()
     if (!connection.isPooled) return false
     return probeSharing(
-      this.connectApart('troop probe', (config) => new Session(config)),
+      this.connectApart('probe', (config) => new Session(config)),
       this.primary,
     )
   }
@@ -113,13 +94,31 @@ export class Database {
   }
 
   /**
-   * Returns the result of `make`: a connection to the primary outside the pool, e.g. a listener.
-   * @param make  receives a pg client configuration without server-side limits
+   * Returns the result of `make`: a connection to the primary outside the pool, e.g. a listener. A query must have
+   * found the primary before.
+   * @param purpose  follows the application's name in pg_stat_activity
+   * @param make     receives a pg client configuration without server-side limits, and the socket that it will use
    */
-  connectApart<T>(applicationName: string, make: (config: pg.ClientConfig) => T): T {
-    const config = primaryConfig({ ...this.#options, applicationName })
+  connectApart<T>(purpose: string, make: (config: pg.ClientConfig, socket: Socket) => T): T {
+    const { servers } = this.#pool
+    const { route, socket } = servers.link()
+    // This connection may be the first to notice a failover.
+    socket.once('close', () => servers.doubt())
+    const session = sessionConfig(primaryOf(this.#options))
+    const own = {
+      application_name: `${session.application_name} ${purpose}`,
+      password: route.password ?? defaultPassword,
+    }
     using _hidden = hideVariables()
-    return make({ ...config, password: config.password ?? defaultPassword })
+    return make({ ...session, ...clientConfig(route, socket), ...own }, socket)
+  }
+
+  /** Open connections stay, and new ones use the new passwords. The URLs must differ in nothing else. */
+  changePasswords(secrets: Pick<DatabaseOptions, 'password' | 'url' | 'readUrl'>): void {
+    const options = { ...this.#options, ...secrets }
+    if (isDeepStrictEqual(options, this.#options)) return
+    this.#options = options
+    for (const pool of [this.#pool, this.#replicaPool]) pool.servers.doubt()
   }
 
   /**
@@ -190,35 +189,23 @@ export class Database {
   }
 }
 
-function primaryConfig(options: DatabaseOptions): SessionConfig {
-  const { host, port, user, password, database } = options
-  return { host, port, user, password, database, ssl: options.ssl ?? false, ...sessionConfig(options) }
+/** @param destination  called again for each search, since passwords change */
+function createPool(destination: () => Destination, logger: Logger): ConnectionPool {
+  const config = { ...sessionConfig(destination()), max: destination().poolSize ?? 10 }
+  const servers = new ServerFinder({
+    candidates: () => listCandidates(destination()),
+    timeoutMs: config.connectionTimeoutMillis as number,
+    logger,
+  })
+  return new ConnectionPool(config, servers, logger)
 }
 
-function replicaConfig(options: DatabaseOptions, url: string): SessionConfig {
-  return { connectionString: completeUrl(url, options), ssl: options.ssl ?? false, ...sessionConfig(options) }
-}
-
-/** A replica has the primary's users and databases, so missing parts of its URL are taken from there. */
-function completeUrl(url: string, { user, password = '', database }: DatabaseOptions): string {
-  const replica = new URL(url)
-  if (replica.username === '' && !replica.searchParams.has('user')) {
-    // `new URL` cannot put credentials before a missing host, e.g. of a unix socket in `?host=`.
-    replica.searchParams.set('user', user)
-    replica.searchParams.set('password', password)
-  }
-  if (replica.pathname.length < 2) replica.pathname = encodeURIComponent(database)
-  return replica.href
-}
-
-function sessionConfig(options: DatabaseOptions): SessionConfig {
+function sessionConfig(options: Destination): SessionConfig {
   const { connectTimeoutMs = 3000, queryTimeoutMs = 5000, applicationName = 'troop' } = options
   return {
     application_name: applicationName,
     connectionTimeoutMillis: connectTimeoutMs,
     query_timeout: queryTimeoutMs + answerGraceMs,
-    keepAlive: true,
-    keepAliveInitialDelayMillis: 10_000,
     settings: {
       statement_timeout: queryTimeoutMs,
       // Below the statement timeout, so that a blocked writer gets the more specific error.
@@ -230,6 +217,7 @@ function sessionConfig(options: DatabaseOptions): SessionConfig {
       tcp_keepalives_count: 3,
       // Same as in the triggers, whose images are compared.
       timezone: 'UTC',
+      ...(options.schema && { search_path: pg.escapeIdentifier(options.schema) }),
     },
     types: { getTypeParser },
   }

@@ -18,13 +18,24 @@ export class LoginRefused extends DatastoreAway {
   }
 }
 
+/** A server answers, but is not of the kind that the URL asks for. */
+export class WrongRole extends Error {
+  /** @param kind  e.g. `a standby` */
+  constructor(server: string, kind: string) {
+    super(`${server} is ${kind}`)
+  }
+}
+
+/** For read_only_sql_transaction. */
+const standbyHint = 'postgres.host is a standby: name the primary, or list all servers in postgres.url'
+
 /** The server reported an error, or this node's queue is full. */
 export class DatastoreError extends TroopError {
   /** Postgres' SQLSTATE, e.g. `23505`; undefined for errors of this node. */
   readonly sqlState: string | undefined
 
   constructor(message: string, cause?: unknown, sqlState?: string) {
-    super('datastore-error', message, { cause })
+    super('datastore-error', message, { cause, hint: sqlState === '25006' ? standbyHint : undefined })
     this.sqlState = sqlState
   }
 }

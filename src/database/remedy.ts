@@ -1,7 +1,7 @@
 // Hints for connection errors, which name the setting to check.
 import { codeOf } from '../base/errors.ts'
 
-const address = 'check postgres.host and postgres.port'
+const address = 'check postgres.host and postgres.port, or the hosts of postgres.url'
 const authority =
   'set postgres.ssl.certificate_authority to the PEM file of the authority that signed its certificate'
 
@@ -28,7 +28,11 @@ const byCode: Readonly<Record<string, string>> = {
 
 /** pg's own errors have no code. */
 const byText: readonly (readonly [RegExp, string])[] = [
-  [/does not support SSL/, 'set postgres.ssl.enabled to false, or enable TLS on the server'],
+  [/ is (a standby|read-only)$/, 'promote a standby, or add the primary to the hosts of postgres.url'],
+  [
+    /does not support SSL/,
+    'set postgres.ssl.enabled to false or change the sslmode of the URL, or enable TLS on the server',
+  ],
   [/timeout/, `${address}, or raise postgres.connect_timeout`],
 ]
 

@@ -1,11 +1,22 @@
 // Connects to Postgres with the configured settings only.
+
+import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
 import { LoginRefused } from './errors.ts'
 import { type Login, readPasswordFile } from './password-file.ts'
+import { clientConfig, type Route, requireRole } from './route.ts'
 import { SessionSettings, type Settings } from './session-settings.ts'
 
+/** The way to a server, and a socket that is not connected yet. */
+export interface Link {
+  readonly route: Route
+  readonly socket: Socket
+}
+
 export interface SessionConfig extends pg.ClientConfig {
+  /** Replaces address, login and TLS of this configuration. */
+  readonly link?: Link
   /** Server settings of the session. */
   readonly settings?: Settings
 }
@@ -18,10 +29,13 @@ type Connected = (error: Error | null, client?: Session) => void
  */
 export class Session extends pg.Client {
   readonly settings: SessionSettings
+  readonly #route: Route | undefined
 
   constructor(config: SessionConfig = {}) {
     using _hidden = hideVariables()
-    super(config)
+    const { link } = config
+    super({ ...config, ...(link && clientConfig(link.route, link.socket)) })
+    this.#route = link?.route
     if (this.password === null) Object.assign(this, { password: defaultPassword })
     this.settings = new SessionSettings(this, config.settings ?? {})
     // The current or next statement fails with the same error. Without a listener, it would end the process.
@@ -41,6 +55,7 @@ export class Session extends pg.Client {
     try {
       await super.connect()
       await this.settings.apply()
+      if (this.#route) await requireRole(this, this.#route)
       return this
     } catch (error) {
       // pg keeps the socket open after a failed login, and the server waits for a minute.

@@ -1,5 +1,5 @@
 // Listens to Postgres on a separate connection, with pg-listen.
-import { Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { sql } from 'kysely'
 import pgListen, { type Subscriber } from 'pg-listen'
 import { type Clock, withTimeout } from '../base/clock.ts'
@@ -29,16 +29,9 @@ export function postgresSubscription(
   onPayload: (payload: unknown) => void,
   logger: Logger = silentLogger,
 ): Subscription {
-  const socket = new Socket()
   let isClosed = false
-  const subscriber: Subscriber = database.connectApart('troop listener', (config) =>
-    pgListen.default(
-      { ...config, query_timeout: queryTimeoutMs, stream: () => socket },
-      { retryLimit: 1, paranoidChecking: checkIntervalMs, parse: (payload) => payload },
-    ),
-  )
+  let opened: { subscriber: Subscriber; socket: Socket } | undefined
   const { promise: ended, reject } = Promise.withResolvers<never>()
-  subscriber.events.on('error', reject)
   const listen = async () => {
     const channel = await channelOf(database)
     if (await database.sharesSessions())
@@ -46,6 +39,15 @@ export function postgresSubscription(
         'pooler in transaction mode: changes arrive by push and heartbeat, without notifications',
       )
     if (isClosed) throw new Error('closed before it was connected')
+    opened = database.connectApart('listener', (config, socket) => ({
+      socket,
+      subscriber: pgListen.default(
+        { ...config, query_timeout: queryTimeoutMs },
+        { retryLimit: 1, paranoidChecking: checkIntervalMs, parse: (payload) => payload },
+      ),
+    }))
+    const { subscriber } = opened
+    subscriber.events.on('error', reject)
     subscriber.notifications.on(channel, onPayload)
     await subscriber.connect()
     await subscriber.listenTo(channel)
@@ -59,9 +61,10 @@ export function postgresSubscription(
     ended,
     async close() {
       isClosed = true
+      if (!opened) return
       const noGoodbye = () => new Error('no goodbye')
-      await withTimeout(clock, closeLimitMs, subscriber.close(), noGoodbye).catch(() => undefined)
-      socket.destroy()
+      await withTimeout(clock, closeLimitMs, opened.subscriber.close(), noGoodbye).catch(() => undefined)
+      opened.socket.destroy()
     },
   }
 }

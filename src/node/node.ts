@@ -59,7 +59,13 @@ import { ConfigurationProcesses } from './declarative/configuration-processes.ts
 import { FileApplier } from './declarative/file-applier.ts'
 import { loadPair, loadUpstreamAuthorities } from './host/certificates.ts'
 import { openCopyFolder } from './host/copy-folder.ts'
-import { type Datastore, migrateDatastore, openDatastore, type SystemServices } from './host/datastore.ts'
+import {
+  type Datastore,
+  migrateDatastore,
+  openDatastore,
+  passwordsOf,
+  type SystemServices,
+} from './host/datastore.ts'
 import { LookupsChanged, NodeWaits, PluginMissing, StartInterrupted } from './host/errors.ts'
 import { identify, rename } from './host/identity.ts'
 import { NodeFiles } from './host/node-files.ts'
@@ -76,6 +82,7 @@ import {
   reportMissingPlugins,
 } from './host/plugins.ts'
 import { listenersOnOnePort, requireFreePorts } from './host/ports.ts'
+import { SecretWatcher } from './host/secret-watcher.ts'
 import { handleSignals } from './host/signals.ts'
 import { prepareWorkingDir, type WorkingDir, workingDirAt } from './host/working-dir.ts'
 import { ClusterActivity } from './metrics/cluster-activity.ts'
@@ -165,7 +172,7 @@ class Node implements RunningNode {
   /** As text. Workers start before this node has a name, and read it here. */
   readonly #nodeId = new SharedArrayBuffer(36)
   readonly #configurationProcesses = new ConfigurationProcesses(() => ({
-    database: this.#datastore.options,
+    database: this.#database.options,
     customPlugins: this.#proxySetup.config.custom_plugins,
     pluginDir: this.#proxySetup.pluginDir,
     pluginVersions: this.#proxySetup.pluginVersions,
@@ -303,12 +310,13 @@ class Node implements RunningNode {
     })
     database.keepWarm()
     this.#database = database
+    const secrets = new SecretWatcher(() => this.#config, this.#takeSecrets, this.#services)
+    this.#resources.use('secret files', secrets).start()
   }
 
   async #openAgent(): Promise<void> {
     const { clock, logger } = this.#services
     const config = this.#config
-    const { 'cluster.encrypt': keys } = config
     const folder = await openCopyFolder(config, this.#nodeFiles, this.#services, this.#resources)
     this.#agent = new Agent({
       ...copyOptions(folder, config, this.#datastore, () => this.#plugins),
@@ -322,7 +330,10 @@ class Node implements RunningNode {
             urgent,
             clock,
             logger: logger.scope('cluster'),
-            keys: keys.length > 0 ? parseKeys(keys) : undefined,
+            keys:
+              config['cluster.encrypt'].length > 0
+                ? () => parseKeys(this.#config['cluster.encrypt'])
+                : undefined,
           }),
         identify: (port) => identify(config, port, this.#options.report, logger.scope('cluster')),
         rename: () => rename(config, this.#agent.cluster.address),
@@ -647,6 +658,7 @@ class Node implements RunningNode {
     const files = changedFiles(filesOf(this.#proxySetup, this.#adminPair), filesOf(proxySetup, adminPair))
     changed.applied.push(...files.filter((name) => !changed.applied.includes(name)))
     this.#config = config
+    this.#database.changePasswords(passwordsOf(config))
     this.#proxySetup = proxySetup
     this.#adminPair = adminPair
     logSharedNames(this.#services.logger.scope('node'), plugins, this.#plugins)
@@ -659,6 +671,14 @@ class Node implements RunningNode {
     this.#files?.retry()
     this.#services.logger.scope('node').info('reloaded', changed)
     return changed
+  }
+
+  /** A node that starts may wait for the password. It is offered the other secrets again until it is ready. */
+  readonly #takeSecrets = (config: Config): void => {
+    this.#database.changePasswords(passwordsOf(config))
+    if (!this.#ready) return
+    this.#config = config
+    this.#admins.reload(this.#adminOptions())
   }
 
   /** Migrates tables of new plugins, and checks that their Admin routes are free and that no plugin in use goes. */

@@ -46,7 +46,7 @@ describe('cluster and control ports with random input', () => {
     const make = () => {
       const transport = new TlsTransport({
         listen: { host: '127.0.0.1', port: 0 },
-        keys,
+        keys: () => keys,
         urgent: new Set(),
         clock: hasty,
         logger: silentLogger,

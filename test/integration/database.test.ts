@@ -5,8 +5,7 @@ import { expect } from 'chai'
 import { sql } from 'kysely'
 import { systemClock } from '../../src/base/clock.ts'
 import { codeOf, describeError, type TroopError } from '../../src/base/errors.ts'
-import { silentLogger } from '../../src/base/logger.ts'
-import { Database } from '../../src/database/database.ts'
+import type { Database } from '../../src/database/database.ts'
 import { LoginRefused } from '../../src/database/errors.ts'
 import { requirePostgres15 } from '../../src/database/migrate.ts'
 import { Session } from '../../src/database/session.ts'
@@ -287,13 +286,6 @@ describe('Postgres database', () => {
     expect(error.message).to.equal('the datastore refused: relation "nothing" does not exist')
   })
 
-  it('reports a refused password, not an unreachable datastore', async () => {
-    const { host, port, user, database } = test
-    const wrong = new Database({ host, port, user, password: 'wrong', database }, { logger: silentLogger })
-    opened.push(wrong)
-    expect(codeOf(await failure(ping(wrong)))).to.equal('datastore-error')
-  })
-
   it('names the wrong setting if the first connection fails', async () => {
     const faults = {
       'postgres.password': { password: 'wrong' },
@@ -389,6 +381,27 @@ describe('Postgres database', () => {
     expect((await sql.raw(settings).execute(database.primary)).rows).to.deep.equal([expected])
     const allowed = ['user', 'database', 'application_name', 'client_encoding']
     expect(new Set(names.map(String))).to.deep.equal(new Set([String(allowed)]))
+  })
+
+  it('waits neither for a silent first host nor for the statements that hang on a former server', async () => {
+    const next = await TcpProxy.to(test.host, test.port)
+    try {
+      const url = `host=127.0.0.1,127.0.0.1,${test.host} port=${proxy.port},${next.port},${test.port}`
+      const database = open({ url, connectTimeoutMs: 600_000, queryTimeoutMs: 600_000 })
+      proxy.isolate()
+      await Promise.all([ping(database), ping(database), ping(database)])
+      const subscription = postgresSubscription(database, systemClock, () => {})
+      await subscription.listening
+      // Only the check of the listener has a time limit.
+      next.isolate()
+      const hanging = failure(ping(database))
+      await failure(subscription.ended)
+      await subscription.close()
+      expect(codeOf(await hanging)).to.equal('datastore-away')
+      await ping(database)
+    } finally {
+      await next.stop()
+    }
   })
 
   it('counts a refused login as an outage, and names the reason', async () => {

@@ -39,7 +39,7 @@ function sockets(differently: Partial<TlsTransportOptions> = {}): TransportWorld
     transport(cluster) {
       const transport = new TlsTransport({
         listen: { host: '127.0.0.1', port: 0 },
-        keys,
+        keys: () => keys,
         urgent: new Set(['probe']),
         clock: fairClock,
         logger: silentLogger,
@@ -76,7 +76,7 @@ describe('TLS transport', () => {
       (error: Error) => error,
     )
   const start = (name: string, differently: Partial<TlsTransportOptions> = {}) =>
-    startNode(sockets({ keys, ...differently }), name)
+    startNode(sockets({ keys: () => keys, ...differently }), name)
   const refusedBy = (node: TestNode) =>
     Object.fromEntries(Object.entries(node.transport.counts().refused).filter(([, count]) => count > 0))
   const refusal = (node: TestNode, reason: keyof TransportStats['refused'], count = 1) =>
@@ -106,14 +106,14 @@ describe('TLS transport', () => {
     const steps: ClusterKeys[] = [[old], [old, fresh], [fresh, old], [fresh]].map(parseKeys)
     for (let step = 1; step < steps.length; step++) {
       const [before, after] = [steps[step - 1] as ClusterKeys, steps[step] as ClusterKeys]
-      const a = await start('a', { keys: before })
-      const b = await start('b', { keys: after })
+      const a = await start('a', { keys: () => before })
+      const b = await start('b', { keys: () => after })
       await a.dial(b)
-      const again = await start('c', { keys: after })
+      const again = await start('c', { keys: () => after })
       await again.dial(a)
     }
-    const a = await start('a', { keys: steps[0] as ClusterKeys })
-    const b = await start('b', { keys: steps[3] as ClusterKeys })
+    const a = await start('a', { keys: () => steps[0] as ClusterKeys })
+    const b = await start('b', { keys: () => steps[3] as ClusterKeys })
     expect(codeOf(await thrown(a.dial(b)))).to.equal('peer-untrusted')
   })
 
@@ -130,10 +130,11 @@ describe('TLS transport', () => {
 
   it("refuses peers with another key, and peers that know only the key's name", async () => {
     const a = await start('a')
-    const stranger = await start('b', { keys: parseKeys([key()]) })
+    const otherKeys = parseKeys([key()])
+    const stranger = await start('b', { keys: () => otherKeys })
     expect(codeOf(await thrown(stranger.dial(a)))).to.equal('peer-untrusted')
     await refusal(a, 'wrong-key')
-    const liar = await start('b', { keys: [{ id: keys[0].id, secret: Buffer.alloc(32) }] })
+    const liar = await start('b', { keys: () => [{ id: keys[0].id, secret: Buffer.alloc(32) }] })
     expect(codeOf(await thrown(liar.dial(a)))).to.equal('peer-untrusted')
     await refusal(a, 'wrong-key', 2)
     await lives(a)

@@ -93,6 +93,15 @@ troop are ignored.
 | file | \`~/\` is the home directory; other relative paths start at the current directory. |
 | list | A YAML list, or one text with commas. |
 
+### Secrets from files
+
+Each secret setting has a second form that ends in \`_file\`, such as \`postgres.password_file\` or \`TROOP_ADMIN_API_TOKEN_FILE\`. Give one of
+the two forms. Line ends after the secret are ignored, and a list has one element in each line.
+
+A node reads these files every second, so a rotation needs no reload. That includes a Secret that Kubernetes mounts, unless it is mounted
+with \`subPath\`. If a file is missing, empty or not valid, a node does not start; a running node keeps the former secret and logs a warning.
+Of a URL, a running node takes only a new password.
+
 ${sections.join('\n')}
 ## Settings without effect
 

@@ -68,7 +68,9 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   }),
   'datastore-away': ({ isLoginRefused }: { isLoginRefused?: boolean }, effect) =>
     later(
-      `The datastore ${isLoginRefused ? 'refuses the login of this node' : 'cannot be reached'}${effect}`,
+      isLoginRefused
+        ? `The datastore refuses the login of this node${effect}`
+        : `The datastore cannot be reached${effect}`,
     ),
   'outcome-unknown': ({ message, hint }: TroopError) => ({
     status: 503,

@@ -15,8 +15,8 @@ import { connectPsk, createPskServer, isPsk, isTrustFailure } from './tls.ts'
 export interface TlsStreamLayerOptions {
   /** Port 0 lets the system choose. */
   readonly listen: Address
-  /** By default, the key is the datastore's secret and changes with it. */
-  readonly keys?: ClusterKeys | undefined
+  /** Called for each handshake. By default, the key is the datastore's secret and changes with it. */
+  readonly keys?: (() => ClusterKeys) | undefined
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -38,12 +38,11 @@ class TlsStreamLayer implements StreamLayer {
   readonly #handshakes: TlsServer
   readonly #server: Server
   /** Empty until the secret is known. */
-  #keys: readonly ClusterKey[]
+  #datastoreKeys: readonly ClusterKey[] = []
   #handlers: Parameters<StreamLayer['listen']>[0] | undefined
 
   constructor(options: TlsStreamLayerOptions) {
     this.#options = options
-    this.#keys = options.keys ?? []
     this.#pending = new PendingHandshakes(options.clock, (reason, from) =>
       this.#handlers?.onRefused(reason, from),
     )
@@ -59,7 +58,11 @@ class TlsStreamLayer implements StreamLayer {
   }
 
   rekey(secret: string): void {
-    if (!this.#options.keys) this.#keys = parseKeys([secret])
+    if (!this.#options.keys) this.#datastoreKeys = parseKeys([secret])
+  }
+
+  get #keys(): readonly ClusterKey[] {
+    return this.#options.keys?.() ?? this.#datastoreKeys
   }
 
   get unauthenticated(): number {

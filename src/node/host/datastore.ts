@@ -1,12 +1,12 @@
 // Connects to the configured datastore, or starts the embedded one, and migrates its schema.
-import { readFile } from 'node:fs/promises'
-import type { ConnectionOptions } from 'node:tls'
+
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Config } from '../../config/config.ts'
 import { Database, type DatabaseOptions } from '../../database/database.ts'
+import { addressesOf, primaryOf } from '../../database/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
 import {
   hasPendingMigrations,
@@ -16,6 +16,7 @@ import {
   ownModules,
   requirePostgres15,
 } from '../../database/migrate.ts'
+import { createSchema } from '../../database/schema.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import { gatewayPlugins } from '../../plugins/plugins.ts'
 
@@ -57,22 +58,41 @@ export async function openDatastore(
     connectTimeoutMs: config['postgres.connect_timeout'],
     queryTimeoutMs: config['postgres.query_timeout'],
     readUrl: config['postgres.read_url'],
+    schema: config['postgres.schema'],
   }
+  const inSchema = common.schema === undefined ? '' : ` schema=${common.schema}`
   if (config.database === undefined) {
     const dir = config['postgres.embedded_dir'] ?? (await defaultEmbeddedDir())
     const server = resources.use('embedded postgres', new EmbeddedPostgres({ dir, clock, random, logger }))
     const address = await server.start(signal)
     return {
       options: { ...address, ...common },
-      description: `embedded postgres on port ${address.port} in ${dir}`,
+      description: `embedded postgres on port ${address.port} in ${dir}${inSchema}`,
     }
   }
   const { 'postgres.host': host, 'postgres.port': port, 'postgres.user': user } = config
-  const { 'postgres.password': password, 'postgres.database': database } = config
-  return {
-    options: { host, port, user, password, database, ssl: await tlsOptions(config), ...common },
-    description: `postgres host=${host} port=${port} database=${database} user=${user}`,
+  const options: DatabaseOptions = {
+    ...{ host, port, user, database: config['postgres.database'] },
+    ssl: config['postgres.ssl.enabled'] && { rejectUnauthorized: config['postgres.ssl.verify'] },
+    authorityPath: config['postgres.ssl.certificate_authority'],
+    ...common,
+    ...passwordsOf(config),
   }
+  return { options, description: describeServer(options) + inSchema }
+}
+
+/** The options that a running node can take over. The embedded server has its own password. */
+export function passwordsOf(config: Config): Pick<DatabaseOptions, 'password' | 'url' | 'readUrl'> {
+  const server = { password: config['postgres.password'], url: config['postgres.url'] }
+  return { ...(config.database && server), readUrl: config['postgres.read_url'] }
+}
+
+/** Names all hosts, so that a failover does not change the text. */
+function describeServer(options: DatabaseOptions): string {
+  const primary = primaryOf(options)
+  const addresses = addressesOf(primary)
+  const [hosts, ports] = [addresses.map(({ host }) => host), addresses.map(({ port }) => port)]
+  return `postgres host=${hosts} port=${ports} database=${primary.database} user=${primary.user}`
 }
 
 /**
@@ -89,9 +109,11 @@ export async function migrateDatastore(
   const modules = migrationModules(plugins)
   // The check can fail while another node changes the schema. Then it is repeated under the lock.
   const isPending = hasPendingMigrations(database.primary, modules).catch(() => true)
-  const { narrowEncoding: encoding } = await requirePostgres15(database.primary)
+  const { schema, narrowEncoding: encoding } = await requirePostgres15(database.primary)
   if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
   if (!(await isPending)) return
+  const { schema: wanted } = database.options
+  if (schema === null && wanted !== undefined) await createSchema(database.primary, wanted)
   const patient = new Database(
     { ...database.options, poolSize: 1, queryTimeoutMs: migrationStatementMs },
     { logger },
@@ -110,11 +132,4 @@ export async function migrateDatastore(
   } finally {
     await patient.stop()
   }
-}
-
-async function tlsOptions(config: Config): Promise<false | ConnectionOptions> {
-  if (!config['postgres.ssl.enabled']) return false
-  const path = config['postgres.ssl.certificate_authority']
-  const ca = path && (await readFile(path, 'utf8'))
-  return { rejectUnauthorized: config['postgres.ssl.verify'], ...(ca ? { ca } : {}) }
 }

@@ -161,7 +161,7 @@ postgres: {host: DB.internal, port: "5433", password: 0123}
       expect(
         await faults('postgres: {host: "db:5432"}\ncluster: {ttl_on_failure: 99999999999}'),
       ).to.deep.equal([
-        'postgres.host: db:5432 is not a host: write a name or an address alone, and the port into postgres.port (troop.yml:1)',
+        'postgres.host: db:5432 is not a host: write a name or an address alone, and the port into postgres.port; a URL belongs in postgres.url (troop.yml:1)',
         'cluster.ttl_on_failure: must be less than 2147483647 (got 99999999999, troop.yml:2)',
       ])
     })

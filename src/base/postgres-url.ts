@@ -1,0 +1,176 @@
+// Parses libpq's connection strings: a URI, or pairs of `keyword=value`.
+// https://www.postgresql.org/docs/current/libpq-connect.html#LIBPQ-CONNSTRING
+import { unescape as unescapeLeniently } from 'node:querystring'
+
+const choices = {
+  sslmode: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'],
+  sslnegotiation: ['postgres', 'direct'],
+  channel_binding: ['disable', 'prefer', 'require'],
+  target_session_attrs: ['any', 'read-write', 'read-only', 'primary', 'standby', 'prefer-standby'],
+} as const
+
+const texts = [
+  'user',
+  'password',
+  'dbname',
+  'sslrootcert',
+  'sslcert',
+  'sslkey',
+  'sslpassword',
+  'application_name',
+  'options',
+] as const
+
+const known: readonly string[] = [...texts, ...Object.keys(choices), 'host', 'port', 'connect_timeout']
+
+/** Other parameters of libpq, with the values that ask for nothing but Troop's own behaviour. */
+const harmless: ReadonlyMap<string, RegExp> = new Map([
+  ['client_encoding', /^(utf-?8|auto)$/i],
+  ['gssencmode', /^(disable|prefer)$/],
+  ['keepalives', /^1$/],
+  ['load_balance_hosts', /^disable$/],
+  ['sslsni', /^1$/],
+])
+
+/** The parameters under libpq's names. Missing and empty ones are left out. */
+export type PostgresUrl = { readonly [Name in (typeof texts)[number]]?: string } & {
+  readonly [Name in keyof typeof choices]?: (typeof choices)[Name][number]
+} & {
+  /** At least one. A host that begins with `/` is the directory of a Unix socket. */
+  readonly servers: readonly { readonly host: string | undefined; readonly port: number | undefined }[]
+  readonly connectTimeoutMs: number | undefined
+}
+
+type Parameters = Map<string, string>
+
+const scheme = /^postgres(ql)?:\/\//i
+
+/** @throws {SyntaxError} with a message that repeats no value, since a mistyped password may end up in any part */
+export function parsePostgresUrl(text: string): PostgresUrl {
+  const parameters = scheme.test(text) ? strictUriParameters(text) : keywordParameters(text)
+  for (const [name, value] of parameters) {
+    if (!known.includes(name) && !harmless.get(name)?.test(value)) throw unsupported(name)
+  }
+  return fromParameters(parameters)
+}
+
+/**
+ * Also takes the URLs of the `pg` package, as `postgres.read_url` always has: it ignores unknown parameters and values,
+ * keeps a stray `%`, and knows `ssl=true` and `no-verify`.
+ * @throws {SyntaxError}
+ */
+export function parseReplicaUrl(text: string): PostgresUrl {
+  if (!scheme.test(text)) return parsePostgresUrl(text)
+  const withBlanks = text.replace(/\?.*/s, (query) => query.replace(/#.*/s, '').replaceAll('+', '%20'))
+  const parameters = uriParameters(withBlanks, unescapeLeniently)
+  const mode = parameters.get('sslmode') ?? parameters.get('ssl') ?? ''
+  const isMode = (choices.sslmode as readonly string[]).includes(mode)
+  if (mode !== '') parameters.set('sslmode', isMode ? mode : (modesOfPg.get(mode) ?? 'verify-full'))
+  for (const [name, values] of Object.entries<readonly string[]>(choices)) {
+    if (!values.includes(parameters.get(name) ?? '')) parameters.delete(name)
+  }
+  if (!/^\d+$/.test(parameters.get('connect_timeout') ?? '')) parameters.delete('connect_timeout')
+  return fromParameters(parameters)
+}
+
+const modesOfPg: ReadonlyMap<string, string> = new Map([
+  ['0', 'disable'],
+  ['no-verify', 'require'],
+])
+
+function strictUriParameters(text: string): Parameters {
+  // The start of such a password would count as the port, and its end would be shown as the name of the database.
+  if (/^\w+:\/\/[^@/]*\/[^?]*@/.test(text))
+    throw new SyntaxError(
+      'has an @ after the host: write a / in a password as %2F, and an @ in a name as %40',
+    )
+  // libpq takes `ssl=true` from JDBC.
+  return uriParameters(text.replace(/(?<=[?&])ssl=true(?=&|$)/, 'sslmode=require'), decode)
+}
+
+/** `new URL` cannot be used: it takes one host only. */
+function uriParameters(text: string, decode: (part: string) => string): Parameters {
+  const parts = /^(?:([^:/?]*)(?::([^/]*))?@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s.exec(
+    text.replace(scheme, ''),
+  )
+  const [, user = '', password = '', authority = '', dbname = '', query = ''] = parts ?? []
+  const servers = authority.split(',').map(splitServer)
+  const [host, port] = [0, 1].map((i) => servers.map((server) => server[i]).join(',')) as [string, string]
+  const given = Object.entries({ user, password, host, port, dbname })
+  const parameters = new Map(given.map(([name, value]) => [name, decode(value)]))
+  for (const pair of query.split('&').filter(Boolean)) {
+    const [name = '', ...rest] = pair.split('=').map(decode)
+    parameters.set(name, rest.join('='))
+  }
+  return parameters
+}
+
+function splitServer(text: string): [host: string, port: string] {
+  const [, bracketed, plain, port = ''] = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::([^:]*))?$/.exec(text) ?? []
+  const host = bracketed ?? plain
+  if (host === undefined)
+    throw new SyntaxError('has a host that is not valid: write an IPv6 address as [::1]:5432')
+  return [host, port]
+}
+
+function decode(part: string): string {
+  if (/%(00|(?![\da-f]{2}))/i.test(part))
+    throw new SyntaxError('has a % that encodes no character: write % itself as %25')
+  return unescapeLeniently(part)
+}
+
+/** A value is in single quotes or ends at a blank. A backslash escapes the next character. */
+const keywordPair = /\s*(\w+)\s*=\s*(?:'((?:\\.|[^'\\])*)'|(?!')((?:\\.|[^\s\\])*))\s*/gsy
+
+function keywordParameters(text: string): Parameters {
+  const pairs = [...text.matchAll(keywordPair)]
+  if (pairs.length === 0 || pairs.map(([pair]) => pair).join('') !== text) {
+    throw new SyntaxError(
+      "must be a URL such as postgres://user@host:5432/database, or pairs such as host=db password='a b'",
+    )
+  }
+  return new Map(
+    pairs.map(([, name = '', quoted, plain = '']) => [name, (quoted ?? plain).replace(/\\(.)/gs, '$1')]),
+  )
+}
+
+function unsupported(name: string): SyntaxError {
+  const parameter = /^[a-z_]+$/i.test(name) ? `the parameter ${name}` : 'a parameter'
+  const fault = harmless.has(name) ? 'with a value that' : 'that'
+  return new SyntaxError(`has ${parameter} ${fault} Troop does not support; it takes ${known.join(', ')}`)
+}
+
+function fromParameters(parameters: Parameters): PostgresUrl {
+  for (const [name, values] of Object.entries<readonly string[]>(choices)) {
+    const value = parameters.get(name)
+    if (value !== undefined && !values.includes(value))
+      throw new SyntaxError(`has a ${name} that is not one of ${values.join(', ')}`)
+  }
+  const given = [...texts, ...Object.keys(choices)].map((name) => [name, parameters.get(name)])
+  return {
+    ...Object.fromEntries(given.filter(([, value]) => value)),
+    servers: parseServers(parameters.get('host') ?? '', parameters.get('port') ?? ''),
+    connectTimeoutMs: parseTimeout(parameters.get('connect_timeout') || '0'),
+  }
+}
+
+/** One port holds for all hosts. */
+function parseServers(hostList: string, portList: string): PostgresUrl['servers'] {
+  const [hosts, ports] = [hostList.split(','), portList.split(',').map(parsePort)]
+  if (ports.length !== 1 && ports.length !== hosts.length)
+    throw new SyntaxError(`has ${ports.length} ports for ${hosts.length} hosts`)
+  return hosts.map((host, i) => ({ host: host || undefined, port: ports[ports.length === 1 ? 0 : i] }))
+}
+
+function parsePort(text: string): number | undefined {
+  if (text === '') return undefined
+  if (/^\s*\d+\s*$/.test(text) && Number(text) <= 65_535) return Number(text)
+  throw new SyntaxError('has a port that is not a number up to 65535')
+}
+
+/** For libpq, 0 and less mean no limit. A node always needs one, so its setting holds then. */
+function parseTimeout(text: string): number | undefined {
+  if (!/^-?\d+$/.test(text)) throw new SyntaxError('has a connect_timeout that is not a number of seconds')
+  // The longest timer in Node; a longer one would fire at once.
+  return Number(text) > 0 ? Math.min(Number(text) * 1000, 2 ** 31 - 1) : undefined
+}

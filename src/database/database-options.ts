@@ -1,0 +1,34 @@
+// How to reach Postgres. The options are plain data, so that a child process can receive them.
+import type { ConnectionOptions } from 'node:tls'
+
+export interface DatabaseOptions {
+  /** In libpq's form. Its parts replace the separate options. */
+  readonly url?: string | undefined
+  readonly host: string
+  readonly port: number
+  readonly user: string
+  readonly password?: string | undefined
+  readonly database: string
+  /** False, true (verified against the system's authorities), or node:tls options. Default false. */
+  readonly ssl?: boolean | ConnectionOptions | undefined
+  /** A PEM file of authorities for the server's certificate, in place of the system's. */
+  readonly authorityPath?: string | undefined
+  /** The only schema of the search path. Default: the search path of the user. */
+  readonly schema?: string | undefined
+  /**
+   * Connections per pool. Default 10. Higher runs more reads and writes at once, and uses more of the server's
+   * `max_connections`: nodes × (poolSize + 1), and as many on a replica.
+   */
+  readonly poolSize?: number | undefined
+  /** Time to connect, or to wait for a free connection. Default 3000. */
+  readonly connectTimeoutMs?: number | undefined
+  /**
+   * Time per statement. Default 5000. Higher lets large reads finish on a slow server, and detects a silent server
+   * later. The server has the same limit, so that it reports the timeout first.
+   */
+  readonly queryTimeoutMs?: number | undefined
+  /** A postgres:// URL of a replica for stamped reads. Default: the primary. */
+  readonly readUrl?: string | undefined
+  /** Shown in pg_stat_activity. Default `troop`. */
+  readonly applicationName?: string | undefined
+}

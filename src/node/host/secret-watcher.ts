@@ -1,0 +1,66 @@
+// Reads the files with secrets again while the node runs, so that a rotation needs no reload.
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import { type Config, rotatedConfig } from '../../config/config.ts'
+import type { ConfigIssue } from '../../config/errors.ts'
+import { listSecretFiles } from '../../config/secret-files.ts'
+
+/** The files are small. Polling also sees a swapped link and a network file system, which `fs.watch` misses. */
+const intervalMs = 1000
+
+export class SecretWatcher {
+  readonly #config: () => Config
+  readonly #onRotated: (config: Config) => void
+  readonly #clock: Clock
+  readonly #logger: Logger
+  readonly #stopping = new AbortController()
+  #faults: readonly ConfigIssue[] = []
+
+  /** @param onRotated  called with the new secrets, until `config` returns them */
+  constructor(
+    config: () => Config,
+    onRotated: (config: Config) => void,
+    { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  ) {
+    this.#config = config
+    this.#onRotated = onRotated
+    this.#clock = clock
+    this.#logger = logger.scope('node')
+  }
+
+  start(): void {
+    void this.#run()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      if (listSecretFiles(this.#config()).length > 0)
+        await this.#read().catch((error) => this.#logger.error('secrets not applied', { error }))
+      await this.#clock.sleep(intervalMs, signal)
+    }
+  }
+
+  async #read(): Promise<void> {
+    const before = this.#config()
+    const { config: after, rotated, faults } = await rotatedConfig(before)
+    // A reload in the meantime has read the files itself.
+    if (this.#config() !== before || this.#stopping.signal.aborted) return
+    for (const fault of faults) {
+      if (this.#faults.some((known) => isDeepStrictEqual(known, fault))) continue
+      this.#logger.warn('secret file not used, the former secret stays', {
+        setting: fault.property,
+        reason: fault.reason,
+      })
+    }
+    this.#faults = faults
+    if (rotated.length === 0) return
+    this.#onRotated(after)
+    if (this.#config() === after) this.#logger.info('secrets read again', { settings: rotated })
+  }
+}

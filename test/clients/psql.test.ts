@@ -1,0 +1,130 @@
+// Gives the same connection strings to libpq's psql and to Troop, and compares the sessions that they get.
+import { execFile } from 'node:child_process'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect } from 'chai'
+import { sql } from 'kysely'
+import { silentLogger } from '../../src/base/logger.ts'
+import { Database } from '../../src/database/database.ts'
+import { certificate, chainKey } from '../support/certificate.ts'
+import { DebianPostgres, requirePostgres } from '../support/debian-postgres.ts'
+import { freePort } from '../support/free-port.ts'
+
+const session = `select concat_ws(' ', current_user, current_database(), current_setting('port'), current_setting('work_mem'),
+  case when inet_server_addr() is null then 'socket' when ssl then 'tls' else 'plain' end, client_dn,
+  nullif(nullif(current_setting('application_name'), 'psql'), 'troop')) as session
+  from pg_stat_ssl where pid = pg_backend_pid()`
+
+/** With the words that the session must have. PORT, STANDBY, CLOSED and DIR stand for the values of this run. */
+const strings: Readonly<Record<string, string>> = {
+  'postgres://troop:secret@127.0.0.1:PORT/postgres': 'troop postgres PORT 4MB tls',
+  'postgresql://a%40b:p%40%3A%2F%3F%23%25+%20%C3%A4@localhost:PORT/my%20db': 'a@b my db',
+  "user=a@b password='p@:/?#%+ ä' host = 127.0.0.1 port=PORT dbname=my\\ db": 'a@b my db',
+  'postgres://x:y@localhost:1/z?user=troop&password=secret&port=PORT&dbname=postgres': 'troop postgres',
+  'postgres://troop@/postgres?host=DIR&port=PORT&sslmode=require': 'socket',
+  'postgres://troop:secret@[::ffff:127.0.0.1]:PORT/postgres': 'PORT',
+  'postgres://troop:secret@localhost:CLOSED,localhost:PORT/postgres?connect_timeout=5': 'PORT',
+  'postgres://troop:secret@localhost:STANDBY,localhost:PORT/postgres?target_session_attrs=read-write': 'PORT',
+  'user=troop password=secret dbname=postgres host=localhost,localhost port=STANDBY,PORT target_session_attrs=primary':
+    'PORT',
+  'postgres://troop:secret@localhost:STANDBY/postgres?target_session_attrs=read-write': 'refused',
+  'URL?application_name=a+b%20c&options=-c%20work_mem%3D7MB': '7MB tls a+b c',
+  'URL?sslmode=disable': 'plain',
+  'URL?sslmode=allow': 'plain',
+  'URL?ssl=true': 'tls',
+  'postgres://tls:secret@localhost:PORT/postgres?sslmode=allow': 'tls postgres PORT 4MB tls',
+  'postgres://tls:secret@localhost:PORT/postgres?sslmode=disable': 'refused',
+  'postgres://plain:secret@localhost:PORT/postgres?sslmode=prefer': '4MB plain',
+  'postgres://plain:secret@localhost:PORT/postgres?sslmode=require': 'refused',
+  'URL?sslmode=prefer&sslrootcert=DIR/other.pem': 'plain',
+  'URL?sslmode=require&sslrootcert=DIR/other.pem': 'refused',
+  'URL?sslmode=require&sslrootcert=DIR/root.pem': 'tls',
+  'URL?sslmode=verify-ca': 'refused',
+  'URL?sslmode=verify-ca&sslrootcert=DIR/other.pem': 'refused',
+  'URL?sslmode=verify-ca&sslrootcert=DIR/root.pem&host=::ffff:127.0.0.1': 'tls',
+  'URL?sslmode=verify-full&sslrootcert=DIR/root.pem&host=::ffff:127.0.0.1': 'refused',
+  'URL?sslmode=verify-full&sslrootcert=DIR/root.pem': 'tls',
+  'URL?sslmode=verify-full': 'refused',
+  'postgres://localhost@localhost:PORT/postgres?sslcert=DIR/chain.pem&sslkey=DIR/client.key': 'CN=localhost',
+  'postgres://localhost@localhost:PORT/postgres': 'refused',
+  'URL?sslmode=require&channel_binding=require': 'tls',
+  'URL?sslmode=disable&channel_binding=require': 'refused',
+  'postgres://clear:secret@localhost:PORT/postgres': 'clear',
+  'postgres://clear:secret@localhost:PORT/postgres?channel_binding=require': 'refused',
+  'postgres://troop@/postgres?host=DIR&port=PORT&channel_binding=require': 'refused',
+  'URL?gssencmode=disable&keepalives=1': 'tls',
+  'URL?password=wrong': 'refused',
+  'URL?sslmode=yes': 'refused',
+  'URL?unknown=1': 'refused',
+  'URL?application_name=100%': 'refused',
+  'URL?connect_timeout=soon': 'refused',
+}
+
+describe('a connection string, beside psql', () => {
+  let bin: string
+  let primary: DebianPostgres
+  let standby: DebianPostgres
+  let closed: number
+
+  before(async function () {
+    bin = requirePostgres(this)
+    primary = await DebianPostgres.primary(bin, [
+      'hostnossl all tls all reject',
+      'hostssl all plain all reject',
+      'hostssl all localhost all cert',
+      'host all clear all password',
+      'host all all all scram-sha-256',
+    ])
+    for (const role of ['tls', 'plain', 'localhost', 'clear'])
+      await primary.query(`create user ${role} password 'secret'`)
+    await primary.query(`create user "a@b" password 'p@:/?#%+ ä'`)
+    await primary.query('create database "my db"')
+    await writeFile(join(primary.dir, 'other.pem'), certificate)
+    await writeFile(join(primary.dir, 'client.key'), chainKey, { mode: 0o600 })
+    standby = await primary.makeStandby()
+    closed = await freePort()
+  })
+  after(() => Promise.all([primary?.remove(), standby?.remove()]))
+
+  const fill = (text: string) =>
+    text
+      .replace('URL', 'postgres://troop:secret@localhost:PORT/postgres')
+      .replaceAll('PORT', String(primary.port))
+      .replace('STANDBY', String(standby.port))
+      .replace('CLOSED', String(closed))
+      .replaceAll('DIR', primary.dir)
+
+  async function byPsql(url: string): Promise<string> {
+    const env = { HOME: primary.dir, PGCLIENTENCODING: 'UTF8' }
+    const { stdout } = await promisify(execFile)(join(bin, 'psql'), ['-XAtw', '-c', session, '-d', url], {
+      env,
+    })
+    return stdout.trim()
+  }
+
+  async function byTroop(url: string, readUrl?: string): Promise<string | undefined> {
+    const unused = { host: '127.0.0.1', port: closed, user: 'unused', database: 'unused' }
+    const database = new Database({ ...unused, url, readUrl }, { logger: silentLogger })
+    const query = sql.raw<{ session: string }>(session).execute(database.replica)
+    return (await query.finally(() => database.stop())).rows[0]?.session
+  }
+
+  for (const [text, words] of Object.entries(strings)) {
+    it(`gets the same session: ${text}`, async () => {
+      const expected = await byPsql(fill(text)).catch(() => 'refused')
+      expect(expected).to.include(fill(words))
+      expect(await byTroop(fill(text)).catch(() => 'refused')).to.equal(expected)
+    })
+  }
+
+  it('leads the replica to a standby, with the login and the TLS of the primary', async () => {
+    const url = fill('URL?sslmode=verify-full&sslrootcert=DIR/root.pem')
+    for (const role of ['standby', 'read-only', 'prefer-standby']) {
+      const readUrl = fill(`postgres://localhost:PORT,localhost:STANDBY?target_session_attrs=${role}`)
+      expect(await byTroop(url, readUrl)).to.equal(fill('troop postgres STANDBY 4MB tls'))
+    }
+    const alone = fill('postgres://localhost:PORT?target_session_attrs=prefer-standby')
+    expect(await byTroop(url, alone)).to.equal(fill('troop postgres PORT 4MB tls'))
+  })
+})
