@@ -52,6 +52,19 @@ describe('a connection through PgBouncer', () => {
     expect(await pooler.query(`select ${settings}`)).to.deep.equal(before)
   })
 
+  it('keeps two schemas apart in one session of the server', async () => {
+    await open({ default_pool_size: 1 })
+    await test.query('create schema one; create schema "Two"')
+    const both = ['one', 'Two'].map((schema) => openDatabase(test, { port: pooler.address.port, schema }))
+    const names: unknown[] = []
+    for (const { primary } of [...both, database, ...both])
+      names.push(
+        (await sql<{ name: string }>`select current_schema() as name`.execute(primary)).rows[0]?.name,
+      )
+    await Promise.all(both.map((one) => one.stop()))
+    expect(names).to.deep.equal(['one', 'Two', 'public', 'one', 'Two'])
+  })
+
   it('lets the server cancel a slow statement, and goes on after errors', async () => {
     await open({ default_pool_size: 1 })
     const stateOf = (work: Promise<unknown>) => work.catch((error) => error.sqlState)

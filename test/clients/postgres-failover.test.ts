@@ -1,5 +1,6 @@
 // Real nodes on a primary and a standby of Debian's Postgres, with no proxy that would choose between them.
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { DebianPostgres, requirePostgres } from '../support/debian-postgres.ts'
 import { until } from '../support/log.ts'
@@ -7,6 +8,9 @@ import { NodeProcess, patientCluster } from '../support/node-process.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
 const unused = { host: '', port: 0, user: '', password: '', database: '' }
+
+/** Enough for 25 seconds of traffic. */
+const keysMade = 2000
 
 describe('nodes on a primary and a standby', () => {
   let first: DebianPostgres
@@ -49,6 +53,26 @@ describe('nodes on a primary and a standby', () => {
     await until(async () => (await primary.query(listeners)).length === nodes.length)
   }
 
+  /** Returns keys that no node has looked up. */
+  async function guardRoute(count: number): Promise<string[]> {
+    const keys = Array.from({ length: count }, (_, i) => `key-${i}`)
+    await Promise.all(nodes.map((node) => node.logged(/local copy is complete/)))
+    const { status, headers } = await (nodes[0] as NodeProcess).askGateway('POST', '/config', {
+      _format_version: '3.0',
+      services: [
+        {
+          name: 'guarded',
+          url: upstream.url,
+          routes: [{ name: 'guarded', paths: ['/guarded'] }],
+          plugins: [{ name: 'key-auth' }],
+        },
+      ],
+      consumers: [{ username: 'ann', keyauth_credentials: keys.map((key) => ({ key })) }],
+    })
+    expect([status, headers.get('x-troop-applied')]).to.deep.equal([201, '2/2'])
+    return keys
+  }
+
   it('refuse to start on a standby, and say so', async () => {
     await recovered(first)
     await until(async () => (await second.query(`select from gateway.nodes`).catch(() => [])).length === 2)
@@ -59,11 +83,29 @@ describe('nodes on a primary and a standby', () => {
     expect(String(error)).to.include('postgres.host is a standby')
   })
 
-  it('write again after a switchover, while the former primary returns as a standby', async () => {
-    await first.stop()
-    await second.promote()
-    await first.follow(second)
-    await recovered(second)
+  it('fail no request with an uncached key during a switchover, and write again by themselves', async () => {
+    const keys = await guardRoute(keysMade)
+    const statuses = new Set<number>()
+    const callEach = async () => {
+      for (const node of nodes) statuses.add((await node.call(`/guarded?apikey=${keys.pop()}`)).status)
+    }
+    const stopping = new AbortController()
+    const traffic = (async () => {
+      while (!stopping.signal.aborted && keys.length > 100)
+        await Promise.all([callEach(), systemClock.sleep(25)])
+    })()
+    try {
+      // The former primary returns as a standby. Each state gets calls, however short it is.
+      for (const step of [() => first.stop(), () => second.promote(), () => first.follow(second)]) {
+        await step()
+        await callEach()
+      }
+      await recovered(second)
+    } finally {
+      stopping.abort()
+      await traffic
+    }
+    expect([...statuses]).to.deep.equal([200])
   })
 
   it('write again after the switch back', async () => {
