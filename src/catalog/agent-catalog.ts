@@ -18,7 +18,7 @@ import {
 import type { LogEvent, RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
 import type { ConsistencyReport } from '../reports/node-reports.ts'
-import type { ReadSource, StampedReader, TakeRows } from '../store/store.ts'
+import type { FoundRows, ReadSource, StampedReader, TakeRows } from '../store/store.ts'
 import type { Lookup, Table } from '../tables/define.ts'
 import {
   applyOperation,
@@ -45,6 +45,7 @@ import { createLoadProgressLogger } from './load-progress-logger.ts'
 import { packRows } from './packed-rows.ts'
 import { pullGapMs } from './position-waiters.ts'
 import { isProjected, type Patch, ProjectedTables } from './projected-tables.ts'
+import { Relations } from './relations.ts'
 
 /** Applies the log to the catalog. */
 export interface LogFollower {
@@ -125,6 +126,7 @@ export class AgentCatalog implements Subscriber {
   readonly #options: AgentCatalogOptions
   #entities: ReadonlyMap<string, Table>
   #emptyLists: EmptyLists
+  #relations: Relations
   readonly #cache: Cache<CachedValue>
   readonly #flights: SingleFlight<CachedValue, Query>
   readonly #logger: Logger
@@ -162,6 +164,7 @@ export class AgentCatalog implements Subscriber {
     this.#projected = new Map(options.projected.map((entity) => [entity.name, entity]))
     this.#entities = byName(options.entities)
     this.#emptyLists = new EmptyLists(options.entities)
+    this.#relations = new Relations(options.entities)
     this.#logger = options.logger.scope('catalog')
     this.#lookupMs = options.lookupMs ?? 10_000
     this.#revalidation = new Throttle(options.clock, purgeGapMs, () => {
@@ -218,6 +221,7 @@ export class AgentCatalog implements Subscriber {
     const others = [...this.#entities.values()].filter(({ name }) => !entities.some((e) => e.name === name))
     this.#entities = byName([...others, ...entities])
     this.#emptyLists = new EmptyLists(this.#entities.values())
+    this.#relations = new Relations(this.#entities.values())
     if (this.#isLoaded) this.#filter?.rebuild(this.#entities.values())
     this.#copy?.updateEntities()
   }
@@ -670,17 +674,37 @@ export class AgentCatalog implements Subscriber {
 
   async #readDatastore(query: Query, round: number): Promise<Answer> {
     if (this.#options.isAway()) throw new DatastoreMarkedDown()
+    const resets = this.#resets
     const read = round === 0 ? await this.#readReplica(query, 'replica') : undefined
-    return read ?? this.#readPrimary(query)
+    const found = read ?? (await this.#readPrimary(query))
+    this.#storeRelated(found, resets).catch((error) =>
+      this.#logger.debug('related rows not stored', { error }),
+    )
+    return found
+  }
+
+  /**
+   * Stores the rows that came with a lookup. Their keys were unknown during the read, so no floor has noted events for
+   * them. They are therefore stored only while their stamp is the applied one. Otherwise a later lookup reads them.
+   */
+  async #storeRelated({ related = [], stamp }: FoundRows, resets: number): Promise<void> {
+    if (related.length === 0) return
+    if (stamp.position > this.#applied.position) await this.#waitForPosition(stamp.position, resets)
+    if (resets !== this.#resets || stamp.digest !== this.#applied.digest) return
+    for (const { lookup, key: value, rows } of related) {
+      const key = cacheKey(lookup, [value])
+      if (this.#cache.peek(key)) continue
+      this.#cache.fill(key, this.#valueOf(key, lookup, rows), stamp.position, stamp)
+    }
   }
 
   /**
    * Returns undefined if the replica is behind this node or ahead of it. Only the primary can show that a newer position
    * belongs to the same history.
    */
-  async #readReplica({ entity, lookup, values }: Query, source: ReadSource): Promise<Answer | undefined> {
+  async #readReplica(query: Query, source: ReadSource): Promise<FoundRows | undefined> {
     const sent = this.#applied
-    const read = await this.#options.store.find(entity, lookup, [values], source)
+    const read = await this.#findIn(source, query)
     const isUsable =
       read.stamp.position >= sent.position &&
       read.stamp.position <= this.#applied.position &&
@@ -688,12 +712,16 @@ export class AgentCatalog implements Subscriber {
     return isUsable ? read : undefined
   }
 
-  #readPrimary({ entity, lookup, values }: Query): Promise<Stamped<readonly Row[]>> {
-    return this.#checkHistory(() => this.#options.store.find(entity, lookup, [values], 'primary'))
+  #readPrimary(query: Query): Promise<FoundRows> {
+    return this.#checkHistory(() => this.#findIn('primary', query))
+  }
+
+  #findIn(source: ReadSource, { entity, lookup, values }: Query): Promise<FoundRows> {
+    return this.#options.store.find(entity, lookup, [values], source, this.#relations.of(lookup))
   }
 
   /** Reads from the primary, and leaves the history if the stamp contradicts it. */
-  async #checkHistory<T>(read: () => Promise<Stamped<T>>): Promise<Stamped<T>> {
+  async #checkHistory<T extends Stamped<unknown>>(read: () => Promise<T>): Promise<T> {
     const sent = this.#applied
     const resets = this.#resets
     const result = await read()

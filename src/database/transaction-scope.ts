@@ -37,10 +37,14 @@ export class TransactionScope implements PostgresPool {
       throw new DatastoreError('a statement was sent after the end of its transaction')
     }
     return {
-      query: this.#connection.query.bind(this.#connection) as PostgresPoolClient['query'],
+      query: this.#query as PostgresPoolClient['query'],
       release: () => resolve(),
     }
   }
+
+  /** kysely knows one result per text. Of several statements, it gets that of the last. */
+  readonly #query = async (text: string, parameters?: readonly unknown[]): Promise<unknown> =>
+    [await this.#connection.query(text, parameters)].flat().at(-1)
 
   async end(): Promise<void> {}
 }

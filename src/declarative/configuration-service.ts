@@ -52,11 +52,8 @@ export function createRun(options: ServiceOptions) {
   const { store, model, runApart } = options
   const tables = [...model.entities.values()].filter(({ isIssued }) => !isIssued).map(tableOf)
   const service = serviceOf(new GatewayConfiguration(options))
-  const isLarge = async (characters: number) => {
-    if (characters > charactersMax) return true
-    const counts = await Promise.all(tables.map((table) => store.count(table)))
-    return counts.reduce((sum, count) => sum + count, 0) > rowsMax
-  }
+  const isLarge = async (characters: number) =>
+    characters > charactersMax || (await store.count(...tables)) > rowsMax
   /** @param characters  see `charactersOf` */
   return async <T>(characters: number, ask: (service: ConfigurationService) => Promise<T>): Promise<T> =>
     runApart && (await isLarge(characters)) ? runApart(ask) : ask(service)

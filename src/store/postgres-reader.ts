@@ -49,8 +49,9 @@ export class PostgresReader implements RowReader {
     return (await query.execute(this.db)).rows.map(({ image }) => image)
   }
 
-  async count(entity: Table): Promise<number> {
-    const query = sql<{ total: number }>`select count(*) as total from ${sql.table(entity.name)}`
+  async count(...entities: readonly Table[]): Promise<number> {
+    const counts = entities.map(({ name }) => sql`(select count(*) from ${sql.table(name)})`)
+    const query = sql<{ total: number }>`select ${sql.join([sql`0`, ...counts], sql` + `)} as total`
     return (await query.execute(this.db)).rows[0]?.total ?? 0
   }
 

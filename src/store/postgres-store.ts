@@ -6,7 +6,7 @@ import type { Row } from '../base/json.ts'
 import { silentLogger } from '../base/logger.ts'
 import type { Stamped } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
-import { isUntranslatable } from '../database/errors.ts'
+import { DatastoreError, isUntranslatable } from '../database/errors.ts'
 import type { Tables } from '../database/tables.ts'
 import type { Lookup, Table } from '../tables/define.ts'
 import { toRefusal } from './constraints.ts'
@@ -14,11 +14,13 @@ import { PageBatcher } from './page-batcher.ts'
 import { hasValues, PostgresReader } from './postgres-reader.ts'
 import { PostgresTransaction } from './postgres-transaction.ts'
 import { Replica, type ReplicaDeps } from './replica.ts'
-import { readStamped } from './stamped.ts'
+import { readStamped, readWithRelated } from './stamped.ts'
 import type {
   Filter,
+  FoundRows,
   KeyPage,
   ReadSource,
+  Relation,
   Store,
   StoreTransaction,
   TakeRows,
@@ -49,8 +51,10 @@ export class PostgresStore extends PostgresReader implements Store {
     lookup: Lookup,
     keys: readonly Key[],
     source: ReadSource,
-  ): Promise<Stamped<readonly Row[]>> {
-    const read = (db: Kysely<Tables>) => readUnderKeys(db, entity, lookup, keys)
+    relations: readonly Relation[] = [],
+  ): Promise<FoundRows> {
+    const read = async (db: Kysely<Tables>) =>
+      (await tryWithRelated(db, entity, lookup, keys, relations)) ?? readUnderKeys(db, entity, lookup, keys)
     if (source === 'primary') return read(this.#database.primary)
     return source === 'replica' ? this.#replica.read(read) : this.#replica.readAlone(read)
   }
@@ -79,6 +83,26 @@ export class PostgresStore extends PostgresReader implements Store {
     } catch (error) {
       throw toRefusal(error)
     }
+  }
+}
+
+/**
+ * Returns undefined without relations, or if Postgres refuses the statement. The fault may lie in a related table, such
+ * as that of a custom plugin, and must not fail requests that do not use this table.
+ */
+async function tryWithRelated(
+  db: Kysely<Tables>,
+  { name }: Table,
+  lookup: Lookup,
+  keys: readonly Key[],
+  relations: readonly Relation[],
+): Promise<FoundRows | undefined> {
+  if (relations.length === 0) return undefined
+  try {
+    return await readWithRelated(db, name, hasAnyKey(lookup, keys), relations)
+  } catch (error) {
+    if (error instanceof DatastoreError && error.sqlState !== undefined) return undefined
+    throw error
   }
 }
 

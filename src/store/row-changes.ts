@@ -7,12 +7,38 @@ import type { Tables } from '../database/tables.ts'
 import type { Table } from '../tables/define.ts'
 import { toViolation } from './constraints.ts'
 import { RowsChanged } from './errors.ts'
+import { arrayOf, StatementBatch } from './statement-batch.ts'
 import type { RowChange, StoreTransaction } from './store.ts'
 
-/** Rows per statement. Each takes about 50 ms, far below the time limit of a statement. */
+/** Rows per statement, and roughly per message. They take about 50 ms, far below the time limit of a statement. */
 const rowsAtOnce = 2000
 
-/** @throws {RowsChanged} {AlreadyExists} {DoesNotExist} {StillReferenced} */
+interface SortedChanges {
+  readonly entities: readonly Table[]
+  /** A row that is replaced by one with another id is both inserted and deleted. */
+  readonly inserted: readonly RowChange[]
+  readonly updated: readonly RowChange[]
+  readonly deleted: readonly RowChange[]
+}
+
+/** A column of a table that refers to rows of the table `target`. */
+interface Reference {
+  readonly target: string
+  readonly table: string
+  readonly column: string
+}
+
+/** The answers to `selectConflict` and `selectReferences`. */
+interface Inspection {
+  /** Null without a conflict. */
+  readonly conflict: readonly [event: Row | null] | null
+  readonly referring: readonly Reference[] | null
+}
+
+/**
+ * Takes three round trips for up to `rowsAtOnce` rows, however many tables they belong to.
+ * @throws {RowsChanged} {AlreadyExists} {DoesNotExist} {StillReferenced}
+ */
 export async function writeChanges(
   db: Kysely<Tables>,
   changes: readonly RowChange[],
@@ -22,38 +48,21 @@ export async function writeChanges(
   const inserted = changes.filter(({ before, after }) => after && after.id !== before?.id)
   const updated = changes.filter(({ before, after }) => before && after?.id === before.id)
   const deleted = changes.filter(({ before, after }) => before && after?.id !== before.id)
+  const sorted = { entities, inserted, updated, deleted }
 
-  // Two at once could wait for each other's rows.
-  await sql`select pg_advisory_xact_lock(hashtextextended('troop changes:' || current_schema(), 0))`.execute(
-    db,
+  const batch = new StatementBatch(db)
+  batch.add(
+    ...lockStatements(changes, sorted),
+    sql`select (${selectConflict(sorted, since)}) as conflict, (${selectReferences(sorted)}) as referring`,
   )
-  // As deletions do: first the row that others refer to, then these. So neither waits for the other.
-  for (const [table, ids] of newReferences(changes)) await lockRows(db, table, [...ids], 'key share')
-  for (const entity of entities) {
-    const idsIn = (rows: readonly RowChange[]) => idsOf(rows.filter((change) => change.entity === entity))
-    // Others may refer to a row that is updated.
-    await lockRows(db, entity.name, idsIn(updated), 'no key update')
-    await lockRows(db, entity.name, idsIn(deleted), 'update')
-  }
-  await checkUnchanged(db, [...updated, ...deleted], deleted, since)
-
-  // The log gets all events at once (migrations/bulk-changes.ts).
-  await sql`set local troop.bulk = on`.execute(db)
-  // By name: ALL would include the triggers of the log, whose lock all writers share.
-  const constraints = entities.flatMap(uniqueConstraints).map((name) => sql.id(name))
-  const setConstraints = async (mode: 'deferred' | 'immediate') => {
-    if (constraints.length > 0)
-      await sql`set constraints ${sql.join(constraints)} ${sql.raw(mode)}`.execute(db)
-  }
+  const [{ conflict, referring }] = (await batch.send()) as [Inspection]
+  if (conflict) throw new RowsChanged(conflict[0])
   try {
-    await setConstraints('deferred')
-    for (const [entity, rows] of batches(inserted)) await insertRows(db, entity, rows)
-    for (const [entity, rows] of batches(updated)) await updateRows(db, entity, rows)
-    const replaced = deleted.filter(({ after }) => after)
-    for (const [entity, rows] of batches(replaced)) await moveReferences(db, entity, rows, entities)
-    for (const [entity, rows] of batches(deleted.toReversed()))
-      await sql`delete from ${sql.table(entity.name)} where id = any(${idsOf(rows)}::uuid[])`.execute(db)
-    await setConstraints('immediate')
+    for (const statement of writeStatements(batch, sorted, referring ?? [])) {
+      batch.add(statement)
+      if (batch.rowCount >= rowsAtOnce) await batch.send()
+    }
+    await batch.send()
   } catch (error) {
     const { table } = (error as { cause?: { table?: string } }).cause ?? {}
     const entity = entities.find(({ name }) => name === table)
@@ -91,88 +100,122 @@ function newReferences(changes: readonly RowChange[]): ReadonlyMap<string, Reado
   return tables
 }
 
-async function lockRows(
-  db: Kysely<Tables>,
-  table: string,
-  ids: readonly string[],
-  mode: 'key share' | 'no key update' | 'update',
-): Promise<void> {
-  if (ids.length === 0) return
-  await sql`select from ${sql.table(table)} where id = any(${ids}::uuid[]) order by id for ${sql.raw(mode)}`.execute(
-    db,
-  )
-}
-
-/**
- * Reads the log after the rows were locked, so no change can be missed.
- * @param removed  new references to them count as well
- */
-async function checkUnchanged(
-  db: Kysely<Tables>,
-  touched: readonly RowChange[],
-  removed: readonly RowChange[],
-  since: Position,
-): Promise<void> {
-  const names = touched.map(({ entity, before }) => `${entity.name} ${before?.id}`)
-  const { rows } = await sql<{ event: Row | null }>`
-    select null as event where not exists (select from events where position = ${since})
-    union all
-    (select event from (select position, body::jsonb as event from events where position > ${since}) later
-    where concat(event->>'entity', ' ', coalesce(event->'old', event->'new')->>'id') in (select unnest(${names}::text[]))
-      or exists (select from jsonb_each_text(case jsonb_typeof(event->'new') when 'object' then event->'new' end) field
-        where field.value in (select unnest(${idsOf(removed)}::text[])))
-    order by position limit 1)`.execute(db)
-  if (rows[0]) throw new RowsChanged(rows[0].event)
-}
-
-async function insertRows(db: Kysely<Tables>, entity: Table, changes: readonly RowChange[]): Promise<void> {
-  const names = sql.join(Object.keys(entity.fields).map((column) => sql.ref(column)))
-  await sql`
-    insert into ${sql.table(entity.name)} (${names}) select ${names} from ${recordsOf(entity, changes)} given`.execute(
-    db,
-  )
-}
-
-async function updateRows(db: Kysely<Tables>, entity: Table, changes: readonly RowChange[]): Promise<void> {
-  const columns = Object.keys(entity.fields).filter((column) => column !== 'id')
-  const assignments = columns.map((column) => sql`${sql.ref(column)} = ${sql.ref(`given.${column}`)}`)
-  await sql`
-    update ${sql.table(entity.name)} entity set ${sql.join(assignments)}
-    from ${recordsOf(entity, changes)} given where entity.id = given.id`.execute(db)
-}
-
-/**
- * Makes rows of custom plugins refer to the new ids of `replaced`, since they would be deleted with the old ones. A plan
- * lacks such rows if they are issued, or if this node does not have their plugin, so only Postgres knows all of their tables.
- *
- * @param planned  the tables whose rows the changes take care of
- */
-async function moveReferences(
-  db: Kysely<Tables>,
-  entity: Table,
-  replaced: readonly RowChange[],
-  planned: readonly Table[],
-): Promise<void> {
-  const { rows: references } = await sql<{ table: string; column: string }>`
-    select relname as table, attname as column
-    from pg_constraint
-      join pg_class on pg_class.oid = conrelid
-      join pg_attribute on attrelid = conrelid and conkey = array[attnum]
-    where contype = 'f' and confrelid = quote_ident(${entity.name})::regclass and atttypid = 'uuid'::regtype
-      and pg_table_is_visible(conrelid) and not starts_with(relname, 'gateway_')`.execute(db)
-  const newIds = replaced.map(({ after }) => after?.id)
-  for (const { table, column } of references) {
-    if (planned.some(({ name }) => name === table)) continue
-    await sql`
-      update ${sql.id(table)} entity set ${sql.id(column)} = moved.new_id
-      from unnest(${idsOf(replaced)}::uuid[], ${newIds}::uuid[]) moved (old_id, new_id)
-      where ${sql.id('entity', column)} = moved.old_id`.execute(db)
+function* lockStatements(
+  changes: readonly RowChange[],
+  { entities, updated, deleted }: SortedChanges,
+): Iterable<RawBuilder<unknown>> {
+  // Two at once could wait for each other's rows.
+  yield sql`select pg_advisory_xact_lock(hashtextextended('troop changes:' || current_schema(), 0))`
+  // As deletions do: first the row that others refer to, then these. So neither waits for the other.
+  for (const [table, ids] of newReferences(changes)) yield* lockRows(table, [...ids], 'key share')
+  for (const entity of entities) {
+    const idsIn = (rows: readonly RowChange[]) => idsOf(rows.filter((change) => change.entity === entity))
+    // Others may refer to a row that is updated.
+    yield* lockRows(entity.name, idsIn(updated), 'no key update')
+    yield* lockRows(entity.name, idsIn(deleted), 'update')
   }
 }
 
-function recordsOf({ name }: Table, changes: readonly RowChange[]): RawBuilder<unknown> {
-  const rows = JSON.stringify(changes.map(({ after }) => after))
-  return sql`jsonb_populate_recordset(null::${sql.table(name)}, ${rows}::jsonb)`
+function* lockRows(
+  table: string,
+  ids: readonly string[],
+  mode: 'key share' | 'no key update' | 'update',
+): Iterable<RawBuilder<unknown>> {
+  if (ids.length === 0) return
+  yield sql`select from ${sql.table(table)} where id = any(${arrayOf('uuid', ids)}) order by id for ${sql.raw(mode)}`
+}
+
+/**
+ * Selects the first event after `since` that changes one of the rows or refers to a deleted one, or a null event if the
+ * log no longer reaches back so far. It must follow the locks in a later statement, so that no change is missed.
+ */
+function selectConflict({ updated, deleted }: SortedChanges, since: Position): RawBuilder<unknown> {
+  const names = [...updated, ...deleted].map(({ entity, before }) => `${entity.name} ${before?.id}`)
+  return sql`
+    select jsonb_build_array(event) from (
+      select null as event where not exists (select from events where position = ${sql.lit(since)})
+      union all
+      (select event from (select position, body::jsonb as event from events where position > ${sql.lit(since)}) later
+      where concat(event->>'entity', ' ', coalesce(event->'old', event->'new')->>'id') in (select unnest(${arrayOf('text', names)}))
+        or exists (select from jsonb_each_text(case jsonb_typeof(event->'new') when 'object' then event->'new' end) field
+          where field.value in (select unnest(${arrayOf('text', idsOf(deleted))})))
+      order by position limit 1)
+    ) conflicts limit 1`
+}
+
+/**
+ * Selects the columns of custom plugins that refer to tables with replaced rows. A plan lacks their rows if these are
+ * issued, or if this node does not have the plugin, so only Postgres knows all of these tables.
+ */
+function selectReferences({ entities, deleted }: SortedChanges): RawBuilder<unknown> {
+  const targets = new Set(deleted.filter(({ after }) => after).map(({ entity }) => entity.name))
+  const planned = entities.map(({ name }) => name)
+  return sql`
+    select jsonb_agg(jsonb_build_object('target', target, 'table', relname, 'column', attname))
+    from unnest(${arrayOf('text', [...targets])}) target
+      join pg_constraint on confrelid = quote_ident(target)::regclass
+      join pg_class on pg_class.oid = conrelid
+      join pg_attribute on attrelid = conrelid and conkey = array[attnum]
+    where contype = 'f' and atttypid = 'uuid'::regtype and pg_table_is_visible(conrelid)
+      and not starts_with(relname, 'gateway_') and relname <> all(${arrayOf('text', planned)})`
+}
+
+/** Each statement must be added to `batch` before the next one is taken. */
+function* writeStatements(
+  batch: StatementBatch,
+  { entities, inserted, updated, deleted }: SortedChanges,
+  references: readonly Reference[],
+): Iterable<RawBuilder<unknown>> {
+  // The log gets all events at once (migrations/bulk-changes.ts).
+  yield sql`set local troop.bulk = on`
+  yield* setConstraints(entities, 'deferred')
+  for (const [entity, rows] of batches(inserted)) yield insertRows(entity, recordsOf(batch, entity, rows))
+  for (const [entity, rows] of batches(updated)) yield updateRows(entity, recordsOf(batch, entity, rows))
+  for (const [{ name }, rows] of batches(deleted.filter(({ after }) => after)))
+    for (const reference of references) if (reference.target === name) yield moveReference(reference, rows)
+  for (const [{ name }, rows] of batches(deleted.toReversed()))
+    yield sql`delete from ${sql.table(name)} where id = any(${arrayOf('uuid', idsOf(rows))})`
+  yield* setConstraints(entities, 'immediate')
+}
+
+/** By name: ALL would include the triggers of the log, whose lock all writers share. */
+function* setConstraints(
+  entities: readonly Table[],
+  mode: 'deferred' | 'immediate',
+): Iterable<RawBuilder<unknown>> {
+  const constraints = entities.flatMap(uniqueConstraints).map((name) => sql.id(name))
+  if (constraints.length > 0) yield sql`set constraints ${sql.join(constraints)} ${sql.raw(mode)}`
+}
+
+function insertRows(entity: Table, records: RawBuilder<unknown>): RawBuilder<unknown> {
+  const names = sql.join(Object.keys(entity.fields).map((column) => sql.ref(column)))
+  return sql`insert into ${sql.table(entity.name)} (${names}) select ${names} from ${records} given`
+}
+
+function updateRows(entity: Table, records: RawBuilder<unknown>): RawBuilder<unknown> {
+  const columns = Object.keys(entity.fields).filter((column) => column !== 'id')
+  const assignments = columns.map((column) => sql`${sql.ref(column)} = ${sql.ref(`given.${column}`)}`)
+  return sql`
+    update ${sql.table(entity.name)} entity set ${sql.join(assignments)}
+    from ${records} given where entity.id = given.id`
+}
+
+/** Makes rows refer to the new ids of `replaced`, since they would be deleted with the old ones. */
+function moveReference({ table, column }: Reference, replaced: readonly RowChange[]): RawBuilder<unknown> {
+  const newIds = replaced.map(({ after }) => after?.id as string)
+  return sql`
+    update ${sql.id(table)} entity set ${sql.id(column)} = moved.new_id
+    from unnest(${arrayOf('uuid', idsOf(replaced))}, ${arrayOf('uuid', newIds)}) moved (old_id, new_id)
+    where ${sql.id('entity', column)} = moved.old_id`
+}
+
+function recordsOf(
+  batch: StatementBatch,
+  { name }: Table,
+  changes: readonly RowChange[],
+): RawBuilder<unknown> {
+  const rows = batch.rows(changes.map(({ after }) => after as Row))
+  return sql`jsonb_populate_recordset(null::${sql.table(name)}, ${rows})`
 }
 
 /** In the order of the changes. */

@@ -4,13 +4,16 @@ import type { Row } from '../base/json.ts'
 import type { Stamp, Stamped } from '../base/stamp.ts'
 import { DatastoreError } from '../database/errors.ts'
 import type { Tables } from '../database/tables.ts'
-import type { KeyPage } from './store.ts'
+import { type RowTree, relatedRowsOf, selectRelated } from './related-rows.ts'
+import type { FoundRows, KeyPage, Relation } from './store.ts'
 
 interface StampedRow {
   readonly position: number
   readonly digest: string
   readonly image: Row | null
 }
+
+const byCreation = sql`found.created_at, found.id`
 
 /**
  * Returns matching rows, by creation time and id.
@@ -23,7 +26,21 @@ export function readStamped(
   table: string,
   where: RawBuilder<unknown>,
 ): Promise<Stamped<readonly Row[]>> {
-  return readSorted(db, selectImages(table, where), sql`found.created_at, found.id`)
+  return readSorted(db, selectImages(table, where, sql`to_jsonb(entity)`), byCreation)
+}
+
+/** Does the same as `readStamped`, and follows `relations` in the same statement. */
+export async function readWithRelated(
+  db: Kysely<Tables>,
+  table: string,
+  where: RawBuilder<unknown>,
+  relations: readonly Relation[],
+): Promise<FoundRows> {
+  const tree = sql`jsonb_build_object('image', to_jsonb(entity), 'related', ${selectRelated('entity', relations)})`
+  const { value, stamp } = await readSorted(db, selectImages(table, where, tree), byCreation)
+  const trees = value as unknown as readonly RowTree[]
+  const related = trees.flatMap((one) => relatedRowsOf(one, relations))
+  return { value: trees.map(({ image }) => image), stamp, related }
 }
 
 export interface TablePage extends KeyPage {
@@ -91,9 +108,13 @@ async function readSorted(
   return stampedRows((await query.execute(db)).rows)
 }
 
-function selectImages(table: string, where: RawBuilder<unknown>): RawBuilder<unknown> {
+function selectImages(
+  table: string,
+  where: RawBuilder<unknown>,
+  image: RawBuilder<unknown>,
+): RawBuilder<unknown> {
   return sql`
-    select to_jsonb(entity) as image, entity.created_at, entity.id from ${sql.table(table)} entity where ${where}`
+    select ${image} as image, entity.created_at, entity.id from ${sql.table(table)} entity where ${where}`
 }
 
 function stampedRows(rows: readonly StampedRow[]): Stamped<readonly Row[]> {

@@ -107,11 +107,34 @@ export type TakeRows = (entity: Table, rows: readonly Row[]) => void
  */
 export type ReadSource = 'primary' | 'replica' | 'replica-only'
 
+/** Leads from a row to the rows of a lookup by one column: those under the value of the row's `column`. */
+export interface Relation {
+  readonly column: string
+  readonly entity: Table
+  readonly lookup: Lookup
+  /** Relations of the rows that it leads to. */
+  readonly next: readonly Relation[]
+}
+
+/** All rows of a lookup under one key, in the order of `find`. */
+export interface RelatedRows {
+  readonly entity: Table
+  readonly lookup: Lookup
+  readonly key: string
+  readonly rows: readonly Row[]
+}
+
+export interface FoundRows extends Stamped<readonly Row[]> {
+  /** From the same snapshot. A store may leave out any of them. */
+  readonly related?: readonly RelatedRows[]
+}
+
 /** Reads for caches: rows with the head of the log, from one snapshot. */
 export interface StampedReader {
   /**
    * Returns the rows under any of the keys of one lookup, in a stable order.
    * @param keys  distinct; a few hundred at most, since each adds a condition to the query
+   * @param relations  to follow from the rows, in the same round trip
    * @throws {DatastoreAway} {DatastoreError}
    */
   find(
@@ -119,7 +142,8 @@ export interface StampedReader {
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
     source: ReadSource,
-  ): Promise<Stamped<readonly Row[]>>
+    relations?: readonly Relation[],
+  ): Promise<FoundRows>
   /**
    * Reads all rows of some entities from one snapshot of the primary, one entity after the other, or those that
    * `Table.whole` describes. Rows come in no order and in small batches, so that no thread is blocked for long. If it
@@ -139,7 +163,8 @@ export interface RowReader {
   list(entity: Table, where: Filter, page: PageRequest): Promise<Listing>
   /** Other rows may come and go between pages: no row that stays is repeated or skipped. */
   listById(entity: Table, page: IdPage): Promise<readonly Row[]>
-  count(entity: Table): Promise<number>
+  /** Returns the number of rows of these entities together. */
+  count(...entities: readonly Table[]): Promise<number>
   /** Returns the sorted distinct values of a column. */
   distinct(entity: Table, column: string): Promise<readonly string[]>
 }

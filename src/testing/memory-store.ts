@@ -60,8 +60,8 @@ class MemoryReader implements RowReader {
     return rows.sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1)).slice(0, size)
   }
 
-  async count(entity: Table): Promise<number> {
-    return this.matching(entity, {}).length
+  async count(...entities: readonly Table[]): Promise<number> {
+    return entities.reduce((sum, entity) => sum + this.matching(entity, {}).length, 0)
   }
 
   async distinct(entity: Table, column: string): Promise<string[]> {

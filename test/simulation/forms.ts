@@ -14,8 +14,11 @@ import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { writeEach } from '../../src/store/row-changes.ts'
 import type {
   Filter,
+  FoundRows,
   KeyPage,
   ReadSource,
+  RelatedRows,
+  Relation,
   RowChange,
   RowReader,
   Store,
@@ -78,8 +81,8 @@ abstract class SimulatedReader implements RowReader {
     return Promise.reject(new Error('nobody lists by id in a simulation'))
   }
 
-  async count(entity: Table): Promise<number> {
-    return (await this.list(entity, {})).total
+  count(...entities: readonly Table[]): Promise<number> {
+    return this.look((tables) => entities.flatMap(({ name }) => rowsOf(tables, name)).length)
   }
 
   async distinct(entity: Table, column: string): Promise<string[]> {
@@ -103,11 +106,15 @@ export class SimulatedStore extends SimulatedReader implements Store {
     lookup: Lookup,
     keys: readonly (readonly (string | null)[])[],
     source: ReadSource,
-  ): Promise<Stamped<Row[]>> {
+    relations: readonly Relation[] = [],
+  ): Promise<FoundRows> {
     return this.#session.ask((datastore) => {
       const state = source === 'primary' ? datastore.head : datastore.replica()
       for (const values of keys) this.#session.watcher.read(cacheKey(lookup, values), state)
-      return { value: rowsUnder(state.tables, entity, lookup, keys), stamp: stampOf(state) }
+      const value = rowsUnder(state.tables, entity, lookup, keys)
+      const related = follow(state.tables, value, relations)
+      for (const one of related) this.#session.watcher.read(cacheKey(one.lookup, [one.key]), state)
+      return { value, stamp: stampOf(state), related }
     })
   }
 
@@ -275,6 +282,16 @@ function findLocked(changes: Changes, entity: Table, locked: Row): Row | null {
 }
 
 /** The rows under any of these keys, those among them that are in every list of the lookup. */
+function follow(tables: Tables, from: readonly Row[], relations: readonly Relation[]): RelatedRows[] {
+  return relations.flatMap(({ column, entity, lookup, next }) =>
+    from.flatMap(({ [column]: key }) => {
+      if (typeof key !== 'string') return []
+      const rows = rowsUnder(tables, entity, lookup, [[key]])
+      return [{ entity, lookup, key, rows }, ...follow(tables, rows, next)]
+    }),
+  )
+}
+
 function rowsUnder(
   tables: Tables,
   entity: Table,

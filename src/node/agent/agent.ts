@@ -271,13 +271,13 @@ interface HeadObserver {
  */
 function observedStore(store: Store, observer: HeadObserver): Store {
   return {
-    find: (entity, lookup, keys, source) => store.find(entity, lookup, keys, source),
+    find: (...query) => store.find(...query),
     scan: (entities, take) => store.scan(entities, take),
     page: (entity, page) => store.page(entity, page),
     read: (entity, where) => store.read(entity, where),
     listById: (entity, page) => store.listById(entity, page),
     list: (entity, where, page) => store.list(entity, where, page),
-    count: (entity) => store.count(entity),
+    count: (...entities) => store.count(...entities),
     distinct: (entity, column) => store.distinct(entity, column),
     async write(actor, work, options) {
       const sentAt = observer.applied()
