@@ -74,8 +74,8 @@ export class Overview extends TroopCommand {
       return this.printLines(['No node runs on this machine.', '', ...hintLines([...hints, help])])
     }
     const { members } = await node.ask((client) => client.positions())
-    const { sentence, others } = agreementOf(members)
-    this.printer.line(others.length > 0 ? 'error' : 'ok', sentence)
+    const { sentence, others, hasWarnings } = agreementOf(members)
+    this.printer.line(others.length > 0 ? 'error' : hasWarnings ? 'warn' : 'ok', sentence)
     const remedy: Hint[] = others.length > 0 ? [['troop cluster members', 'what to do about it']] : []
     const explain: Hint = ['troop explain <url>', 'which route takes a request, and why']
     this.printLines(['', ...hintLines([...remedy, explain, help])])

@@ -1,4 +1,5 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
+import { describeCopy, describeFreshness } from '../src/cli/copy-words.ts'
 import { statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
@@ -26,7 +27,7 @@ export class Status extends TroopCommand {
     const node = await NodeClient.find(config.working_dir)
     const found = await stateOf(node)
     process.exitCode = found.state === 'running' ? 0 : 1
-    if (flags.json) this.printJson(found)
+    if (flags.json) this.printJson(reported(found))
     else if (found.state === 'waiting')
       this.printer.line('error', `process ${found.pid} waits for Postgres: ${found.reason}`)
     else if (!isTerminal(process.stdout)) this.#print(found)
@@ -55,7 +56,7 @@ export class Status extends TroopCommand {
       const advice = 'Some services required by Troop are not running. Please execute "troop restart"!'
       this.printer.line('error', advice)
     } else {
-      this.printer.line('info', 'Troop is running')
+      this.printer.line('info', `Troop is running${isOnCopy(found) ? `, degraded: ${onCopyReason}` : ''}`)
       for (const [name, value] of details(found.status)) {
         this.printer.plain(`       ${name.padEnd(18)} ${value}`)
       }
@@ -80,6 +81,18 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
   return { state: 'running', status }
 }
 
+const onCopyReason = 'it runs from its local copy'
+
+function isOnCopy(found: State): boolean {
+  return found.state === 'running' && found.status.copy?.resumedMs !== undefined
+}
+
+/** A node that runs from its copy reports `degraded`. It serves, so the exit code stays 0 and no restart is advised. */
+function reported(found: State): State {
+  if (found.state !== 'running' || !isOnCopy(found)) return found
+  return { ...found, state: 'degraded', pid: found.status.pid, reason: onCopyReason }
+}
+
 function details(status: NodeStatus): [string, string][] {
   return [
     ['name', status.name],
@@ -89,8 +102,18 @@ function details(status: NodeStatus): [string, string][] {
     ['position', String(status.position ?? 'not loaded')],
     ['workers', workersInWords(status.workers)],
     ['datastore', `${status.datastore}${status.datastoreAnswers ? '' : ', does not answer'}`],
+    ...certaintyDetails(status),
     ...Object.entries(status.listeners),
   ]
+}
+
+/** Nodes of older versions report neither value. */
+function certaintyDetails({ datastoreAnswers, freshnessMs, copy }: NodeStatus): [string, string][] {
+  const lines: [string, string][] = []
+  if (!datastoreAnswers && freshnessMs !== undefined)
+    lines.push(['up to date', describeFreshness(freshnessMs)])
+  if (copy) lines.push(['copy', describeCopy(copy)])
+  return lines
 }
 
 function workersInWords({ running, wanted, hanging = 0 }: NodeStatus['workers']): string {

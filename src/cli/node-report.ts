@@ -5,6 +5,7 @@ import type { NodeClient } from '../node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
 import { spanCell } from './cells.ts'
 import { agreementOf, shortNames } from './cluster/agreement.ts'
+import { describeCopy, describeFreshness } from './copy-words.ts'
 import { pairLines } from './table.ts'
 
 export async function viewNode(node: NodeClient): Promise<NodeView> {
@@ -20,11 +21,10 @@ export function startedLines(view: NodeView, path: string | undefined): string[]
 
 /** @param path  of the configuration file */
 export function statusReport(view: NodeView, path: string | undefined, logFile: string): string[] {
-  const { version, pid, uptimeMs, workers, datastore, datastoreAnswers, position } = view.status
-  const { lag = null } = ownPosition(view) ?? {}
-  const missing = lag === null ? 'whether it has every change is not known' : `it lacks ${lag} changes`
+  const { version, pid, uptimeMs, workers, datastore, datastoreAnswers, position, copy } = view.status
+  const source = copy?.resumedMs === undefined ? '' : ' from its local copy'
   return [
-    `${nodeName(view)} serves${lag === 0 ? ' and has every change' : `; ${missing}`}.`,
+    `${nodeName(view)} serves${source}${describeLag(ownPosition(view))}.`,
     '',
     ...detailLines([
       [
@@ -33,10 +33,18 @@ export function statusReport(view: NodeView, path: string | undefined, logFile: 
       ],
       ['datastore', `${datastore}${datastoreAnswers ? '' : ', does not answer'}`],
       ['position', String(position ?? 'not loaded')],
+      ['copy', copy && describeCopy(copy)],
       ...listenerDetails(view),
       ['files', [path, logFile].filter((file) => file !== undefined).join('  ')],
     ]),
   ]
+}
+
+function describeLag(own: MemberPosition | undefined): string {
+  const { lag = null, freshnessMs = null } = own ?? {}
+  if (lag === 0) return ' and has every change'
+  if (lag !== null) return `; it lacks ${lag} changes`
+  return `; whether it has every change is not known (${describeFreshness(freshnessMs)})`
 }
 
 /** Name and value. */

@@ -3,8 +3,10 @@ import { z } from 'zod'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import { codeOf, describeError } from '../base/errors.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
+import { copyState } from '../reports/copy-state.ts'
 import {
   type ClusterPositions,
+  lagOf,
   type MemberPosition,
   type NodeReachability,
   type NodeReply,
@@ -27,6 +29,7 @@ const nodeReport = z.object({
   version: z.string().exactOptional(),
   uptimeMs: z.number().exactOptional(),
   load: nodeLoad.exactOptional(),
+  copy: copyState.exactOptional(),
 })
 export type NodeReport = z.infer<typeof nodeReport>
 
@@ -106,13 +109,14 @@ export class ClusterQuery {
         address,
         status,
         applied,
-        lag: applied === null ? null : Math.max(0, newest.position - applied),
+        lag: lagOf(applied, newest.position, head !== noHead, report?.freshnessMs),
         freshnessMs: report?.freshnessMs ?? null,
         silentMs: row?.silentMs ?? null,
         propagationMs: report?.propagationMs ?? {},
         version: report?.version ?? null,
         uptimeMs: report?.uptimeMs ?? null,
         ...(report?.load && { load: report.load }),
+        ...(report?.copy && { copy: report.copy }),
       }
     })
     return { head: newest.position, digest: newest.digest, members }

@@ -13,6 +13,7 @@ import type { Position, Stamp } from '../base/stamp.ts'
 import type { RegistrationRef } from '../database/database.ts'
 import type { LogEvent } from '../event-log/event.ts'
 import type { DeliveryPath, EventLog } from '../event-log/event-log.ts'
+import type { CopyState } from '../reports/copy-state.ts'
 import type { ClusterPositions, NodeLoad, NodeReachability, NodeReply } from '../reports/node-reports.ts'
 import { type Answers, type AskOptions, ClusterQuery, type NodeReport } from './cluster-query.ts'
 import type { DeliveryReport } from './delivery/acknowledgements.ts'
@@ -95,6 +96,8 @@ export interface ClusterOptions {
   readonly answers?: Answers | undefined
   /** Part of this node's report; returns undefined before it serves. */
   readonly load?: (() => NodeLoad | undefined) | undefined
+  /** Part of this node's report. */
+  readonly copyState: () => CopyState
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -325,6 +328,11 @@ export class Cluster {
     }
     const all = this.#options.purgeOnJoin === 'all'
     return changes.some((change) => isJoin(change) && (all || change.new?.name === this.name))
+  }
+
+  /** The last applied transactions, oldest first and without gaps. */
+  recentTransactions(): readonly (readonly LogEvent[])[] {
+    return this.#recent.all()
   }
 
   /** Clears data about the log before a full reload, which may be of another history. */
@@ -611,6 +619,7 @@ export class Cluster {
       propagationMs: this.propagation.lastMs,
       ...(version !== undefined && { version }),
       ...(load && { load }),
+      copy: this.#options.copyState(),
       uptimeMs: Math.round(clock.monotonic() - this.#startedAtMs),
     }
   }

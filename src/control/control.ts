@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net'
 import { z } from 'zod'
 import { parseAddress } from '../base/address.ts'
 import { type Clock, withTimeout } from '../base/clock.ts'
+import { copyState } from '../reports/copy-state.ts'
 import {
   type ClusterPositions,
   type ConsistencyReport,
@@ -42,6 +43,9 @@ const nodeStatus = z.object({
   /** Description without secrets. */
   datastore: z.string(),
   datastoreAnswers: z.boolean(),
+  /** Time since the node last confirmed that it misses no change; null if it has not since it loaded. */
+  freshnessMs: z.number().nullable().exactOptional(),
+  copy: copyState.exactOptional(),
   /** Stored rows that the node can't run, and certificates that end. */
   problems: z.array(rowProblem).readonly().exactOptional(),
   /** Environment variables that a restart keeps. */

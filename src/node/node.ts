@@ -45,10 +45,12 @@ import { PostgresRowSearch } from '../store/row-search.ts'
 import { readSuspects } from '../store/suspect-rows.ts'
 import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin/admin-apis.ts'
 import { explain } from './admin/explain.ts'
+import { lostChangesFile } from './admin/lost-changes-file.ts'
 import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
 import { WaitingRoom } from './admin/waiting-room.ts'
 import { Agent } from './agent/agent.ts'
 import { postgresDatastore } from './agent/agent-datastore.ts'
+import { agentHealth, agentStatus } from './agent/agent-state.ts'
 import { copyOptions } from './agent/copy-options.ts'
 import { probeTls } from './agent/probe-tls.ts'
 import { Sweeper } from './agent/sweeper.ts'
@@ -361,6 +363,7 @@ class Node implements RunningNode {
       filterKeysMax: config.filter_keys_max,
       retention: retentionOf(config),
       settle: () => this.#upstreams.settle(),
+      saveLoss: lostChangesFile(this.#dir, () => this.#plugins),
       services: this.#services,
     })
     this.#upstreams = new HealthMonitor({
@@ -698,14 +701,12 @@ class Node implements RunningNode {
     return {
       pid: process.pid,
       version: this.#version,
-      name: this.#agent.cluster.name,
       uptimeMs: Math.round(systemClock.monotonic() - this.#startedAtMs),
       ready: this.#ready,
-      position: this.#agent.position,
       workers: this.#workers.state,
       listeners: this.#listeners,
       datastore: this.#datastore.description,
-      datastoreAnswers: this.#agent.reachability.reachable,
+      ...agentStatus(this.#agent),
       ...(waitsFor !== undefined && { waitsFor }),
       problems: this.#problems?.problems.slice(0, problemsMax) ?? [],
       ...flagVariables(this.#options.env ?? process.env),
@@ -754,8 +755,7 @@ class Node implements RunningNode {
         ...this.#readiness(),
         ...readinessDetails(this.#problems.problems),
         workers: this.#workers.state,
-        datastore: { reachable: this.#agent.reachability.reachable },
-        position: this.#agent.position,
+        ...agentHealth(this.#agent),
       }),
       explain: (question) => explain(question, this.#agent.store, this.#workers),
       countNodes: async () => (await this.#agent.cluster.registered()).length,

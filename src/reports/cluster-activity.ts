@@ -26,6 +26,13 @@ export type MemberDetails = MemberState & {
   /** Null also if other machines can't reach it. */
   readonly admin_url: string | null
   readonly proxy_port: number | null
+  /** The last time, in ms since 1970, at which the node confirmed that it misses no change. */
+  readonly confirmed_at: number | null
+  /** See `CopyState`. */
+  readonly copy: string | null
+  readonly copy_error: string | null
+  /** The time at which the node started from its copy; null if it does not run from that. */
+  readonly resumed_at: number | null
 }
 
 export type MemberList = {

@@ -1,5 +1,6 @@
 // Reports of nodes to each other and to the command line. Wire format: members are only ever added.
 import { z } from 'zod'
+import { copyState } from './copy-state.ts'
 
 export const nodeLoad = z.object({
   /** Null without an Admin API that other machines can reach. */
@@ -19,7 +20,7 @@ const memberPosition = z.object({
   status: z.string(),
   /** Reported by the member, else from its last heartbeat; null if neither is known. */
   applied: z.int().nullable(),
-  /** Events not applied yet; null like `applied`. */
+  /** See `lagOf`. */
   lag: z.int().nullable(),
   /** Time since the member last confirmed that it misses no change; null if unknown. */
   freshnessMs: z.number().nullable(),
@@ -32,8 +33,28 @@ const memberPosition = z.object({
   uptimeMs: z.number().nullable().exactOptional(),
   /** Missing if the member did not report it. */
   load: nodeLoad.exactOptional(),
+  /** Missing if the member did not report it. */
+  copy: copyState.exactOptional(),
 })
 export type MemberPosition = z.infer<typeof memberPosition>
+
+/** Nodes confirm their state about once per second, by the datastore or by a member that reaches it. */
+const confirmedWithinMs = 3000
+
+/**
+ * Returns the number of events that a node has not applied, or null if that is unknown. Without the datastore, `head`
+ * is only the newest position among the nodes that answer. It shows that a node lags, but never that it has everything.
+ */
+export function lagOf(
+  applied: number | null,
+  head: number,
+  datastoreAnswers: boolean,
+  freshnessMs: number | null | undefined,
+): number | null {
+  if (applied === null) return null
+  if (applied < head) return head - applied
+  return datastoreAnswers || (freshnessMs ?? Number.POSITIVE_INFINITY) <= confirmedWithinMs ? 0 : null
+}
 
 export const clusterPositions = z.object({
   /** Newest event of the log; while the datastore is down, the newest one that a node has applied. */

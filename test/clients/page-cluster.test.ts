@@ -256,4 +256,23 @@ describe('page of a cluster', () => {
       await nginx.stop()
     }
   })
+
+  it('says since when nodes could not confirm that they have every change', async () => {
+    const page = await cluster.open('/cluster')
+    await reads(page, /^3 of 3 nodes agree/)
+    await server.stop()
+    try {
+      await page
+        .getByText(/last confirmed at .* that it has every change/)
+        .nth(2)
+        .waitFor()
+      await inspect(page, 'cluster-unconfirmed')
+    } finally {
+      await server.start()
+    }
+    await page
+      .getByText(/last confirmed at/)
+      .first()
+      .waitFor({ state: 'detached' })
+  })
 })

@@ -1,4 +1,6 @@
 // What the datastore itself does to a cluster: a replica that lags, a restart in the middle, a log that loses its tail.
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { until } from '../support/log.ts'
@@ -88,6 +90,8 @@ describe('cluster during datastore failures', () => {
     const two = await start()
     await joined(one)
     for (const name of ['x', 'y', 'z']) await addApi(two, name)
+    await two.ask('POST', '/consumers', { username: 'bob' })
+    await two.ask('POST', '/consumers/bob/key-auth', { key: 'secret-of-bob' })
     for (const node of nodes) expect(await statusOf(node, '/x')).to.equal(200)
     await putBack()
     for (const node of nodes) {
@@ -95,6 +99,15 @@ describe('cluster during datastore failures', () => {
       // It may have to be read anew, from a datastore that the node has only just found again.
       await until(async () => (await statusOf(node, '/kept')) === 200)
     }
+    const logs = join(one.dir, 'work', 'logs')
+    const reports = async () => (await readdir(logs)).filter((name) => name.startsWith('lost-changes-'))
+    await one.logged(/the datastore has lost changes/)
+    const [report = '', ...further] = await reports()
+    const lost = await readFile(join(logs, report), 'utf8')
+    expect(further).to.deep.equal([])
+    expect(JSON.parse(lost)).to.include({ unknown_until: null })
+    expect(lost).to.include('keyauth_credentials').and.include('"/x"').and.not.include('"/kept"')
+    expect(lost + one.output).to.not.include('secret-of-bob')
     // Other changes at the positions of those that were lost.
     await joined(two)
     await addApi(one, 'w')

@@ -1,20 +1,44 @@
 // Whether all nodes serve the newest configuration, in one sentence.
 import type { MemberPosition } from '../../reports/node-reports.ts'
 import { agoCell } from '../cells.ts'
+import { describeFreshness } from '../copy-words.ts'
 
 export interface Agreement {
   readonly sentence: string
   /** Nodes that have failed or lack changes. */
   readonly others: readonly MemberPosition[]
+  /** True if the sentence warns of nodes that cannot confirm their state, or of their local copies. */
+  readonly hasWarnings: boolean
 }
 
 export function agreementOf(members: readonly MemberPosition[]): Agreement {
   const present = members.filter(({ status }) => status !== 'left')
-  const others = present.filter(({ status, lag }) => status !== 'alive' || lag !== 0)
+  const others = present.filter(
+    (member) => member.status !== 'alive' || (member.lag !== 0 && !isUnconfirmed(member)),
+  )
   const names = shortNames(members)
   const states = others.map((member) => `${names.get(member.name)} ${stateOf(member)}`)
   const count = `${present.length - others.length} of ${present.length} nodes agree.`
-  return { sentence: states.length > 0 ? `${count} ${states.join(', ')}.` : count, others }
+  const warnings = warningsOf(present, names)
+  const sentences = [count, ...(states.length > 0 ? [`${states.join(', ')}.`] : []), ...warnings]
+  return { sentence: sentences.join(' '), others, hasWarnings: warnings.length > 0 }
+}
+
+/** The member answers and is not behind the others, but the datastore may have newer changes. */
+function isUnconfirmed({ lag, uptimeMs, freshnessMs }: MemberPosition): boolean {
+  return lag === null && (uptimeMs ?? freshnessMs) != null
+}
+
+function warningsOf(members: readonly MemberPosition[], names: ReadonlyMap<string, string>): string[] {
+  const ofCopies = members.flatMap(({ name, copy }) => [
+    ...(copy?.resumedMs === undefined ? [] : [`${names.get(name)} runs from its local copy.`]),
+    ...(copy?.state === 'failed' ? [`The copy of ${names.get(name)} has failed: ${copy.reason}.`] : []),
+  ])
+  const unconfirmed = members.filter(isUnconfirmed)
+  if (unconfirmed.length === 0) return ofCopies
+  const ages = unconfirmed.flatMap(({ freshnessMs }) => freshnessMs ?? [])
+  const freshness = describeFreshness(ages.length > 0 ? Math.max(...ages) : null)
+  return [`Whether there are newer changes is not known (${freshness}).`, ...ofCopies]
 }
 
 function stateOf({ status, lag, silentMs }: MemberPosition): string {

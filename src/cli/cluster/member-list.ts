@@ -24,6 +24,12 @@ const furtherColumns: readonly Column<MemberPosition>[] = [
   { title: 'delay', cell: ({ propagationMs }) => tookCell(delayOf(propagationMs)), importance: 1 },
 ]
 
+const copyColumn: Column<MemberPosition> = {
+  title: 'copy',
+  cell: ({ copy }) => (copy?.resumedMs === undefined ? (copy?.state ?? unknownCell) : 'in use'),
+  importance: 3,
+}
+
 /** Scripts for Kong 0.8 read the first three columns. */
 export function memberLines(members: readonly MemberPosition[]): string[] {
   return tableLines(members, columns, { heading: false })
@@ -35,11 +41,14 @@ export function memberReport(
   { paint, width }: { readonly paint: Paint; readonly width: number },
 ): string[] {
   const names = shortNames(members)
-  const { sentence, others } = agreementOf(members)
+  const { sentence, others, hasWarnings } = agreementOf(members)
   const shown = members.map((member) => ({ ...member, name: names.get(member.name) ?? member.name }))
-  const [heading = '', ...lines] = fittingLines(shown, [...columns, ...furtherColumns], width - 2)
+  const hasCopies = members.some(({ copy }) => copy && copy.state !== 'off')
+  const all = [...columns, ...furtherColumns, ...(hasCopies ? [copyColumn] : [])]
+  const [heading = '', ...lines] = fittingLines(shown, all, width - 2)
   const failed = others.filter(({ status }) => status === 'failed')
-  const mark = failed.length > 0 ? paint('red', '×') : others.length > 0 ? paint('yellow', '!') : ''
+  const mark =
+    failed.length > 0 ? paint('red', '×') : others.length > 0 || hasWarnings ? paint('yellow', '!') : ''
   return [
     `  ${heading}`,
     ...lines.map((line, i) => {

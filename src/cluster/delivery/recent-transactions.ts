@@ -39,6 +39,11 @@ export class RecentTransactions {
     this.#bytes = 0
   }
 
+  /** Oldest first. */
+  all(): readonly (readonly LogEvent[])[] {
+    return [...this.#byEnd.values()].map(({ events }) => events)
+  }
+
   /** Returns the transaction that ends at `position`, or an empty list. */
   get(position: Position): readonly LogEvent[] {
     return this.#byEnd.get(position)?.events ?? []

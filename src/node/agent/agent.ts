@@ -19,6 +19,7 @@ import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
 import { EventFeed } from './event-feed.ts'
+import { LostChanges, type LostChangesDeps } from './lost-changes.ts'
 import { Resumption, type ResumptionOptions } from './resumption.ts'
 import { type StartSteps, Startup } from './startup.ts'
 
@@ -52,6 +53,8 @@ export interface AgentOptions {
   readonly retention: Retention
   /** See `Applier`. Default: changes remove nothing that requests need. */
   readonly settle?: () => Promise<void> | undefined
+  /** Undefined if lost changes are not reported. */
+  readonly saveLoss?: LostChangesDeps['save']
   readonly services: SystemServices
 }
 
@@ -68,6 +71,7 @@ export class Agent {
   readonly cluster: Cluster
   /** The log for the Admin API. */
   readonly events: EventFeed
+  readonly lostChanges: LostChanges | undefined
   readonly #follower: Follower
   readonly #listener: NotificationListener
   readonly #pull: HeadPoller
@@ -97,6 +101,7 @@ export class Agent {
         clock,
         logger: copyLogger,
       })
+    this.lostChanges = options.saveLoss && new LostChanges({ history, save: options.saveLoss, clock, logger })
     this.cluster = new Cluster({
       ...cluster,
       receipts: this.#resumption?.receipts,
@@ -114,6 +119,7 @@ export class Agent {
       },
       isAway: () => this.#pull.isAway(),
       verify: (limitMs) => this.catalog.verify(limitMs),
+      copyState: () => this.copyState,
       clock,
       random,
       logger: services.logger.scope('cluster'),
@@ -147,6 +153,7 @@ export class Agent {
       prepare: (events) => this.catalog.prepare(events),
       eventsMax: () => this.catalog.eventsMax(),
       load: async (reason) => {
+        this.#checkForLoss()
         this.cluster.clear()
         const stamp = await this.catalog.load(reason)
         this.#resumption?.onLoaded()
@@ -195,6 +202,7 @@ export class Agent {
     const listening = this.#listener.start()
     if (this.copy) resources.use('copy', this.copy)
     resources.use('catalog', this.catalog)
+    resources.defer('lost changes', () => this.lostChanges?.stop())
     // Stops after the cluster, so that this node acknowledges changes until it has left.
     resources.use('follower', this.#follower)
     const bound = await this.#startup.run(resources, steps)
@@ -257,6 +265,15 @@ export class Agent {
 
   get reachability(): Reachability {
     return this.#pull.reachability()
+  }
+
+  /** Must run before a full reload clears the recent transactions. */
+  #checkForLoss(): void {
+    const transactions = this.cluster.recentTransactions()
+    const position = (transactions[0]?.[0]?.position ?? this.#follower.applied().position + 1) - 1
+    // There is no digest before the first load.
+    const digest = this.#follower.digestAt(position)
+    if (digest !== undefined) void this.lostChanges?.check({ base: { position, digest }, transactions })
   }
 }
 

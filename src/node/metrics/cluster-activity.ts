@@ -59,7 +59,7 @@ export class ClusterActivity implements ActivityView {
     const { head, members: positions } = await cluster.positions(quickly)
     const byName = new Map(positions.map((position) => [position.name, position]))
     const data = cluster.members().map((member) => {
-      const { version, uptimeMs, applied, lag, freshnessMs, load } = byName.get(member.name) ?? {}
+      const { version, uptimeMs, applied, lag, freshnessMs, load, copy } = byName.get(member.name) ?? {}
       // Version 0.1.0 reports no uptime.
       const answers = (uptimeMs ?? freshnessMs) != null
       return {
@@ -74,6 +74,10 @@ export class ClusterActivity implements ActivityView {
         errors: load?.errors ?? null,
         admin_url: load?.adminUrl ?? null,
         proxy_port: load?.proxyPort ?? null,
+        confirmed_at: this.#timeAgo(freshnessMs),
+        copy: copy?.state ?? null,
+        copy_error: copy?.reason ?? null,
+        resumed_at: this.#timeAgo(copy?.resumedMs),
       }
     })
     return { data, total: data.length, node: cluster.name, head }
@@ -178,6 +182,10 @@ export class ClusterActivity implements ActivityView {
       else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
     }
     return { replies, unanswered }
+  }
+
+  #timeAgo(ageMs: number | null | undefined): number | null {
+    return ageMs == null ? null : Math.round(this.#deps.clock.now() - ageMs)
   }
 
   #stateOf({ name, address, status, sinceMs }: Member): MemberState {

@@ -5,6 +5,8 @@ import type { CacheCounters } from '../../cache/cache.ts'
 import { upstreamFailureReasons, upstreamFailures } from '../../proxy/http/errors.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectKind, SubjectLatency } from '../../proxy/stats/subject-counters.ts'
+import { copyState } from '../../reports/copy-state.ts'
+import { lagOf } from '../../reports/node-reports.ts'
 import { kongMetrics } from './kong-metrics.ts'
 import type { Family, FamilyGroup, HeapUse, MetricsSnapshot, Series } from './metrics-snapshot.ts'
 
@@ -160,8 +162,11 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Newest position that this node has applied.',
         ({ applied }) => applied ?? undefined,
       ),
-      gauge('log_lag_events', 'Events that this node has not applied yet.', ({ applied, head }) =>
-        applied === null ? undefined : Math.max(0, head - applied),
+      gauge(
+        'log_lag_events',
+        'Events that this node has not applied yet. Absent while it cannot tell.',
+        ({ applied, head, datastore, freshnessMs }) =>
+          lagOf(applied, head, datastore.reachable, freshnessMs) ?? undefined,
       ),
       gauge(
         'freshness_age_seconds',
@@ -186,6 +191,11 @@ export const familyGroups: readonly FamilyGroup[] = [
         'log_loads_total',
         'Full loads of the configuration. Those not at `start` mean that the log could not be followed.',
         ({ followed }) => by('reason', followed.loads),
+      ),
+      counter(
+        'log_lost_changes_total',
+        'Changes that this node had applied and Postgres has lost, by a restore or a failover. A loss of unknown changes counts as 1.',
+        ({ lostChanges }) => lostChanges,
       ),
       counter(
         'log_events_pruned_total',
@@ -293,6 +303,21 @@ export const familyGroups: readonly FamilyGroup[] = [
       ),
       gauges(['pool'], 'datastore_waiting', 'Callers waiting for a connection.', ({ datastore }) =>
         Object.entries(datastore.pools).map(([pool, { waiting }]) => ({ labels: { pool }, value: waiting })),
+      ),
+      gauges(
+        ['state'],
+        'local_copy_state',
+        '1 for the state of the local copy, else 0: `off`, `filling`, `complete` or `failed`.',
+        ({ copy }) =>
+          copyState.shape.state.options.map((state) => ({
+            labels: { state },
+            value: Number(state === copy.state),
+          })),
+      ),
+      gauge(
+        'local_copy_resumed',
+        '1 while this node runs from its local copy because it started without Postgres, else 0.',
+        ({ copy }) => Number(copy.resumedMs !== undefined),
       ),
     ],
   },

@@ -12,6 +12,7 @@ import type { DeliveryPath } from '../../event-log/event-log.ts'
 import type { FollowerStats } from '../../event-log/follower.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
+import type { CopyState } from '../../reports/copy-state.ts'
 import type { CertificateEnd } from '../problems/findings.ts'
 import type { SeriesTable } from '../workers/series-table.ts'
 
@@ -50,6 +51,8 @@ export interface MetricsSnapshot {
   readonly propagation: Readonly<Record<DeliveryPath, Histogram>>
   readonly followed: FollowerStats
   readonly eventsPruned: number
+  readonly lostChanges: number
+  readonly copy: CopyState
   readonly members: Readonly<Record<MemberStatus, number>>
   readonly cluster: ClusterStats
   readonly transport: TransportStats | undefined

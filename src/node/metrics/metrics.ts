@@ -91,6 +91,8 @@ export class Metrics {
       propagation: cluster.propagation.histograms,
       followed: agent.followed,
       eventsPruned: agent.eventsPruned,
+      lostChanges: agent.lostChanges?.count ?? 0,
+      copy: agent.copyState,
       members: countStatuses(cluster.members()),
       cluster: cluster.counts(),
       transport: cluster.transportCounts(),

@@ -11,6 +11,7 @@ import {
   lateNodes,
   nodes,
   ownNode,
+  resumedNodes,
 } from '../state/cluster.ts'
 import { focusRow } from '../state/keyboard.ts'
 import { go, href, hrefWith, place } from '../state/place.ts'
@@ -126,7 +127,7 @@ function SearchField() {
 
 function State() {
   const since = cutOffSince.value
-  const [late] = lateNodes.value
+  const hasWarning = lateNodes.value.length > 0 || resumedNodes.value.length > 0
   const count = `${agreeing.value} of ${nodes.value.length}`
   const agree = ` ${nodes.value.length === 1 ? 'node agrees' : 'nodes agree'}`
   const link = (tone: string, first: string, rest: string) => (
@@ -138,7 +139,7 @@ function State() {
   if (since !== undefined) return link('warn', '! No answer', ` since ${secondOf(since)}`)
   if (!cluster.value) return null
   if (failedNodes.value.length > 0) return link('fail', `× ${count}`, agree)
-  return late ? link('warn', `! ${count}`, agree) : link('soft', count, agree)
+  return hasWarning ? link('warn', `! ${count}`, agree) : link('soft', count, agree)
 }
 
 export function Notices() {

@@ -35,6 +35,7 @@ export const nodes = computed(() =>
 )
 export const failedNodes = computed(() => nodes.value.filter(({ status }) => status === 'failed'))
 export const lateNodes = computed(() => nodes.value.filter(isLate))
+export const resumedNodes = computed(() => nodes.value.filter(({ resumed_at }) => resumed_at !== null))
 export const agreeing = computed(() => nodes.value.length - failedNodes.value.length - lateNodes.value.length)
 
 /** The node that serves this page. */

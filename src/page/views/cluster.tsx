@@ -14,12 +14,14 @@ import {
   nodes,
   pollMs,
   reloadViews,
+  resumedNodes,
   revision,
 } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
 import { place } from '../state/place.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
+import { CopyNotes } from './copies.tsx'
 import { Timeline } from './timeline.tsx'
 import { readTroubles, summarizeTroubles, TroubleList, type Troubles, toneOf } from './troubles.tsx'
 
@@ -46,6 +48,7 @@ export function ClusterView() {
       {remedied && (
         <Remedy key={remedied.name} node={remedied} lag={lagOf(remedied, changes.data?.data ?? [])} />
       )}
+      <CopyNotes />
       <Failure error={changes.error ?? troubles.error} />
       {troubles.data && <TroubleList troubles={troubles.data} />}
       <Timeline changes={changes.data?.data ?? []} isKnown={changes.data !== undefined} />
@@ -60,7 +63,7 @@ export function ClusterView() {
 function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
   const all = nodes.value.length
   const count = all === 1 ? '1 of 1 node agrees' : `${agreeing.value} of ${all} nodes agree`
-  const [failed, late] = [failedNodes.value, lateNodes.value]
+  const [failed, late, resumed] = [failedNodes.value, lateNodes.value, resumedNodes.value]
   const trouble = (tone: string, text: string) => (
     <>
       {count}. <br />
@@ -84,6 +87,19 @@ function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
         {nodeName(late[0].name)}{' '}
         {late[0].answers ? `lacks ${counted(late[0].lag ?? 0, 'change')}` : 'does not answer'}. Changes wait
         for it for up to <code>cluster.ack_timeout</code>, and then name it.
+      </Reading>
+    )
+  if (resumed[0])
+    return (
+      <Reading
+        title="Cluster"
+        sentence={trouble(
+          'warn',
+          resumed[1] ? `${resumed.length} run from their copies` : `${namesOf(resumed)} runs from its copy`,
+        )}
+      >
+        {resumed[1] ? 'They serve' : 'It serves'} change <b>{cluster.value?.head}</b>, and will register again
+        when the datastore answers.
       </Reading>
     )
   const summary = troubles && summarizeTroubles(troubles)

@@ -43,4 +43,17 @@ describe('the node on a terminal', () => {
     const late = { ...view, cluster: { ...view.cluster, members: [{ ...member, lag: 4 }] } }
     expect(statusReport(late, undefined, 'x')[0]).to.equal('gw-ams-1 serves; it lacks 4 changes.')
   })
+
+  it('says since when a node on its copy has not confirmed its state', () => {
+    const status = { ...view.status, copy: { state: 'complete', resumedMs: 50_000 } as const }
+    const members = [{ ...member, lag: null, freshnessMs: 45_000, copy: status.copy }]
+    const cutOff = { status, cluster: { ...view.cluster, members } }
+    expect(statusReport(cutOff, undefined, 'x')).to.include.members([
+      'gw-ams-1 serves from its local copy; whether it has every change is not known (last confirmed 45 s ago).',
+      '  copy       complete, started from it 50 s ago',
+    ])
+    expect(startedLines(cutOff, undefined)[0]).to.equal(
+      'gw-ams-1 serves. 1 of 1 nodes agree. Whether there are newer changes is not known (last confirmed 45 s ago). gw-ams-1 runs from its local copy.',
+    )
+  })
 })

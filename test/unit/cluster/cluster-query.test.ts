@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { ClusterQuery } from '../../../src/cluster/cluster-query.ts'
+import { ClusterQuery, type ClusterQueryDeps } from '../../../src/cluster/cluster-query.ts'
 import type { Member } from '../../../src/cluster/membership/member.ts'
 import type { RegisteredNode } from '../../../src/cluster/membership/registry.ts'
 
@@ -14,7 +14,7 @@ const row = (name: string, given: Partial<RegisteredNode> = {}): RegisteredNode 
 })
 
 describe('the cluster query', () => {
-  const survey = new ClusterQuery({
+  const deps: ClusterQueryDeps = {
     members: () => [member('self', 'alive'), member('dead', 'failed'), member('gone', 'left')],
     self: () => 'self',
     peer: () => undefined,
@@ -31,7 +31,8 @@ describe('the cluster query', () => {
     report: () => ({ position: 1, digest: 'a', freshnessMs: 0, propagationMs: {} }),
     verify: async (limitMs) => ({ limitMs }),
     clock: systemClock,
-  })
+  }
+  const survey = new ClusterQuery(deps)
 
   it('returns the result of each expected node, or the reason why there is none', async () => {
     expect(Object.fromEntries(await survey.verify(50))).to.deep.equal({
@@ -62,5 +63,17 @@ describe('the cluster query', () => {
         ['dead', 'it could not be asked: this node does not know it'],
       ],
     })
+  })
+
+  it('reports no lag of 0 without the datastore, unless the node has just confirmed its state', async () => {
+    const lagWithout = async (freshnessMs: number | null) => {
+      const query = new ClusterQuery({
+        ...deps,
+        head: () => Promise.reject(new Error('away')),
+        report: () => ({ ...deps.report(), freshnessMs }),
+      })
+      return (await query.positions()).members[0]?.lag
+    }
+    expect(await Promise.all([500, 45_000, null].map(lagWithout))).to.deep.equal([0, null, null])
   })
 })

@@ -45,6 +45,13 @@ const detailsSchema = {
   errors: { ...nullable('integer'), description: 'responses among them with a status from 500' },
   admin_url: { ...nullable('string'), description: 'null if other machines cannot reach it' },
   proxy_port: nullable('integer'),
+  confirmed_at: { ...nullable('integer'), description: 'when it was last certain to miss no change' },
+  copy: { ...nullable('string'), description: 'its local copy: `off`, `filling`, `complete` or `failed`' },
+  copy_error: nullable('string'),
+  resumed_at: {
+    ...nullable('integer'),
+    description: 'when it started from its copy, while it runs from that',
+  },
 }
 
 /** @param activity  asks the members for details; undefined for the list that Kong 0.8 has */

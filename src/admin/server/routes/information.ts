@@ -1,7 +1,8 @@
 // What a node is asked about itself: /health and /ready here, / and /status by each Admin API.
 import type { JsonObject } from '../../../base/json.ts'
+import type { CopyState } from '../../../reports/copy-state.ts'
 import { send } from '../reply.ts'
-import { booleanSchema, count, jsonResponse, objectOf, type Route, text } from '../route.ts'
+import { booleanSchema, count, jsonResponse, nullable, objectOf, type Route, text } from '../route.ts'
 
 /** Connections of the proxy listeners, and requests since the start, with the names of 0.8. */
 export interface ServerCounters {
@@ -39,6 +40,11 @@ export interface Health {
   readonly datastore: { readonly reachable: boolean }
   /** Applied position; null before the first load. */
   readonly position: number | null
+  /** Time in ms since the node last confirmed that it misses no change; null if it has not since it loaded. */
+  readonly freshness?: number | null
+  readonly copy?: CopyState['state']
+  /** Present while the node runs from its local copy. It stays ready. */
+  readonly degraded?: true
 }
 
 /** /health: the process responds. /ready: load balancers may send traffic. */
@@ -47,6 +53,11 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly R
     reason: { ...text, description: 'why it is not ready' },
     closed_rows: { ...count, description: 'stored rows that it cannot run; `/cluster/problems` names them' },
     missing_plugins: { type: 'array', items: text, description: 'configured plugins that it does not have' },
+    degraded: { ...booleanSchema, description: 'it has started from its local copy, without the datastore' },
+  }
+  const certainty = {
+    freshness: { ...nullable('integer'), description: 'ms since it was certain to miss nothing' },
+    copy: { ...text, description: 'its local copy: `off`, `filling`, `complete` or `failed`' },
   }
   const state = {
     ready: booleanSchema,
@@ -61,7 +72,7 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly R
       path: '/health',
       summary: 'Whether the process answers, and what it is like',
       isOpen: true,
-      responses: { 200: jsonResponse('It does', objectOf(state, why)) },
+      responses: { 200: jsonResponse('It does', objectOf(state, { ...why, ...certainty })) },
       handle: (ctx) => send(ctx, 200, { ...health() }),
     },
     {
@@ -71,7 +82,7 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly R
       isOpen: true,
       responses: { 200: jsonResponse('It may', ready), 503: jsonResponse('It may not', ready) },
       handle(ctx) {
-        const { workers: _, datastore: __, position: ___, ...readiness } = health()
+        const { workers, datastore, position, freshness, copy, ...readiness } = health()
         send(ctx, readiness.ready ? 200 : 503, readiness)
       },
     },

@@ -50,6 +50,8 @@ const snapshot: MetricsSnapshot = {
   },
   followed: { events: 6, transactions: 5, pulls: 4, loads: { start: 1 } },
   eventsPruned: 8,
+  lostChanges: 0,
+  copy: { state: 'complete' },
   members: { alive: 2, leaving: 0, left: 0, failed: 1 },
   cluster: {
     push: { acknowledged: 3, missed: 2 },
@@ -117,6 +119,17 @@ describe('the metrics of a node', () => {
     expect(metrics.value('troop_freshness_age_seconds')).to.equal(0.25)
     expect(metrics.value('troop_log_lag_events')).to.equal(2)
     expect(metrics.value('troop_cpu_seconds_total', { mode: 'system' })).to.equal(0.5)
+  })
+
+  it('show a node on its copy, and no lag while that is unknown', async () => {
+    const metrics = await shown({
+      ...{ applied: 9, freshnessMs: 45_000, datastore: { reachable: false, pools: {} } },
+      copy: { state: 'complete', resumedMs: 0 },
+    })
+    expect(metrics.families.get('troop_log_lag_events')?.samples).to.deep.equal([])
+    expect(metrics.value('troop_local_copy_resumed')).to.equal(1)
+    const states = ['complete', 'failed'].map((state) => metrics.value('troop_local_copy_state', { state }))
+    expect(states).to.deep.equal([1, 0])
   })
 
   it('show histograms of plugins in ms, with the labels in order', async () => {

@@ -1,0 +1,85 @@
+import { expect } from 'chai'
+import { silentLogger } from '../../../../src/base/logger.ts'
+import { DatastoreAway } from '../../../../src/database/errors.ts'
+import { type Loss, LostChanges } from '../../../../src/node/agent/lost-changes.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
+
+const stampAt = (position: number) => ({ position, digest: `old ${position}` })
+const transactionAt = (position: number, entity = 'keyauth_credentials') => {
+  const change = { entity, operation: 'delete', old: { id: `id ${position}`, key: 'secret' }, actor: 'mira' }
+  return [{ ...stampAt(position), first: position, body: JSON.stringify(change) }]
+}
+const tail = {
+  base: stampAt(10),
+  transactions: [transactionAt(11), transactionAt(12), transactionAt(13), transactionAt(14, 'nodes')],
+}
+
+describe('the report of lost changes', () => {
+  /** The log has the node's history from `firstKept` to `lastKept`, and another one after it. */
+  const make = (lastKept: number, firstKept = 0) => {
+    const clock = new ManualClock()
+    const seen = { saved: [] as Loss[], errors: [] as unknown[], isAway: false, isFull: false }
+    const lostChanges = new LostChanges({
+      history: {
+        async read({ after }) {
+          if (seen.isAway) throw new DatastoreAway(undefined)
+          const digest = after < firstKept ? null : `${after <= lastKept ? 'old' : 'new'} ${after}`
+          return { events: [], until: after, head: stampAt(20), firstKept, digest }
+        },
+      },
+      async save(loss) {
+        if (seen.isFull) throw new Error('disk full')
+        seen.saved.push(loss)
+        return 'lost.json'
+      },
+      clock,
+      logger: { ...silentLogger, error: (_, fields) => void seen.errors.push(fields) },
+    })
+    return { clock, seen, lostChanges }
+  }
+
+  it('names the changes after the last one that the log has kept, once and without secrets', async () => {
+    const { seen, lostChanges } = make(12)
+    await lostChanges.check(tail)
+    await lostChanges.check({ base: stampAt(14), transactions: [] })
+    const change = {
+      position: 13,
+      entity: 'keyauth_credentials',
+      operation: 'delete',
+      id: 'id 13',
+      actor: 'mira',
+    }
+    expect(seen.errors).to.deep.equal([{ count: 1, file: 'lost.json', changes: [change] }])
+    expect(lostChanges.count).to.equal(1)
+  })
+
+  it('admits a gap only if the loss goes back further than the transactions in memory', async () => {
+    for (const [lastKept, unknownUntil] of [
+      [10, null],
+      [9, 10],
+    ] as const) {
+      const { seen, lostChanges } = make(lastKept)
+      await lostChanges.check(tail)
+      expect(seen.saved).to.have.nested.property('0.unknownUntil', unknownUntil)
+      expect(lostChanges.count).to.equal(3)
+    }
+  })
+
+  it('reports nothing if the log has all changes, has pruned them, or has lost only registrations', async () => {
+    for (const { seen, lostChanges } of [make(14), make(20, 15), make(13)]) {
+      await lostChanges.check(tail)
+      expect(seen.errors).to.deep.equal([])
+    }
+  })
+
+  it('waits for the datastore, and logs the loss even if its file cannot be written', async () => {
+    const { clock, seen, lostChanges } = make(12)
+    Object.assign(seen, { isAway: true, isFull: true })
+    const checked = lostChanges.check(tail)
+    await new Promise(setImmediate)
+    seen.isAway = false
+    clock.advance(1000)
+    await checked
+    expect(seen.errors).to.have.nested.property('0.error.message', 'disk full')
+  })
+})
