@@ -9,6 +9,7 @@ export type Job = readonly string[]
 const slow = [
   'test/model/model.test.ts',
   'test/system/faults.test.ts',
+  'test/system/resume.test.ts',
   'test/bench/bench.test.ts',
   'test/unit/cluster/membership/agreement.test.ts',
   'test/unit/cluster/membership/detection.test.ts',
