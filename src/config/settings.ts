@@ -63,7 +63,7 @@ export const settings = {
     type: 'path',
     default: '~/.troop',
     alias: 'nginx_working_dir',
-    help: "Directory for the node's name, pid, control token and logs. Each node needs its own.",
+    help: "Directory for the node's name, pid, control token, logs and local copy, which holds secrets ([its files](operating.md#the-working-directory)). Each node needs its own.",
   },
   apply: {
     type: 'paths',
@@ -106,7 +106,7 @@ export const settings = {
     unit: 'MB',
     fractional: true,
     minimum: 32,
-    help: 'Memory for cached entities: half for the node, half divided among its workers. More saves queries and serves more requests while Postgres is down. Entries above a tenth of their cache are not kept.',
+    help: 'Memory for cached entities: half for the node, half divided among its workers. More saves queries. Entries above a tenth of their cache are not kept.',
   },
   filter_keys_max: {
     type: 'number',
@@ -412,7 +412,7 @@ export const settings = {
     type: 'text',
     defaultText: '127.0.0.1, or the embedded server',
     form: 'host',
-    help: 'Name, address or Unix socket directory of the server. A pooler in between must be in session mode.',
+    help: 'Name, address or Unix socket directory of the server. It may be [PgBouncer](operating.md#postgres), in session or transaction mode.',
   },
   'postgres.port': {
     type: 'number',
@@ -490,7 +490,7 @@ export const settings = {
     defaultText: 'all reads use the primary',
     form: 'replica-url',
     secret: true,
-    help: '`postgres://…` of a read replica that fills caches, with the login of the primary if it has none. If it lags or does not answer, the primary is asked.',
+    help: '`postgres://…` of a read replica that fills caches, with the login of the primary if it has none. If it lags or does not answer, the primary is asked. It is also used while the primary is away.',
   },
   'postgres.read_url_file': {
     type: 'secret-file',
@@ -559,7 +559,7 @@ export const settings = {
     type: 'text',
     default: 'lan',
     choices: ['wan', 'lan', 'local'],
-    help: 'Defaults of the next seven settings; use the same on all nodes. `wan` tolerates slow links, `local` detects failures sooner. A hanging process is detected after about 4.3 × `probe_interval` + 2 × `probe_timeout` + `suspicion_timeout`.',
+    help: 'Defaults of the next seven settings; use the same on all nodes. `wan` tolerates slow links and asks the local copy before Postgres ([several datacenters](datacenters.md)), `local` detects failures sooner. A hanging process is detected after about 4.3 × `probe_interval` + 2 × `probe_timeout` + `suspicion_timeout`.',
   },
   'cluster.probe_interval': {
     type: 'duration',

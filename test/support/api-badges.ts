@@ -55,7 +55,7 @@ export default definePlugin({
       if (config.hide) request.headers.remove('Badge')
       // If there are several, the upstream might read another one.
       if (code === undefined || code === '' || others.length > 0) throw refusal('show your badge')
-      // The lookup returns null if the badge does not exist. If Postgres is unreachable and the badge is not cached, it throws:
+      // The lookup returns null if the badge does not exist. If the node cannot tell without Postgres, it throws:
       // do not catch that, so that the client gets 503 instead of 401.
       return andThen(catalog.one(badge, badge.lookups[0], code), (found) => {
         if (!found) throw refusal('nobody has this badge')

@@ -114,7 +114,7 @@ export const familyGroups: readonly FamilyGroup[] = [
       ofCaches(
         counters,
         'misses_total',
-        'Lookups passed on: by workers to the node, by the node to Postgres.',
+        'Lookups passed on: by workers to the node, by the node to Postgres or its local copy.',
         ({ misses, absences }) => misses - absences,
       ),
       ofCaches(
