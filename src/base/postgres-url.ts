@@ -47,40 +47,85 @@ const scheme = /^postgres(ql)?:\/\//i
 
 /** @throws {SyntaxError} with a message that repeats no value, since a mistyped password may end up in any part */
 export function parsePostgresUrl(text: string): PostgresUrl {
-  const parameters = scheme.test(text) ? strictUriParameters(text) : keywordParameters(text)
-  for (const [name, value] of parameters) {
-    if (!known.includes(name) && !harmless.get(name)?.test(value)) throw unsupported(name)
-  }
-  return fromParameters(parameters)
+  return fromParameters(strictParameters(text))
 }
 
 /**
  * Also takes the URLs of the `pg` package, as `postgres.read_url` always has: it ignores unknown parameters and values,
  * keeps a stray `%`, and knows `ssl=true` and `no-verify`.
+ * @param dialect  decides the parameters that libpq and `pg` understand differently
  * @throws {SyntaxError}
  */
-export function parseReplicaUrl(text: string): PostgresUrl {
-  if (!scheme.test(text)) return parsePostgresUrl(text)
-  const withBlanks = text.replace(/\?.*/s, (query) => query.replace(/#.*/s, '').replaceAll('+', '%20'))
-  const parameters = uriParameters(withBlanks, unescapeLeniently)
-  const mode = parameters.get('sslmode') ?? parameters.get('ssl') ?? ''
-  const isMode = (choices.sslmode as readonly string[]).includes(mode)
-  if (mode !== '') parameters.set('sslmode', isMode ? mode : (modesOfPg.get(mode) ?? 'verify-full'))
-  for (const [name, values] of Object.entries<readonly string[]>(choices)) {
-    if (!values.includes(parameters.get(name) ?? '')) parameters.delete(name)
+export function parseReplicaUrl(text: string, dialect: 'libpq' | 'pg' = 'libpq'): PostgresUrl {
+  const parameters = scheme.test(text) ? lenientUriParameters(text) : strictParameters(text)
+  if (dialect === 'pg' || !isChoice(parameters, 'sslmode')) translateTlsOfPg(parameters)
+  // `pg` takes one host, whatever its role.
+  if (dialect === 'pg' && !parameters.get('host')?.includes(',')) parameters.delete('target_session_attrs')
+  for (const name of Object.keys(choices) as (keyof typeof choices)[]) {
+    if (!isChoice(parameters, name)) parameters.delete(name)
   }
-  if (!/^\d+$/.test(parameters.get('connect_timeout') ?? '')) parameters.delete('connect_timeout')
   return fromParameters(parameters)
 }
 
+function isChoice(parameters: Parameters, name: keyof typeof choices): boolean {
+  return (choices[name] as readonly unknown[]).includes(parameters.get(name))
+}
+
+/** Sets the `sslmode` with which libpq verifies as much as `pg` does with these parameters. */
+function translateTlsOfPg(parameters: Parameters): void {
+  const mode = modeOfPg(parameters)
+  if (mode === 'no-verify') parameters.delete('sslrootcert')
+  if (mode !== undefined) parameters.set('sslmode', mode === 'no-verify' ? 'require' : mode)
+}
+
+/** `pg` verifies certificate and name, also for `prefer` and `require`, unless the URL says otherwise. */
+function modeOfPg(parameters: Parameters): string | undefined {
+  const [mode, ssl] = [parameters.get('sslmode'), parameters.get('ssl')]
+  if (mode !== undefined) {
+    const modes = parameters.get('uselibpqcompat') === 'true' ? compatibleModesOfPg : modesOfPg
+    return modes.get(mode) ?? 'verify-full'
+  }
+  if (['sslrootcert', 'sslcert', 'sslkey'].some((name) => parameters.has(name))) return 'verify-full'
+  if (ssl !== undefined) return ssl === '0' ? 'disable' : (modesOfPg.get(ssl) ?? 'verify-full')
+  return parameters.get('sslnegotiation') === 'direct' ? 'verify-full' : undefined
+}
+
 const modesOfPg: ReadonlyMap<string, string> = new Map([
-  ['0', 'disable'],
-  ['no-verify', 'require'],
+  ['disable', 'disable'],
+  ['no-verify', 'no-verify'],
 ])
+
+const compatibleModesOfPg: ReadonlyMap<string, string> = new Map([
+  ['disable', 'disable'],
+  ['prefer', 'no-verify'],
+  ['require', 'require'],
+  ['verify-ca', 'verify-ca'],
+])
+
+function lenientUriParameters(text: string): Parameters {
+  const url = URL.parse(text)
+  // `pg` splits a URL as browsers do, which cannot parse several hosts with ports.
+  const parameters = url
+    ? uriParameters(`${url.username}:${url.password}@${url.host}${url.pathname}`, unescapeLeniently)
+    : uriParameters(text, unescapeLeniently)
+  for (const [name, value] of url?.searchParams ?? []) {
+    if (value !== '' && (name !== 'port' || /^[\d,]+$/.test(value))) parameters.set(name, value)
+  }
+  if (!/^\d+$/.test(parameters.get('connect_timeout') ?? '')) parameters.delete('connect_timeout')
+  return parameters
+}
+
+function strictParameters(text: string): Parameters {
+  const parameters = scheme.test(text) ? strictUriParameters(text) : keywordParameters(text)
+  for (const [name, value] of parameters) {
+    if (!known.includes(name) && !harmless.get(name)?.test(value)) throw unsupported(name)
+  }
+  return parameters
+}
 
 function strictUriParameters(text: string): Parameters {
   // The start of such a password would count as the port, and its end would be shown as the name of the database.
-  if (/^\w+:\/\/[^@/]*\/[^?]*@/.test(text))
+  if (/^\w+:\/\/[^@/]*(@[^/?]*)?\/[^?]*@/.test(text))
     throw new SyntaxError(
       'has an @ after the host: write a / in a password as %2F, and an @ in a name as %40',
     )
@@ -88,12 +133,14 @@ function strictUriParameters(text: string): Parameters {
   return uriParameters(text.replace(/(?<=[?&])ssl=true(?=&|$)/, 'sslmode=require'), decode)
 }
 
+/** A login may contain `@` or `?`. A `?` after an `@`, or before any `:`, begins the parameters. */
+const uriParts = /^(?:(?![^:@]*\?)([^@/]*(?:@[^/?]*)?)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s
+
 /** `new URL` cannot be used: it takes one host only. */
 function uriParameters(text: string, decode: (part: string) => string): Parameters {
-  const parts = /^(?:([^:/?]*)(?::([^/]*))?@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s.exec(
-    text.replace(scheme, ''),
-  )
-  const [, user = '', password = '', authority = '', dbname = '', query = ''] = parts ?? []
+  const [, login = '', authority = '', dbname = '', query = ''] =
+    uriParts.exec(text.replace(scheme, '')) ?? []
+  const [user = '', password = ''] = login.split(/:(.*)/s)
   const servers = authority.split(',').map(splitServer)
   const [host, port] = [0, 1].map((i) => servers.map((server) => server[i]).join(',')) as [string, string]
   const given = Object.entries({ user, password, host, port, dbname })

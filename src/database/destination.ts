@@ -23,17 +23,25 @@ export function primaryOf(options: DatabaseOptions): Destination {
   return withUrl(options, url, [isChecked ? 'read-write' : 'any'])
 }
 
-/** A replica has the primary's users, databases and certificates, so missing parts of its URL are taken from there. */
+/**
+ * A replica has the primary's users, databases and certificates, so missing parts of its URL are taken from there.
+ *
+ * Configurations without `url` may be older than that option, and an upgrade must not change how they verify. So there
+ * the URL has the meaning of the `pg` package, in which its TLS parameters replace all TLS options.
+ */
 export function replicaOf(options: DatabaseOptions, readUrl: string): Destination {
   const { url: primaryUrl, ...primary } = primaryOf(options)
-  const own = parseReplicaUrl(readUrl)
+  const dialect = options.url === undefined ? 'pg' : 'libpq'
+  const own = parseReplicaUrl(readUrl, dialect)
   const { servers, target_session_attrs, user, password, ...shared } = primaryUrl
-  const hasFiles = own.sslrootcert ?? own.sslcert ?? own.sslkey
-  const url: PostgresUrl = { ...shared, ...(hasFiles && { sslmode: 'verify-full' }), ...own }
-  const login = own.user === undefined ? primary : { ...primary, password: undefined }
+  const inherited = {
+    ...primary,
+    ...(own.user !== undefined && { password: undefined }),
+    ...(dialect === 'pg' && own.sslmode !== undefined && { authorityPath: undefined }),
+  }
   const role = own.target_session_attrs ?? 'any'
   const roles: Role[] = role === 'prefer-standby' ? ['standby', 'any'] : [role]
-  return withUrl({ ...login, host: 'localhost', port: 5432 }, url, roles)
+  return withUrl({ ...inherited, host: 'localhost', port: 5432 }, { ...shared, ...own }, roles)
 }
 
 const plainUrl: PostgresUrl = { servers: [{ host: undefined, port: undefined }], connectTimeoutMs: undefined }
@@ -85,6 +93,8 @@ async function encryptionsOf(destination: Destination): Promise<Route['ssl'][]> 
   const files = await readTlsFiles(destination)
   if (url.sslmode === undefined) return [{ ...(ssl === true ? {} : ssl), ...files }]
   const tls = { ...files, ...verification(url, files.ca !== undefined) }
+  // libpq refuses these two with a weak mode, so that their failure cannot lead to a connection without TLS.
+  if (url.sslnegotiation === 'direct' || url.sslrootcert === 'system') return [tls]
   if (url.sslmode === 'allow') return [false, tls]
   return url.sslmode === 'prefer' ? [tls, false] : [tls]
 }

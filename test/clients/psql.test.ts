@@ -1,13 +1,19 @@
 // Gives the same connection strings to libpq's psql and to Troop, and compares the sessions that they get.
 import { execFile } from 'node:child_process'
+import { createPrivateKey } from 'node:crypto'
+import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
+import { type AddressInfo, connect } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
+import { createServer, getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { sql } from 'kysely'
+import { describeError } from '../../src/base/errors.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { Database } from '../../src/database/database.ts'
-import { certificate, chainKey } from '../support/certificate.ts'
+import { certificate, chain, chainKey, rootCertificate } from '../support/certificate.ts'
 import { DebianPostgres, requirePostgres } from '../support/debian-postgres.ts'
 import { freePort } from '../support/free-port.ts'
 
@@ -47,6 +53,10 @@ const strings: Readonly<Record<string, string>> = {
   'URL?sslmode=verify-full&sslrootcert=DIR/root.pem': 'tls',
   'URL?sslmode=verify-full': 'refused',
   'postgres://localhost@localhost:PORT/postgres?sslcert=DIR/chain.pem&sslkey=DIR/client.key': 'CN=localhost',
+  'URL?user=localhost&sslcert=DIR/chain.pem&sslkey=DIR/locked.key&sslpassword=open': 'CN=localhost',
+  'URL?user=localhost&sslcert=DIR/chain.pem&sslkey=DIR/locked.key&sslpassword=wrong&sslmode=require':
+    'refused',
+  'URL?sslrootcert=system&sslmode=verify-full': 'refused',
   'postgres://localhost@localhost:PORT/postgres': 'refused',
   'URL?sslmode=require&channel_binding=require': 'tls',
   'URL?sslmode=disable&channel_binding=require': 'refused',
@@ -82,6 +92,10 @@ describe('a connection string, beside psql', () => {
     await primary.query('create database "my db"')
     await writeFile(join(primary.dir, 'other.pem'), certificate)
     await writeFile(join(primary.dir, 'client.key'), chainKey, { mode: 0o600 })
+    const encryption = { type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'open' } as const
+    await writeFile(join(primary.dir, 'locked.key'), createPrivateKey(chainKey).export(encryption), {
+      mode: 0o600,
+    })
     standby = await primary.makeStandby()
     closed = await freePort()
   })
@@ -117,6 +131,35 @@ describe('a connection string, beside psql', () => {
       expect(await byTroop(fill(text)).catch(() => 'refused')).to.equal(expected)
     })
   }
+
+  it('trusts the authorities of Node with sslrootcert=system, and verifies the name', async () => {
+    const before = getCACertificates()
+    setDefaultCACertificates([rootCertificate])
+    try {
+      expect(await byTroop(fill('URL?sslrootcert=system'))).to.include('tls')
+      const otherName = fill('URL?sslrootcert=system&host=::ffff:127.0.0.1')
+      expect(await byTroop(otherName).catch(describeError)).to.include('altnames')
+    } finally {
+      setDefaultCACertificates(before)
+    }
+  })
+
+  // Postgres before version 17 cannot do this itself.
+  it('begins with the handshake of TLS with sslnegotiation=direct', async () => {
+    const protocols: unknown[] = []
+    const terminator = createServer(
+      { cert: chain, key: chainKey, ALPNProtocols: ['postgresql'] },
+      (client) => {
+        protocols.push(client.alpnProtocol)
+        pipeline(client, connect(primary.port, '127.0.0.1'), client, () => {})
+      },
+    )
+    await once(terminator.listen(0, '127.0.0.1'), 'listening')
+    const { port } = terminator.address() as AddressInfo
+    const url = fill(`URL?port=${port}&sslnegotiation=direct&sslmode=verify-full&sslrootcert=DIR/root.pem`)
+    expect(await byTroop(url).finally(() => terminator.close())).to.include('troop postgres')
+    expect(protocols).to.deep.equal(['postgresql'])
+  })
 
   it('leads the replica to a standby, with the login and the TLS of the primary', async () => {
     const url = fill('URL?sslmode=verify-full&sslrootcert=DIR/root.pem')

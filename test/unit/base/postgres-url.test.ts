@@ -31,10 +31,18 @@ describe('a connection string of libpq', () => {
     }
   })
 
+  it('takes no @ in a parameter for the end of the login', () => {
+    for (const login of ['', 'me@', 'me:pw@', 'me:p@w@', 'me:p?w@']) {
+      const url = parsePostgresUrl(`postgres://${login}db?user=me@corp`)
+      expect([url.servers[0]?.host, url.user], login).to.deep.equal(['db', 'me@corp'])
+    }
+  })
+
   it('is refused with a reason that repeats nothing of the password', () => {
     for (const [text, reason] of Object.entries({
       'postgres://me:hush/hush@db/x': 'write a / in a password as %2F',
       'postgres://me:12/hush@db/x': 'write a / in a password as %2F',
+      'postgres://me:a@hush/hush@db/x': 'write a / in a password as %2F',
       'postgres://me:100%hush@db/x': 'write % itself as %25',
       'postgres://me:hush@::1/x': 'write an IPv6 address as [::1]:5432',
       'postgres://me:hush': 'has a port that is not a number',
