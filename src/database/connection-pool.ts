@@ -4,7 +4,7 @@ import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logger.ts'
 import { Connection } from './connection.ts'
-import { DatastoreAway, DatastoreError } from './errors.ts'
+import { DatastoreAway, DatastoreError, LoginRefused } from './errors.ts'
 import { toDatastoreError } from './failure.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
@@ -78,13 +78,14 @@ export class ConnectionPool implements PostgresPool {
       throw new DatastoreError(`the queue for datastore connections is full (${waiting} waiting)`)
     if (systemClock.monotonic() - this.#serverFullAtMs > serverFullMs) this.#pool.max = this.#max
     const answersBefore = this.#answers
-    for (;;) {
+    for (let attempts = 1; ; attempts++) {
       const route = this.servers.current
       try {
         return await this.#checkOut()
       } catch (error) {
-        if (this.#shrink(error)) continue
         const failure = this.#toError(error, this.#answers > answersBefore)
+        // The other connections of the pool may be attempts that fail as well, so the callers must give up at some point.
+        if (attempts <= this.#max && !(failure instanceof LoginRefused) && this.#shrink(error)) continue
         if (!(failure instanceof DatastoreAway && (await this.servers.replaces(route, error)))) throw failure
       }
     }

@@ -1,5 +1,5 @@
 // Classifies errors of pg.
-import { describeError } from '../base/errors.ts'
+import { codeOf, describeError } from '../base/errors.ts'
 import { DatastoreAway, DatastoreError, LoginRefused } from './errors.ts'
 
 /** SQLSTATEs of a server, or session, that is starting or ending. */
@@ -15,6 +15,9 @@ const awayStates = new Set([
  * connect (42501), a database that takes no connections (55000).
  */
 const loginStates = /^(28|3D000|42501|55000)/
+
+/** PgBouncer reports these refusals of a login as protocol_violation, like all its errors. */
+export const poolerLoginTexts = /authentication failed|^no such (user|database)/
 
 /**
  * SQLSTATEs that can end the session: connection (08), login (28), resources (53), idle and transaction timeouts
@@ -41,9 +44,16 @@ export function toDatastoreError(error: unknown, connecting = false): DatastoreA
     return connecting || isConnectionLoss(error)
       ? new DatastoreAway(error)
       : new DatastoreError('the datastore query failed', error)
-  if (connecting && loginStates.test(sqlState)) return new LoginRefused(error)
+  if (connecting && (loginStates.test(sqlState) || poolerLoginTexts.test(describeError(error))))
+    return new LoginRefused(error)
   if (awayStates.has(sqlState) || sqlState.startsWith('08')) return new DatastoreAway(error)
   return new DatastoreError(`the datastore refused: ${describeError(error)}`, error, sqlState)
+}
+
+/** Returns true if the server is down, silent, starting or full, whereas Node's `ERR_…` codes are faults of TLS. */
+export function isUnavailable(error: unknown): boolean {
+  const code = codeOf(error) ?? ''
+  return awayStates.has(code) || (isConnectionLoss(error) && !code.startsWith('ERR_'))
 }
 
 /** Returns true if the connection must not be used again. */

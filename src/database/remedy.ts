@@ -1,5 +1,6 @@
 // Hints for connection errors, which name the setting to check.
 import { codeOf } from '../base/errors.ts'
+import { poolerLoginTexts } from './failure.ts'
 
 const address = 'check postgres.host and postgres.port, or the hosts of postgres.url'
 const authority =
@@ -33,6 +34,7 @@ const byText: readonly (readonly [RegExp, string])[] = [
     /does not support SSL/,
     'set postgres.ssl.enabled to false or change the sslmode of the URL, or enable TLS on the server',
   ],
+  [poolerLoginTexts, 'check postgres.user, postgres.password and postgres.database, also in the pooler'],
   [/timeout/, `${address}, or raise postgres.connect_timeout`],
 ]
 

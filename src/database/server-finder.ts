@@ -9,7 +9,7 @@ import { describeError } from '../base/errors.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Candidate } from './destination.ts'
 import { LoginRefused, WrongRole } from './errors.ts'
-import { toDatastoreError } from './failure.ts'
+import { isUnavailable, toDatastoreError } from './failure.ts'
 import type { Route } from './route.ts'
 import { type Link, Session } from './session.ts'
 
@@ -140,7 +140,8 @@ async function tryRoutes(routes: Candidate, timeoutMs: number, signal: AbortSign
       return route
     } catch (error) {
       errors.push(error)
-      if (error instanceof WrongRole || isTimeout(error)) break
+      // A server that comes up between two attempts would otherwise be used without TLS from then on.
+      if (error instanceof WrongRole || isUnavailable(error)) break
     }
   }
   // A server without TLS is no fault if the next route does without.

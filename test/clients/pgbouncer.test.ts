@@ -4,7 +4,8 @@ import { sql } from 'kysely'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Database } from '../../src/database/database.ts'
-import { resetDatabase } from '../../src/database/migrate.ts'
+import { LoginRefused } from '../../src/database/errors.ts'
+import { requirePostgres15, resetDatabase } from '../../src/database/migrate.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type Answer, NodeProcess, patientCluster } from '../support/node-process.ts'
@@ -72,6 +73,19 @@ describe('a connection through PgBouncer', () => {
     expect(await stateOf(database.readTransaction((read) => read([sql`select 1 / 0`])))).to.equal('22012')
     const changed = await sql`insert into consumers (username) values (${'ann'})`.execute(database.primary)
     expect(changed.numAffectedRows).to.equal(1n)
+  })
+
+  it('reports a wrong password or user as a refused login, also to concurrent callers', async () => {
+    await open({})
+    for (const login of [{ password: 'wrong' }, { user: 'unknown' }]) {
+      const refused = openDatabase(test, { port: pooler.address.port, ...login })
+      const errors = await Promise.all(
+        [1, 2].map(() => requirePostgres15(refused.primary).catch((error) => error)),
+      )
+      await refused.stop()
+      for (const error of errors)
+        expect(error).to.be.instanceOf(LoginRefused).with.property('hint').that.includes('postgres.password')
+    }
   })
 
   for (const [mode, roundRobin, shares] of [

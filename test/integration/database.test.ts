@@ -1,4 +1,6 @@
+import { once } from 'node:events'
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -329,6 +331,14 @@ describe('Postgres database', () => {
     await test.query('drop role few')
   })
 
+  it('fails concurrent callers if the server has no connection for any of them', async () => {
+    await test.query(`create role excluded login password 'excluded' connection limit 0`)
+    const database = open({ user: 'excluded', password: 'excluded', poolSize: 2 })
+    const errors = await Promise.all([1, 2, 3].map(() => failure(ping(database))))
+    expect(errors.map(codeOf)).to.deep.equal(Array(3).fill('datastore-away'))
+    await test.query('drop role excluded')
+  })
+
   it('counts used, idle and awaited connections, separately for a replica', async () => {
     const database = open({ poolSize: 2 })
     const done = Promise.withResolvers<void>()
@@ -402,6 +412,21 @@ describe('Postgres database', () => {
     } finally {
       await next.stop()
     }
+  })
+
+  it('does not give up TLS for sslmode=prefer because the server is away', async () => {
+    const requests: string[] = []
+    const away = createServer((socket) =>
+      socket.once('data', (message) => {
+        requests.push(message.includes('user') ? 'login' : 'TLS')
+        socket.destroy()
+      }),
+    )
+    await once(away.listen(0, '127.0.0.1'), 'listening')
+    const { port } = away.address() as AddressInfo
+    await failure(ping(open({ url: `postgres://127.0.0.1:${port}?sslmode=prefer` })))
+    away.close()
+    expect(requests).to.deep.equal(['TLS', 'TLS'])
   })
 
   it('counts a refused login as an outage, and names the reason', async () => {
