@@ -1,9 +1,20 @@
 // The local copy as a file of SQLite, with one table per entity. All calls block, so only sqlite-thread.ts imports this.
+//
+// SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error. So each row
+// has a checksum, and each search checks the rows on both sides of its result. A binary search that a damaged entry has
+// misled ends next to that entry.
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
+import { crc32 } from 'node:zlib'
 import type { Stamp, Stamped } from '../base/stamp.ts'
 import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+
+/** The column of the ids, or of the keys of one lookup. */
+type Indexed = 'id' | `key${number}`
+
+type CheckedRow = StoredRow & Readonly<Record<Indexed, string>>
 
 /** An exclusive lock needs no shared memory: a mapped file on a full disk would end the process with SIGBUS. */
 const settings = `
@@ -26,6 +37,7 @@ export class SqliteFile {
 
   readState(): StoredCopy | undefined {
     if (!existsSync(this.#path)) return undefined
+    if (!this.#database) this.#checkPages()
     const row = this.#prepare('select state from state').get()
     return row && (JSON.parse(row.state as string) as StoredCopy)
   }
@@ -41,7 +53,12 @@ export class SqliteFile {
     try {
       database.exec('begin')
       for (const entity of state.entities) this.#define(tableOf(entity))
-      for (const write of writes) this.#write(write)
+      const complete = new Set(state.entities.filter(({ isComplete }) => isComplete).map(({ name }) => name))
+      for (const write of writes) {
+        // A write that misses the old row would leave its keys valid. The fill has no old rows, and saves the time.
+        if (complete.has(write.entity)) this.#rowsWith(write.entity, 'id', write.id)
+        this.#write(write)
+      }
       // Sorting all keys at the end is several times faster than inserting each into an index.
       for (const entity of state.entities) if (entity.isComplete) this.#define(indexesOf(entity))
       this.#prepare('replace into state values (0, ?, ?)').run(
@@ -57,15 +74,14 @@ export class SqliteFile {
   }
 
   find(entity: string, lookup: number, keys: readonly string[]): Stamped<readonly string[]> {
-    const query = `select image from ${nameOf(entity)} where key${lookup} in (${keys.map(() => '?')})`
-    const rows = this.#prepare(query).all(...keys)
+    const rows = [...new Set(keys)].flatMap((key) => this.#rowsWith(entity, `key${lookup}`, key))
     const stamp = JSON.parse(this.#prepare('select stamp from state').get()?.stamp as string) as Stamp
-    return { value: rows.map(({ image }) => image as string), stamp }
+    return { value: rows.map(({ image }) => image), stamp }
   }
 
   page(entity: string, after: string | null, size: number): readonly StoredRow[] {
-    const query = `select id, image from ${nameOf(entity)} where id > ? order by id limit ?`
-    return this.#prepare(query).all(after ?? '', size) as unknown as StoredRow[]
+    const rows = this.#rowsFrom(entity, 'id', after ?? '').filter(({ id }) => id !== after)
+    return Array.from(rows.take(size), ({ id, image }) => ({ id, image }))
   }
 
   close(): void {
@@ -76,12 +92,41 @@ export class SqliteFile {
     database?.close()
   }
 
+  /** Reads the whole file. It finds pages that have lost rows, which no checksum of a row can show. */
+  #checkPages(): void {
+    try {
+      const { quick_check: verdict } = this.#prepare('pragma quick_check(1)').get() ?? {}
+      if (verdict !== 'ok') throw new CopyUnusable('the file is damaged')
+    } catch (error) {
+      this.close()
+      throw error
+    }
+  }
+
+  #rowsWith(entity: string, column: Indexed, value: string): readonly CheckedRow[] {
+    const rows: CheckedRow[] = []
+    for (const row of this.#rowsFrom(entity, column, value)) {
+      if (row[column] !== value) break
+      rows.push(row)
+    }
+    return rows
+  }
+
+  /** Yields rows in the order of `column`. SQLite takes that column from its index, so the checksum covers the index. */
+  *#rowsFrom(entity: string, column: Indexed, first: string): Generator<CheckedRow> {
+    const select = `select * from ${nameOf(entity)} where ${column}`
+    const before = this.#prepare(`${select} < ? order by ${column} desc limit 1`).get(first)
+    if (before) checked(before)
+    for (const row of this.#prepare(`${select} >= ? order by ${column}`).iterate(first)) yield checked(row)
+  }
+
   #write({ entity, id, row }: RowWrite): void {
     if (row === null) {
       this.#prepare(`delete from ${nameOf(entity)} where id = ?`).run(id)
       return
     }
-    const values = [id, row.image, ...row.keys]
+    const texts = [id, row.image, ...row.keys]
+    const values = [checksumOf(texts), ...texts]
     this.#prepare(`replace into ${nameOf(entity)} values (${values.map(() => '?')})`).run(...values)
   }
 
@@ -116,8 +161,18 @@ export class SqliteFile {
   }
 }
 
+function checked({ checksum, ...row }: Record<string, unknown>): CheckedRow {
+  if (checksum !== checksumOf(Object.values(row))) throw new CopyUnusable('a row is damaged')
+  return row as unknown as CheckedRow
+}
+
+function checksumOf(texts: readonly unknown[]): number {
+  return crc32(texts.join('\n'))
+}
+
 function tableOf({ name, lookups }: CopiedEntity): string {
   const columns = [
+    'checksum integer not null',
     'id text primary key',
     'image text not null',
     ...lookups.map((_, i) => `key${i} text not null`),
