@@ -7,6 +7,7 @@ import type { Row } from '../base/json.ts'
 import { idOf } from '../catalog/apply.ts'
 import type { RowChange } from '../event-log/event.ts'
 import type { Table } from '../tables/define.ts'
+import { isUuid } from '../tables/uuid.ts'
 import { findMissingColumn, shapeOf, toDeletion, toWrite } from './copied-rows.ts'
 import type { CopiedEntity, EntityShape, RowWrite, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
@@ -92,7 +93,7 @@ export class TableCopy {
    */
   takePage(pass: Pass, pair: PagePair): { readonly writes: readonly RowWrite[]; readonly added: number } {
     if (pass !== this.#pass) return { writes: [], added: 0 }
-    this.#checkRows(pair.read, pass.after)
+    this.#checkRows(pair, pass.after)
     const end = endOf(pair)
     const isDue = (id: string) => (end === null || id <= end) && !pass.changed?.has(id)
     const stored = new Map(pair.stored.filter(({ id }) => isDue(id)).map(({ id, image }) => [id, image]))
@@ -113,16 +114,21 @@ export class TableCopy {
     this.#pass = undefined
   }
 
-  /** Pages are compared by ranges of ids, so Postgres must sort ids as the storage does. It does so for UUIDs. */
-  #checkRows(rows: readonly Row[], after: string | null): void {
+  /**
+   * Pages are compared by ranges of ids, so Postgres must sort ids as the storage does. It does so for UUIDs. Other ids,
+   * such as numbers, can agree within a page and still differ between pages, which would delete rows that exist.
+   */
+  #checkRows({ read, stored }: PagePair, after: string | null): void {
     const { name } = this.entity
+    const otherIds = () => new CopyUnusable(`the ids of ${name} are not UUIDs`)
     let last = after ?? ''
-    for (const row of rows) {
+    for (const row of read) {
       const column = findMissingColumn(this.entity, row)
       if (column) throw new CopyUnusable(`rows of ${name} lack the column ${column}`)
-      if (idOf(row) <= last) throw new CopyUnusable(`the ids of ${name} are not UUIDs`)
-      last = idOf(row)
+      if (!isUuid(row.id) || row.id <= last) throw otherIds()
+      last = row.id
     }
+    if (!stored.every(({ id }) => isUuid(id))) throw otherIds()
   }
 }
 

@@ -294,6 +294,16 @@ describe('the local copy', () => {
       })
     })
 
+    it('says unknown for an entity whose ids are numbers, and names it', async () => {
+      datastore.commit(create(token, { ...rowOf(6, { value: 'v' }), id: 1000 }))
+      const { copy, catalog, find } = await filledNode()
+      catalog.addEntities([token])
+      await settle()
+      goAway()
+      expect([copy.has(token), await find('k1')]).to.deep.equal([false, 1])
+      expect(copy.status).to.include({ state: 'failed', reason: 'the ids of tokens are not UUIDs' })
+    })
+
     it('raises the size of the transactions that are applied instead of loaded', async () => {
       datastore.commit(...Array.from({ length: 9300 }, (_, n) => create(credential, key(n + 6))))
       const { catalog } = await filledNode({ pageRows: 10_000 })
