@@ -1,9 +1,10 @@
 // Disks that are full: the one of the working directory and the one of the datastore, both small file systems in memory.
 import { execFileSync } from 'node:child_process'
-import { chown, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { chown, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import type { JsonObject } from '../../src/base/json.ts'
 import { serverAccount } from '../../src/database/embedded/embedded-account.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { until } from '../support/log.ts'
@@ -77,6 +78,40 @@ describe('full disk', () => {
     expect(await node.ended()).to.equal(0)
     expect(await readdir(dir)).to.not.include('troop.pid')
     await makeRoom(dir)
+  })
+
+  it('serves every key from Postgres while the local copy has no room or is read-only, and fills it afterwards', async () => {
+    const dir = (await mountSmall(4096)) as string
+    const running = await NodeProcess.prepare(database, { cluster: { profile: 'wan' } })
+    node = running
+    await mkdir(join(running.dir, 'work'))
+    await symlink(dir, join(running.dir, 'work', 'copy'))
+    const post = async (path: string, body: JsonObject) =>
+      expect((await running.ask('POST', path, body)).status).to.equal(201)
+    const expectNewKeyToWork = async (key: string) => {
+      await post('/consumers/bob/key-auth', { key })
+      const calls = [key, `not-${key}`].map((one) => running.call(`/keys?apikey=${one}`))
+      expect((await Promise.all(calls)).map(({ status }) => status)).to.deep.equal([200, 403])
+    }
+    await running.launch()
+    await post('/apis', { name: 'keys', request_path: '/keys', upstream_url: upstream.url })
+    await post('/apis/keys/plugins', { name: 'key-auth' })
+    await post('/consumers', { username: 'bob' })
+    await running.logged(/local copy is complete/)
+    await fill(dir)
+    await expectNewKeyToWork('full')
+    await running.logged(/disk is full.*local copy discarded/)
+    await makeRoom(dir)
+    await running.logged(/local copy discarded[\s\S]*local copy is complete/)
+    running.signal('SIGTERM')
+    expect(await running.ended()).to.equal(0)
+
+    execFileSync('mount', ['-o', 'remount,ro', dir])
+    await running.launch()
+    await running.logged(/read-only.*local copy discarded/i)
+    await expectNewKeyToWork('read-only')
+    execFileSync('mount', ['-o', 'remount,rw', dir])
+    await running.logged(/local copy is complete/)
   })
 
   it('responds with 503 only to writes while the disk of Postgres is full, until there is room', async () => {
