@@ -1,9 +1,14 @@
 // What the local copy costs for N and 10 N credentials: the time and the disk of the fill, the memory of the process,
 // and a lookup while Postgres is away. The key filter is off, since its memory grows with the keys and has its own limit.
+//
+// The peak includes garbage, for which V8 grows its young generation up to a fixed size. Only the retained heap is data.
 import { hash } from 'node:crypto'
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { systemClock } from '../../src/base/clock.ts'
 import { keyauthCredential } from '../../src/kong08/plugins/key-auth-credential.ts'
 import { CopyNode } from '../support/copy-node.ts'
@@ -16,9 +21,20 @@ const lookups = 1000
 
 export async function bench({ toy, quick }: BenchOptions): Promise<string> {
   const most = toy ? 1000 : quick ? 100_000 : 1_000_000
-  const rows = [['credentials', 'fill, s', 'disk, MB', 'added memory, MB', 'lookup p50, ms', 'p99']]
+  const rows = [
+    [
+      'credentials',
+      'fill, s',
+      'disk, MB',
+      'peak, MB',
+      'of it young',
+      'retained heap',
+      'lookup p50, ms',
+      'p99',
+    ],
+  ]
   // Both sizes start from here: the process keeps much of the memory that the first one frees.
-  const idleBytes = process.memoryUsage.rss()
+  const idle = { heap: await retainedBytes(), young: youngBytes(), rss: process.memoryUsage.rss() }
   for (const count of [most / 10, most]) {
     const test = await testDatabase()
     const folder = await mkdtemp(join(tmpdir(), 'troop-copy-'))
@@ -27,7 +43,8 @@ export async function bench({ toy, quick }: BenchOptions): Promise<string> {
     try {
       await addCredentials(test, count)
       const { seconds, peakBytes } = await fill(node)
-      const sizes = [await bytesIn(folder), peakBytes - idleBytes].map((bytes) => (bytes / 1e6).toFixed(0))
+      const added = [peakBytes - idle.rss, youngBytes() - idle.young, (await retainedBytes()) - idle.heap]
+      const sizes = [await bytesIn(folder), ...added].map((bytes) => (bytes / 1e6).toFixed(0))
       rows.push([String(count), seconds.toFixed(1), ...sizes, ...p50p99(await timeLookups(node, count))])
     } finally {
       await node.stop()
@@ -58,6 +75,19 @@ async function fill(node: CopyNode): Promise<{ readonly seconds: number; readonl
   }
   await node.filled()
   return { seconds: (systemClock.monotonic() - startMs) / 1000, peakBytes }
+}
+
+function youngBytes(): number {
+  return (
+    getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.physical_space_size ?? 0
+  )
+}
+
+async function retainedBytes(): Promise<number> {
+  setFlagsFromString('--expose-gc')
+  for (let i = 0; i < 3; i++) await setImmediate(runInNewContext('gc')())
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
 }
 
 async function bytesIn(folder: string): Promise<number> {
