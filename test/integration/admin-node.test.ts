@@ -89,6 +89,13 @@ describe('Admin API', () => {
       })
     })
 
+    it('leaves no rejection unhandled, which would stop the node, if the datastore is away', async () => {
+      const away = new DatastoreAway(new Error('refused'))
+      await start({ countNodes: () => Promise.reject(away) })
+      store.failure = away
+      expect((await admin.get('/status')).status).to.equal(503)
+    })
+
     it('counts connections and entities, including those of plugins [contract 4, 136]', async () => {
       await start()
       await admin.json('POST', '/consumers', { username: 'bob' })

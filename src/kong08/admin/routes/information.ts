@@ -73,8 +73,8 @@ function statusRoute(store: Store, { status, countNodes }: Information, entities
     responses: { 200: jsonResponse('Counts', schema), 503: 'The datastore is away' },
     async handle(ctx) {
       const counts = entities.map(async (entity) => [entity.name, await store.count(entity)] as const)
-      const nodes = countNodes()
-      const database = Object.fromEntries([...(await Promise.all(counts)), ['nodes', await nodes]])
+      const [rows, nodes] = await Promise.all([Promise.all(counts), countNodes()])
+      const database = { ...Object.fromEntries(rows), nodes }
       send(ctx, 200, { server: { ...status() }, database })
     },
   }
