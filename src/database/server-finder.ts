@@ -157,7 +157,7 @@ async function probe(route: Route, timeoutMs: number, signal: AbortSignal): Prom
     query_timeout: timeoutMs,
   })
   await session.connect()
-  void session.end()
+  void session.close()
 }
 
 /** A server that refuses the login says more than the others, which are down or standbys. */

@@ -181,7 +181,7 @@ export class SessionPool {
   #close(...sessions: readonly Session[]): void {
     for (const session of sessions) {
       this.#leaveIdle(session)
-      if (this.#sessions.delete(session)) void session.end()
+      if (this.#sessions.delete(session)) void session.close()
     }
     this.#proceed()
   }

@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
+import { systemClock, waitAtMost } from '../base/clock.ts'
 import { LoginRefused } from './errors.ts'
 import { type Login, readPasswordFile } from './password-file.ts'
 import { clientConfig, type Route, requireRole } from './route.ts'
@@ -22,6 +23,9 @@ export interface SessionConfig extends pg.ClientConfig {
 }
 
 type Connected = (error: Error | null, client?: Session) => void
+
+/** Time for an orderly close. A server on another continent answers within it. */
+const closeLimitMs = 500
 
 /**
  * Sends the settings as the first statement, since PgBouncer rejects them as startup parameters. Ignores libpq's
@@ -49,6 +53,12 @@ export class Session extends pg.Client {
     if (!callback) return connected
     connected.then((client) => callback(null, client), callback)
     return undefined
+  }
+
+  /** Use it instead of `end`, which waits for the server: the socket to a silent one would keep the process alive. */
+  async close(): Promise<void> {
+    await waitAtMost(systemClock, closeLimitMs, this.end())
+    this.connection.stream.destroy()
   }
 
   async #connect(): Promise<Session> {

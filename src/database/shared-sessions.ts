@@ -24,6 +24,6 @@ export async function probeSharing(probe: Session, other: Kysely<Tables>): Promi
       if ((await ownPid()) !== first || (await otherPid()) === first) return true
     return false
   } finally {
-    void probe.end()
+    void probe.close()
   }
 }

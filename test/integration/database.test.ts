@@ -262,6 +262,22 @@ describe('Postgres database', () => {
     await pool.end()
   })
 
+  it('closes the sockets to a silent server, which would keep the process alive', async () => {
+    const { user, password, database } = test
+    const session = new Session({ host: '127.0.0.1', port: proxy.port, user, password, database })
+    const pool = new SessionPool({
+      create: () => session,
+      max: 1,
+      waitMs: 10_000,
+      idleMs: 10_000,
+      onIdleLost: () => {},
+    })
+    pool.giveBack(await pool.take(), false)
+    proxy.blackHole()
+    await pool.end()
+    await until(() => session.connection.stream.destroyed)
+  })
+
   it('survives a session that the server ends while it becomes ready', async () => {
     const message = (type: string, body: string) => {
       const length = Buffer.alloc(4)
