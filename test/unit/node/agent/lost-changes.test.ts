@@ -1,7 +1,12 @@
+import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logger.ts'
 import { DatastoreAway } from '../../../../src/database/errors.ts'
+import { lostChangesFile } from '../../../../src/node/admin/lost-changes-file.ts'
 import { type Loss, LostChanges } from '../../../../src/node/agent/lost-changes.ts'
+import { workingDirAt } from '../../../../src/node/host/working-dir.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 
 const stampAt = (position: number) => ({ position, digest: `old ${position}` })
@@ -81,5 +86,25 @@ describe('the report of lost changes', () => {
     clock.advance(1000)
     await checked
     expect(seen.errors).to.have.nested.property('0.error.message', 'disk full')
+  })
+})
+
+describe('the files of lost changes', () => {
+  let path: string
+
+  before(async () => {
+    path = await mkdtemp(join(tmpdir(), 'troop-lost-'))
+  })
+  after(() => rm(path, { recursive: true }))
+
+  it('keeps the newest twenty reports, and all other files', async () => {
+    const dir = workingDirAt(path)
+    const logs = dirname(dir.logFile)
+    const older = Array.from({ length: 21 }, (_, i) => `lost-changes-2020-01-${10 + i}T000000.000Z.json`)
+    const others = ['lost-changes-notes.json', basename(dir.logFile)]
+    await mkdir(logs)
+    for (const name of [...older, ...others]) await writeFile(join(logs, name), '')
+    const file = await lostChangesFile(dir, () => [])({ changes: [], unknownUntil: 7 })
+    expect(await readdir(logs)).to.have.members([...older.slice(2), basename(file), ...others])
   })
 })
