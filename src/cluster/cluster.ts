@@ -506,8 +506,10 @@ export class Cluster {
   }
 
   #setLease(until: ClockReading | undefined): void {
+    const { receipts, staleness } = this.#options
     this.#freshness.setLease(until)
-    this.#options.receipts?.setLease(until)
+    // Writes stop naming a silent node that refuses stale requests, so a later run cannot rely on being counted.
+    if (!staleness?.deadline) receipts?.setLease(until)
   }
 
   /** Credentials change if the datastore is moved, restored or separated from its original. */

@@ -55,6 +55,7 @@ export class Follower {
   #wake: AbortController | undefined
   /** True if something happened during the current step. Then no wait follows it. */
   #isWoken = false
+  #failure: unknown
   /** Digests of heads beyond `applied`, compared when their position is applied. */
   readonly #expectedDigests = new Map<Position, string>()
   /** Digests at the ends of recent transactions. */
@@ -86,6 +87,11 @@ export class Follower {
   /** Served data is at least this new. Position -1 before the first load. */
   applied(): Stamp {
     return this.#applied
+  }
+
+  /** The error of the last load or read; undefined if it succeeded. */
+  get failure(): unknown {
+    return this.#failure
   }
 
   /** Returns the digest at the end of a recent transaction, or undefined. */
@@ -243,7 +249,9 @@ export class Follower {
         else if (await this.#pull()) setbacks = 0
         // Another reload right after the last one, so it can wait.
         else if (setbacks++ > 0) await this.#pause(setbacks)
+        this.#failure = undefined
       } catch (error) {
+        this.#failure = error
         this.#report(error, setbacks)
         await this.#pause(setbacks++)
       }

@@ -78,7 +78,8 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
 }
 
 function doubtOfLease({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
-  if (leaseEndsAt === null) return 'this node has left the cluster or was removed from it'
+  if (leaseEndsAt === null)
+    return 'this node has left the cluster, was removed from it, or ran with cluster.on_stale: refuse'
   if (now < writtenAt) return 'the clock of this node was set back'
   if (now >= leaseEndsAt) return 'this node has not reached Postgres for longer than cluster.ttl_on_failure'
   return undefined

@@ -66,6 +66,7 @@ import {
   migrateDatastore,
   openDatastore,
   passwordsOf,
+  requireMigrated,
   type SystemServices,
 } from './host/datastore.ts'
 import { LookupsChanged, NodeWaits, PluginMissing, StartInterrupted } from './host/errors.ts'
@@ -384,12 +385,11 @@ class Node implements RunningNode {
     })
   }
 
-  /** A node that has started from its copy runs this when Postgres returns. */
-  async #prepareDatastore(isResumed: boolean): Promise<void> {
+  async #prepareDatastore(): Promise<void> {
     const { report } = this.#options
     await migrateDatastore(this.#database, this.#plugins, this.#services, report, this.#interrupt.signal)
     const loaded = { plugins: this.#plugins, failures: this.#pluginFailures }
-    if (!isResumed) await reportMissingPlugins(loaded, this.#agent.store, report)
+    await reportMissingPlugins(loaded, this.#agent.store, report)
   }
 
   async #startAgent(): Promise<void> {
@@ -411,8 +411,10 @@ class Node implements RunningNode {
     })
     this.#resources.use('waiting room', this.#waitingRoom)
     const bound = await this.#agent.start(this.#resources, {
-      prepare: (isResumed) => this.#prepareDatastore(isResumed),
+      prepare: () => this.#prepareDatastore(),
+      checkSchema: () => requireMigrated(this.#database, this.#plugins),
       onWaiting: (delay) => this.#waitingRoom.wait(delay),
+      onLoadStalled: (error) => this.#waitingRoom.announce(error),
       onReturned: () => this.#files?.follow(),
       onOutdated: (error) => this.#fail(error),
     })

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
+import { until } from '../support/log.ts'
 import { Nginx } from '../support/nginx.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 import { button, field, inspect, link, PageCluster, reads, signIn, tokens } from '../support/page.ts'
@@ -272,6 +273,28 @@ describe('page of a cluster', () => {
     }
     await page
       .getByText(/last confirmed at/)
+      .first()
+      .waitFor({ state: 'detached' })
+  })
+
+  it('names a node that runs from its copy', async () => {
+    const [, , node] = cluster.nodes
+    const page = await cluster.open('/cluster')
+    await reads(page, /^3 of 3 nodes agree/)
+    await until(async () => (await cluster.ask('GET /health', undefined, node)).body.copy === 'complete')
+    await node.configure({ cluster_listen: node.clusterAddress })
+    await server.stop()
+    try {
+      node.signal('SIGTERM')
+      await node.ended()
+      await node.launch()
+      await reads(page, new RegExp(`${portOf(node)} runs from its copy`))
+      await page.getByText(/started from its copy at/).waitFor()
+    } finally {
+      await server.start()
+    }
+    await page
+      .getByText(/from its copy/)
       .first()
       .waitFor({ state: 'detached' })
   })

@@ -262,8 +262,8 @@ export const mutations: readonly Mutation[] = [
   one(
     'a node loads before it registers',
     'src/node/agent/startup.ts',
-    'const bound = await cluster.start(resources)\n    await follower.start()',
-    'await follower.start()\n    const bound = await cluster.start(resources)',
+    'const bound = await cluster.start(resources)\n    await this.#load(steps)',
+    'await this.#load(steps)\n    const bound = await cluster.start(resources)',
   ),
   one(
     'a join does not make nodes revalidate their caches',

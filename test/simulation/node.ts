@@ -213,9 +213,11 @@ export class SimulatedNode {
   async start(): Promise<void> {
     const { server, onWaiting } = this.#options
     const waits = this.directory.disk && this.settings.copy?.waitsAtStart
+    // As the check of the migrations.
+    const checkSchema = async () => void (await this.#session.ask(() => undefined))
     await this.agent.start(this.#resources, {
-      // As the check of the migrations.
-      prepare: async () => void (await this.#session.ask(() => undefined)),
+      prepare: checkSchema,
+      checkSchema,
       onWaiting: (delay) => {
         const { error, obstacle, isCatchingUp } = delay
         this.obstacle = obstacle

@@ -152,6 +152,19 @@ describe('restarts without Postgres', () => {
     }
   })
 
+  it('reports `degraded` while it runs from its copy', async () => {
+    const [node] = nodes
+    const { code, stdout } = await command(node, 'status', '--json')
+    expect(JSON.parse(stdout)).to.include({ state: 'degraded', reason: 'it runs from its local copy' })
+    expect(code).to.equal(0)
+    expect((await node.ask('GET', '/health')).body).to.include({
+      ready: true,
+      copy: 'complete',
+      degraded: true,
+    })
+    expect((await node.ask('GET', '/metrics')).text).to.match(/^troop_local_copy_resumed 1$/m)
+  })
+
   it('registers all nodes again under their names when Postgres is back, and they agree', async () => {
     const traffic = nodes.map((node) => new Traffic(node, ['/keys?apikey=key-9999']))
     await bringPostgresBack(nodes)
@@ -162,6 +175,8 @@ describe('restarts without Postgres', () => {
       expect([...(await one.stop()).values()].map(Object.keys)).to.deep.equal([['200']])
     const verified = await command(nodes[0], 'cluster', 'verify')
     expect(verified.code, verified.stdout).to.equal(0)
+    expect(JSON.parse((await command(nodes[0], 'status', '--json')).stdout).state).to.equal('running')
+    expect((await nodes[0].ask('GET', '/health')).body).to.not.have.property('degraded')
     expect((await stat(dirOf(nodes[0]).copyDir)).mode & 0o777).to.equal(0o700)
   })
 
@@ -253,6 +268,58 @@ describe('restarts without Postgres', () => {
     await node.launch()
     expect(await statusOf(node, 'key-5')).to.equal(403)
     await bringPostgresBack([node])
+    await settled()
+  })
+
+  it('leaves a database alone that returns empty, and keeps its routes until it is restored', async () => {
+    const [resumed, running] = nodes
+    await group.database.query('alter schema public rename to backup; create schema public')
+    await server.stop()
+    await end(resumed, 'SIGKILL')
+    await resumed.launch()
+    await server.start()
+    await resumed.logged(/the start from the local copy (cannot be|is) completed/)
+    expect(await group.database.query(`select from pg_tables where schemaname = 'public'`)).to.deep.equal([])
+    expect(resumed.output).to.include('the datastore lacks tables or migrations')
+    for (const node of [resumed, running]) expect((await node.call('/keys')).status).to.equal(401)
+
+    await group.database.query('drop schema public; alter schema backup rename to public')
+    await resumed.logged(/the start from the local copy is completed/)
+    await settled()
+  })
+
+  it('answers probes if Postgres fails between its registration and its first load', async () => {
+    const [node] = nodes
+    await end(node, 'SIGKILL')
+    const locking = group.database
+      .query('begin; lock table routes; select pg_sleep(600)')
+      .catch(() => undefined)
+    const started = node.launch()
+    await node.logged(/catalog loads/)
+    await server.kill()
+    await locking
+    await node.logged(/Waiting for Postgres/)
+    expect((await node.ask('GET', '/health')).status).to.equal(200)
+    expect((await node.ask('GET', '/ready')).status).to.equal(503)
+    await server.start()
+    await started
+    await settled()
+  })
+
+  it('has no lease from a life that refused stale requests, since writes stop waiting for such a node', async () => {
+    const [node] = nodes
+    await end(node, 'SIGKILL')
+    await node.configure({ cluster: { ...patientCluster, on_stale: 'refuse', max_staleness: '30s' } })
+    await node.launch()
+    const { receiptFile, controlFile } = dirOf(node)
+    await until(async () => (await readReceipt(receiptFile, await readCopyId(controlFile))) !== undefined)
+    await server.stop()
+    expect((await command(node, 'stop')).stdout).to.not.include('stays a member')
+    await node.ended()
+    await node.configure({})
+    const { started } = await launchWaiting(node, /ran with cluster.on_stale: refuse/)
+    await server.start()
+    await started
     await settled()
   })
 

@@ -49,11 +49,17 @@ export class WaitingRoom {
 
   /** Records a failed attempt to start. @throws the reason, if the node must not wait any longer */
   async wait({ error, obstacle, isCatchingUp }: Delay): Promise<void> {
-    const { foreground, onOpen, report, services } = this.#options
-    const failure = withObstacle(error, obstacle)
+    const { foreground, services } = this.#options
     const isOver = !foreground && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
     // A wrong password does not heal by itself.
-    if (isOver || (error instanceof LoginRefused && !isCatchingUp)) throw failure
+    if (isOver || (error instanceof LoginRefused && !isCatchingUp)) throw withObstacle(error, obstacle)
+    await this.announce(error, obstacle)
+  }
+
+  /** Says why the node waits, and answers probes from now on. */
+  async announce(error: unknown, obstacle?: string): Promise<void> {
+    const { onOpen, report, services } = this.#options
+    const failure = withObstacle(error, obstacle)
     const before = this.#reason
     this.#reason = describeError(failure)
     this.#publicReason = `the node waits for Postgres${obstacle ? `, since ${obstacle}` : ''}`

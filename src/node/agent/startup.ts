@@ -2,7 +2,7 @@
 // After a start from the copy, it runs the skipped steps when Postgres returns.
 import type { Address } from '../../base/address.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -14,9 +14,16 @@ import type { Resumed, Resumption } from './resumption.ts'
 
 export interface StartSteps {
   /** Checks and migrates the schema before a registration. It is repeated while it throws {DatastoreAway}. */
-  readonly prepare?: (isResumed: boolean) => Promise<void>
+  readonly prepare?: () => Promise<void>
+  /**
+   * Takes the place of `prepare` after a start from the copy, and is repeated while it throws. It must not migrate: the
+   * copy was made with all migrations, so a database that lacks some is empty or is being restored.
+   */
+  readonly checkSchema?: () => Promise<void>
   /** Called after each attempt that has failed. The start ends if it throws. Default: throws the error. */
   readonly onWaiting?: (delay: Delay) => void | Promise<void>
+  /** Called repeatedly while Postgres is away between the registration and the end of the first load. */
+  readonly onLoadStalled?: (error: unknown) => Promise<void>
   /** Called after a start from the copy, once Postgres is back and the node has registered again. */
   readonly onReturned?: () => void
   /** Called after a start from the copy, if Postgres returns with rows that this version must not serve. */
@@ -83,14 +90,27 @@ export class Startup {
   }
 
   /** The order matters. Events before the registration are part of the load, and writers after it know this node. */
-  async #join(resources: CleanupStack, { prepare }: StartSteps): Promise<Address> {
-    const { cluster, follower, pull } = this.#deps
-    await prepare?.(false)
+  async #join(resources: CleanupStack, steps: StartSteps): Promise<Address> {
+    const { cluster, pull } = this.#deps
+    await steps.prepare?.()
     this.#requireRunning()
     const bound = await cluster.start(resources)
-    await follower.start()
+    await this.#load(steps)
     resources.use('pull', pull).start()
     return bound
+  }
+
+  /** The follower repeats a failed load by itself. */
+  async #load({ onLoadStalled }: StartSteps): Promise<void> {
+    const { follower, clock } = this.#deps
+    let isLoaded = false
+    const loading = follower.start().then(() => {
+      isLoaded = true
+    })
+    while (!isLoaded) {
+      if (outageCodes.has(codeOf(follower.failure))) await onLoadStalled?.(follower.failure)
+      await waitAtMost(clock, retryMs, loading)
+    }
   }
 
   async #resume(
@@ -123,10 +143,10 @@ export class Startup {
   }
 
   /** Never rejects. */
-  async #runSkipped({ prepare, onReturned, onOutdated }: StartSteps): Promise<void> {
+  async #runSkipped({ checkSchema, onReturned, onOutdated }: StartSteps): Promise<void> {
     const { cluster, follower, pull, logger } = this.#deps
     try {
-      if (prepare) await this.#repeat(() => prepare(true))
+      if (checkSchema) await this.#repeat(checkSchema)
       const registered = cluster.registerAgain()
       pull.readNow()
       await registered

@@ -8,6 +8,7 @@ import type { Config } from '../../config/config.ts'
 import { Database, type DatabaseOptions } from '../../database/database.ts'
 import { addressesOf, primaryOf } from '../../database/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
+import { MigrationFailed } from '../../database/errors.ts'
 import {
   hasPendingMigrations,
   type MigrationModule,
@@ -93,6 +94,14 @@ function describeServer(options: DatabaseOptions): string {
   const addresses = addressesOf(primary)
   const [hosts, ports] = [addresses.map(({ host }) => host), addresses.map(({ port }) => port)]
   return `postgres host=${hosts} port=${ports} database=${primary.database} user=${primary.user}`
+}
+
+/** Changes nothing. @throws {DatastoreTooNew} {MigrationFailed} */
+export async function requireMigrated(database: Database, plugins: readonly Plugin[]): Promise<void> {
+  if (!(await hasPendingMigrations(database.primary, migrationModules(plugins)))) return
+  throw new MigrationFailed('the datastore lacks tables or migrations that it had before', {
+    hint: 'restore it; "troop migrations up" makes the nodes serve it as it is, even if it is empty',
+  })
 }
 
 /**
