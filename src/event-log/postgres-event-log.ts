@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
-import { DatastoreError } from '../database/errors.ts'
+import { DatastoreAway, DatastoreError } from '../database/errors.ts'
 import type { LogEvent } from './event.ts'
 import type { EventLog, Page } from './event-log.ts'
 import type { PrunableLog, Retention } from './log-pruner.ts'
@@ -33,6 +33,8 @@ export const pageLimits: PageLimits = Object.freeze({
 /** Postgres' dates begin at 4714 BC, so 2,700 years mean forever. */
 const keepDaysMost = 1_000_000
 
+const undefinedTable = '42P01'
+
 /** `ends` marks the last event of a transaction, `within` those inside the page's bytes. */
 type Row = LogEvent & { readonly ends: boolean; readonly within: boolean }
 
@@ -45,10 +47,15 @@ export class PostgresEventLog implements EventLog, PrunableLog {
     this.#limits = limits
   }
 
+  /** A database without the log is as good as none, so the node serves from its copy until the restore. */
   async head(): Promise<Stamp> {
     const query = sql<Stamp>`
       select position, encode(digest, 'hex') as digest from events order by position desc limit 1`
-    const head = (await query.execute(this.#database.primary)).rows[0]
+    const { rows } = await query.execute(this.#database.primary).catch((error) => {
+      const isEmpty = error instanceof DatastoreError && error.sqlState === undefinedTable
+      throw isEmpty ? new DatastoreAway(error, 'the datastore has no tables of troop') : error
+    })
+    const [head] = rows
     if (!head) throw new DatastoreError('the log is empty: its genesis event is missing')
     return head
   }

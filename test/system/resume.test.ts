@@ -271,7 +271,7 @@ describe('restarts without Postgres', () => {
     await settled()
   })
 
-  it('leaves a database alone that returns empty, and keeps its routes until it is restored', async () => {
+  it('leaves a database alone that returns empty, and serves from its copy until it is restored', async () => {
     const [resumed, running] = nodes
     await group.database.query('alter schema public rename to backup; create schema public')
     await server.stop()
@@ -281,7 +281,10 @@ describe('restarts without Postgres', () => {
     await resumed.logged(/the start from the local copy (cannot be|is) completed/)
     expect(await group.database.query(`select from pg_tables where schemaname = 'public'`)).to.deep.equal([])
     expect(resumed.output).to.include('the datastore lacks tables or migrations')
-    for (const node of [resumed, running]) expect((await node.call('/keys')).status).to.equal(401)
+    for (const node of [resumed, running]) {
+      expect(await statusOf(node, 'key-200')).to.equal(200)
+      expect(await statusOf(node, 'key-1')).to.equal(403)
+    }
 
     await group.database.query('drop schema public; alter schema backup rename to public')
     await resumed.logged(/the start from the local copy is completed/)

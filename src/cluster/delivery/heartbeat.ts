@@ -78,8 +78,9 @@ export class Heartbeat {
       this.writeSoon()
       if (codeOf(error) === 'datastore-away') throw error
       // A read-only datastore can still be read.
+      const head = await log.head()
       logger.warn('heartbeat not written', { error })
-      return log.head()
+      return head
     }
   }
 
