@@ -426,7 +426,7 @@ export const mutations: readonly Mutation[] = [
   one(
     'the copy is not asked while Postgres is down',
     'src/catalog/agent-catalog.ts',
-    'const copied = await copy?.find(query, copyLastLimitMs)',
+    'const copied = await this.#copy?.find(query, copyLastLimitMs)',
     'const copied = undefined as Answer | undefined',
   ),
   one(
