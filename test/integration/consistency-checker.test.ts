@@ -95,7 +95,8 @@ describe('consistency check on Postgres', () => {
   it('finds cached rows equal to their tables, whether they were read or came with events', async () => {
     const { apiId, pluginId, consumerId } = await populated()
     const read = await catalog.verify(limitMs)
-    expect(read).to.deep.include({ wrong: [], checked: { entries: 5, workerEntries: 5, rows: 1 } })
+    // The node has read the consumer's plugins together with the key.
+    expect(read).to.deep.include({ wrong: [], checked: { entries: 6, workerEntries: 5, rows: 1 } })
     await insertRow(store, plugin, { api_id: apiId, name: 'q', consumer_id: consumerId })
     await insertRow(store, plugin, { api_id: apiId, name: 'r' })
     await insertRow(store, api, { name: 'b', request_path: '/b', upstream_url: 'http://up' })
@@ -105,9 +106,15 @@ describe('consistency check on Postgres', () => {
     await updateRow(store, keyauthCredential, { key: 'a:b%' }, touch)
     await insertRow(store, keyauthCredential, { consumer_id: consumerId, key: 'none' })
     const changed = await catalog.verify(limitMs)
-    expect(changed).to.deep.include({ wrong: [], checked: { entries: 5, workerEntries: 5, rows: 2 } })
+    expect(changed).to.deep.include({ wrong: [], checked: { entries: 6, workerEntries: 5, rows: 2 } })
     expect(changed).to.include(await new PostgresEventLog(database).head())
-    expect(changed.digests).to.have.all.keys('apis', 'consumers', 'keyauth_credentials', 'plugins')
+    expect(changed.digests).to.have.all.keys(
+      'apis',
+      'consumer_plugins',
+      'consumers',
+      'keyauth_credentials',
+      'plugins',
+    )
   })
 
   it('detects changes that bypassed the log, and corrects the served data', async () => {

@@ -337,6 +337,8 @@ describe('Postgres database', () => {
     const sleep = () => sql`select pg_sleep(0.01)`.execute(database.primary)
     const many = () => Promise.all(Array.from({ length: 8 }, sleep))
     await many()
+    // A connection counts as used until the server has refused it.
+    await until(() => database.pools().primary?.inUse === 0)
     expect(database.pools().primary).to.deep.equal({ inUse: 0, idle: 1, waiting: 0 })
     await test.query('alter role few connection limit 4')
     await until(async () => {

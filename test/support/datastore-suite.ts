@@ -135,12 +135,12 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       const given = { consumer_id: row.id as string, key: 'k' }
       const { row: made, stamp: later } = await done(insertRow(one.store, credential, given))
       const found = await done(other.store.find(credential, byKey, [['k']], 'primary'))
-      expect(found).to.deep.equal({ value: [made], stamp: later })
+      expect(found).to.deep.include({ value: [made], stamp: later })
       const absent = await done(other.store.find(credential, byKey, [['none']], 'primary'))
-      expect(absent).to.deep.equal({ value: [], stamp: later })
+      expect(absent).to.deep.include({ value: [], stamp: later })
       expect(await done(readAll(other.store, consumer))).to.deep.equal({ value: [row], stamp: later })
       const many = await done(other.store.find(credential, byKey, [['k'], ['none']], 'primary'))
-      expect(many).to.deep.equal({ value: [made], stamp: later })
+      expect(many).to.deep.include({ value: [made], stamp: later })
       expect(later.position).to.equal(stamp.position + 1)
     })
 

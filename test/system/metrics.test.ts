@@ -82,8 +82,8 @@ describe('/metrics', () => {
       }
       await call()
       const first = await counts()
-      expect(first.misses[0]).to.equal(first.misses[1])
-      expect(first.misses[0]).to.be.greaterThan(0)
+      // The node reads the consumer and its plugins together with the key.
+      expect(first.misses).to.deep.equal([4, 2])
       await call()
       const second = await counts()
       expect(second.misses).to.deep.equal(first.misses)
