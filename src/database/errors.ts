@@ -45,6 +45,11 @@ export function isUntranslatable(error: unknown): boolean {
   return error instanceof DatastoreError && error.sqlState === '22P05'
 }
 
+/** Whether a statement has waited in vain for a lock. */
+export function isLockTimeout(error: unknown): boolean {
+  return error instanceof DatastoreError && error.sqlState === '55P03'
+}
+
 /** The connection ended after COMMIT was sent, so the write may or may not have happened. */
 export class OutcomeUnknown extends TroopError {
   constructor(cause: unknown) {

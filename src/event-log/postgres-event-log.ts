@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
-import { DatastoreAway, DatastoreError } from '../database/errors.ts'
+import { DatastoreAway, DatastoreError, isLockTimeout } from '../database/errors.ts'
 import type { LogEvent } from './event.ts'
 import type { EventLog, Page } from './event-log.ts'
 import type { PrunableLog, Retention } from './log-pruner.ts'
@@ -80,6 +80,21 @@ export class PostgresEventLog implements EventLog, PrunableLog {
     ) as [RawBuilder<boolean>, RawBuilder<boolean>]
     const query = sql<{ both: boolean }>`select ${one} and ${other} as both`
     return (await query.execute(this.#database.primary)).rows[0]?.both === true
+  }
+
+  /**
+   * Takes the log's lock and releases it at once. Returns false if another session holds it for longer than a write waits,
+   * as a commit does while no synchronous standby answers.
+   */
+  async takesWrites(): Promise<boolean> {
+    const query = sql`select pg_advisory_xact_lock(hashtextextended('troop:' || current_schema(), 0))`
+    try {
+      await query.execute(this.#database.primary)
+      return true
+    } catch (error) {
+      if (isLockTimeout(error)) return false
+      throw error
+    }
   }
 
   /**

@@ -419,6 +419,8 @@ class Node implements RunningNode {
       onOutdated: (error) => this.#fail(error),
     })
     this.#waitingRoom.endWait()
+    if (this.#agent.copyState.resumedMs !== undefined)
+      this.#options.report('Postgres is away: the node serves from its local copy')
     this.#addListener('cluster_listen', bound)
     const sweeper = new Sweeper({
       ...this.#services,

@@ -154,6 +154,7 @@ describe('restarts without Postgres', () => {
 
   it('reports `degraded` while it runs from its copy', async () => {
     const [node] = nodes
+    expect(node.output).to.include('Postgres is away: the node serves from its local copy')
     const { code, stdout } = await command(node, 'status', '--json')
     expect(JSON.parse(stdout)).to.include({ state: 'degraded', reason: 'it runs from its local copy' })
     expect(code).to.equal(0)
@@ -188,6 +189,23 @@ describe('restarts without Postgres', () => {
     expect(stdout).to.match(/Not restarted: .*refused the login.*would leave the cluster/)
     expect(code).to.equal(1)
     expect(await statusOf(nodes[0], 'key-2')).to.equal(200)
+  })
+
+  it('refuses a restart while the log is locked, and lets a start wait for the lock', async () => {
+    const [node] = nodes
+    const lock = `pg_advisory_lock(hashtextextended('troop:public', 0))`
+    const holder = `from pg_stat_activity where wait_event = 'PgSleep'`
+    const locking = group.database.query(`select ${lock}, pg_sleep(600)`).catch(() => undefined)
+    await until(async () => (await group.database.query(`select ${holder}`)).length > 0)
+    const { code, stdout } = await command(node, 'restart')
+    expect(stdout).to.include('Not restarted: Postgres takes no changes')
+    expect(code).to.equal(1)
+    expect(await statusOf(node, 'key-2')).to.equal(200)
+    await end(node, 'SIGKILL')
+    const { started } = await launchWaiting(node, /lock timeout/)
+    await group.database.query(`select pg_terminate_backend(pid) ${holder}`)
+    await Promise.all([locking, started])
+    await settled()
   })
 
   it('pauses a node that stops in an outage, but lets one that has left and a clone wait', async () => {

@@ -6,6 +6,7 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { isLockTimeout } from '../../database/errors.ts'
 import type { Follower } from '../../event-log/follower.ts'
 import type { HeadPoller } from '../../event-log/head-poller.ts'
 import { StartInterrupted } from '../host/errors.ts'
@@ -79,7 +80,8 @@ export class Startup {
       try {
         return await this.#join(resources, steps)
       } catch (error) {
-        if (!outageCodes.has(codeOf(error))) throw error
+        // A registration waits for the log's lock, which a commit holds while no synchronous standby answers.
+        if (!outageCodes.has(codeOf(error)) && !isLockTimeout(error)) throw error
         this.#requireRunning()
         const found = await this.#deps.resumption?.load()
         this.#requireRunning()

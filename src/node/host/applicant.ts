@@ -41,7 +41,7 @@ export function circumstancesOf(datastore: Datastore, plugins: readonly Plugin[]
   return {
     'the version of Troop': packageVersion(),
     'the schema of Troop': schemaHash(migrationModules(kong08Plugins), entitiesOf(kong08Plugins)),
-    'the address, database or user of Postgres': datastore.description,
+    'the address, database, schema or user of Postgres': datastore.description,
     'the host name': hostname(),
     ...Object.fromEntries(custom),
   }

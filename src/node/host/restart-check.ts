@@ -8,11 +8,12 @@ import type { LoadedConfig } from '../../config/config.ts'
 import { readCopyId } from '../../control/token.ts'
 import { Database } from '../../database/database.ts'
 import { requirePostgres15 } from '../../database/migrate.ts'
+import { PostgresEventLog } from '../../event-log/postgres-event-log.ts'
 import { findObstacle, noReceipt } from '../../local-copy/receipt.ts'
 import { readReceipt } from '../../local-copy/receipt-file.ts'
 import { applicantOf, circumstancesOf, keepsCopy } from './applicant.ts'
 import { type Datastore, openDatastore } from './datastore.ts'
-import { withObstacle } from './errors.ts'
+import { LogLocked, withObstacle } from './errors.ts'
 import { loadUsablePlugins, pluginVersions } from './plugins.ts'
 import { workingDirAt } from './working-dir.ts'
 
@@ -31,6 +32,7 @@ export async function requireRestartable(
   const database = new Database({ ...datastore.options, poolSize: 1 }, services)
   try {
     await requirePostgres15(database.primary)
+    if (!(await new PostgresEventLog(database).takesWrites())) throw new LogLocked()
   } catch (error) {
     if (codeOf(error) !== 'datastore-away' || !keepsCopy(loaded.config)) throw error
     const obstacle = await findRestartObstacle(loaded, datastore, await wouldPause())
