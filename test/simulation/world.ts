@@ -378,6 +378,9 @@ export class World {
     if (sentence === 'the receipt of the local copy cannot be written') {
       return !directory.disk?.isHealthySince(this.scheduler.now - aftermathMs)
     }
+    if (sentence === 'the start from the local copy cannot be completed') {
+      return this.plan.faults.some(({ kind }) => kind === 'datastore errors')
+    }
     return /^(log not read|full reload failed)$/.test(sentence) && this.plan.faults.length > 0
   }
 }

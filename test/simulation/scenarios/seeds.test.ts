@@ -18,6 +18,12 @@ describe('simulated cluster with a seed that failed before', () => {
     }
   })
 
+  it('completes a start from the copy although Postgres returns with errors (2305)', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 2305 }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+    expect(lines.join('\n')).to.match(/cannot be completed.*the start from the local copy is completed/s)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
