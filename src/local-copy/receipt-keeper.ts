@@ -17,7 +17,7 @@ export interface ReceiptKeeperDeps {
   readonly logger: Logger
 }
 
-/** The most that a later run may be permitted by what the disk holds. */
+/** The widest start that any receipt on the disk could permit a later run. */
 interface Permit {
   /** Undefined if it may be any copy. */
   readonly copyId: string | undefined

@@ -1,4 +1,4 @@
-// What a node says about its local copy of the datastore.
+// The state of a node's local copy, as status and reports show it.
 import { z } from 'zod'
 
 /** Wire format: members are only ever added. */

@@ -107,7 +107,7 @@ export type TakeRows = (entity: Table, rows: readonly Row[]) => void
  */
 export type ReadSource = 'primary' | 'replica' | 'replica-only'
 
-/** Leads from a row to the rows of a lookup by one column: those under the value of the row's `column`. */
+/** Leads from a row to the rows of a lookup by one column, whose key is the value of the row's `column`. */
 export interface Relation {
   readonly column: string
   readonly entity: Table

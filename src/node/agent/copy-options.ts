@@ -7,7 +7,7 @@ import type { CopyFolder } from '../host/copy-folder.ts'
 import type { Datastore } from '../host/datastore.ts'
 import type { AgentOptions } from './agent.ts'
 
-/** @param plugins  returns those of the last reload */
+/** @param plugins  returns the plugins of the last reload */
 export function copyOptions(
   folder: CopyFolder | undefined,
   config: Config,
