@@ -35,7 +35,8 @@ export function jobsOf(suite = 'everyday'): readonly Job[] {
   if (suite === 'everyday') return everydayJobs()
   if (suite === 'slow') return slow.map((file) => [file])
   if (suite === 'clients') return deal(testsIn('clients'), 2)
-  throw new Error(`there is no suite ${suite}, but everyday, slow and clients`)
+  if (suite === 'containers') return testsIn('containers').map((file) => [file])
+  throw new Error(`there is no suite ${suite}, but everyday, slow, clients and containers`)
 }
 
 function everydayJobs(): readonly Job[] {
