@@ -332,6 +332,11 @@ export const settings = {
     defaultText: 'no HTTPS',
     help: 'Additional HTTPS address of the Admin API for APIs of Kong 0.8. It needs a token if other machines can reach it.',
   },
+  status_listen: {
+    type: 'address',
+    defaultText: 'none',
+    help: 'Address for probes and Prometheus. It has `/health`, `/ready`, `/status`, `/status/ready` and `/metrics` alone, for any `Host` and without a token.',
+  },
   admin_api_ssl_cert_path: {
     type: 'file',
     defaultText: 'the self-signed one for localhost',
@@ -373,6 +378,21 @@ export const settings = {
     defaultText: 'none',
     reload: true,
     help: '[File](#secrets-from-files) with the values of `admin_api_tokens`, one in each line.',
+  },
+  admin_api_read_tokens: {
+    type: 'list',
+    default: [],
+    items: 'token',
+    secret: true,
+    reload: true,
+    help: 'Tokens that can only read, and see every secret as `******`. They can have a name, too. If there is no other token, nothing can be changed through the Admin APIs.',
+  },
+  admin_api_read_tokens_file: {
+    type: 'secret-file',
+    holds: 'admin_api_read_tokens',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the values of `admin_api_read_tokens`, one in each line.',
   },
   admin_api_insecure: {
     type: 'boolean',
