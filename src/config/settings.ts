@@ -37,6 +37,8 @@ export type Setting = Common &
     /** A file or directory. `~/` is the home directory; other relative paths start at the current directory. */
     | { type: 'path'; default?: string }
     | { type: 'paths'; default: readonly string[] }
+    /** Where lines are written: a path, `/dev/stdout`, `/dev/stderr`, or `off`. */
+    | { type: 'output'; default?: string }
     /** A path to a file that is readable at load time. */
     | { type: 'file' }
     /** A path to a file with the value of the secret setting `holds`. A running node reads it again. */
@@ -126,6 +128,27 @@ export const settings = {
     default: 'info',
     choices: ['debug', 'info', 'warn', 'error'],
     help: 'Lowest level that is logged. `debug` logs each event.',
+  },
+  log_output: {
+    type: 'output',
+    defaultText: 'standard output in the foreground, else `logs/troop.log` in `working_dir`',
+    help: "Where the node's own log goes: the path of a file, `/dev/stdout`, `/dev/stderr` or `off`.",
+  },
+  'proxy.access_log': {
+    type: 'output',
+    default: 'off',
+    help: 'Where a line for each request to the proxy goes: the path of a file, `/dev/stdout`, `/dev/stderr` or `off`.',
+  },
+  admin_access_log: {
+    type: 'output',
+    default: 'off',
+    help: 'Like `proxy.access_log`, for the requests to the Admin APIs.',
+  },
+  access_log_format: {
+    type: 'text',
+    default: 'combined',
+    choices: ['combined', 'json'],
+    help: 'Format of both access logs: the `combined` format of nginx, or one JSON object per line, which also has the route and the times.',
   },
 
   proxy_listen: {
@@ -694,6 +717,7 @@ interface Parsed {
   address: Address
   'ip-address': Address
   path: string
+  output: string
   file: string
   'secret-file': string
   list: readonly string[]

@@ -35,6 +35,8 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
     case 'file':
     case 'secret-file':
       return parsePath(raw, bases)
+    case 'output':
+      return parseOutput(raw, bases)
     case 'list':
       return parseList(raw, (text) => parseItem(text, setting.items))
     case 'paths':
@@ -140,6 +142,11 @@ function parsePath(raw: unknown, { home, cwd }: BaseDirs): ParseResult {
   if (path === '') return { value: undefined }
   if (path === '~' || path.startsWith('~/')) return { value: join(home, path.slice(1)) }
   return { value: isAbsolute(path) ? resolve(path) : resolve(cwd, path) }
+}
+
+function parseOutput(raw: unknown, bases: BaseDirs): ParseResult {
+  const isOff = /^(off|false)$/i.test(String(raw).trim())
+  return isOff ? { value: 'off' } : parsePath(raw, bases)
 }
 
 /** Text is split at commas. */
