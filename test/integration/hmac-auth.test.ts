@@ -284,7 +284,7 @@ describe('hmac-auth', () => {
     gateway.addPlugin(api, 'hmac-auth', { clock_skew: 300 })
     gateway.catalog.put('consumers', bob)
     gateway.catalog.put('hmacauth_credentials', row)
-    const headers = signedByDate('bobs', 'secret')
+    const headers = signedByDate('bobs', 'secret', new Date(clock.now()))
     for (let i = 0; i < 3; i++) expect((await send(headers)).status).equal(200)
     const later = new Date(clock.now() + 1000).toUTCString()
     expect(told(await send({ ...headers, date: later }))).deep.equal(refused(mismatch))
