@@ -39,6 +39,8 @@ export class ReceiptKeeper {
   #state: 'new' | 'keeping' | 'stopped' = 'new'
   #lease: ClockReading | undefined
   #isLeaseOver = false
+  /** True if the newest receipt has no lease because its position is before the registration. */
+  #isBeforeLife = false
   #isOutdated = false
   #isWriting = false
   #retry: Timer | undefined
@@ -108,6 +110,11 @@ export class ReceiptKeeper {
     return this.#until(() => !this.#permit?.hasLease, diskLimitMs)
   }
 
+  /** Records that the node has applied a transaction, which may be its own registration. */
+  onApplied(): void {
+    if (this.#isBeforeLife) this.update()
+  }
+
   /** Writes the present state in the background. */
   update(): void {
     this.#isOutdated = true
@@ -146,6 +153,7 @@ export class ReceiptKeeper {
     while (this.#isOutdated && !this.#retry && this.#state === 'keeping') {
       this.#isOutdated = false
       const receipt = this.#compose()
+      this.#isBeforeLife = receipt !== undefined && isBeforeLife(receipt)
       const isWritten = (await this.#write(receipt)) || (receipt && (await this.#write(undefined)))
       if (!isWritten) this.#retryLater()
       for (const check of this.#waiters) check()
@@ -184,10 +192,16 @@ export class ReceiptKeeper {
     const contents = copyId !== undefined && this.#deps.contents()
     if (!contents) return undefined
     const writtenAt = clock.now()
+    const lease = isBeforeLife(contents) ? undefined : this.#lease
     // Both clocks count, so that the lease does not grow when the system's clock is set back.
-    const leaseEndsAt = this.#lease ? writtenAt - ageMs(clock, this.#lease) : null
+    const leaseEndsAt = lease ? writtenAt - ageMs(clock, lease) : null
     return { ...contents, copyId, writtenAt, leaseEndsAt }
   }
+}
+
+/** Writes before a registration may have completed without this node, so a lease holds only for a state that has them. */
+function isBeforeLife({ stamp, registration }: Pick<Receipt, 'stamp' | 'registration'>): boolean {
+  return stamp.position < registration.life
 }
 
 function permitOf({ copyId, stamp, leaseEndsAt }: Receipt): Permit {

@@ -229,7 +229,10 @@ export class Oracle {
     const { position } = state
     const { name, life } = lives.at(-1) ?? { name: '', life: 0 }
     this.restarts.checkAcknowledged(node, state)
-    if (!hasLoadedFromDatastore(this.#recordOf(node))) this.restarts.checkResumed(node, name, life, state)
+    const isResumed = !hasLoadedFromDatastore(this.#recordOf(node))
+    if (isResumed) this.restarts.checkResumed(node, name, life, state)
+    // Such a node needs no lease, and so may lack any write that it has not acknowledged.
+    if (isResumed && node.settings.copy?.start === 'always') return
     // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew, and catches up.
     const isFirst = lives.length === 1 && this.#world.datastore.nodes.get(name)?.life === life
     if (isFirst && position < life)

@@ -99,6 +99,7 @@ export class Resumption {
   /** Records that the catalog has applied a transaction that ends at `stamp`. */
   onApplied({ position }: Stamp): void {
     if (this.#owed && position >= this.#owed.position) this.#owed = undefined
+    this.receipts.onApplied()
   }
 
   /** Records a load from Postgres, whose history counts from now on. */

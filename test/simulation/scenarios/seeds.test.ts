@@ -24,6 +24,11 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(lines.join('\n')).to.match(/cannot be completed.*the start from the local copy is completed/s)
   })
 
+  it('does not resume a life whose registration the node has not applied (8999)', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 8999 }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')

@@ -101,6 +101,18 @@ describe('ReceiptKeeper', () => {
   const depart = (head: () => Promise<Receipt['stamp']>) =>
     prepareDeparture({ receipts: keeper, log: { head }, isAway: () => false, clock, logger: silentLogger })
 
+  it('has no lease before the node has applied its own registration, and writes it then', async () => {
+    position = receipt.registration.life - 1
+    keeper.update()
+    expect([keeper.hasLease, (await flush())?.leaseEndsAt]).to.deep.equal([false, null])
+    position++
+    keeper.onApplied()
+    expect([keeper.hasLease, (await flush())?.leaseEndsAt]).to.deep.equal([true, receipt.leaseEndsAt])
+    position++
+    keeper.onApplied()
+    expect(writes).to.deep.equal([])
+  })
+
   it('does not trust the receipt of the last run, and lets concurrent changes share one flush', async () => {
     const first = keeper.cover(7, 1000)
     const later = [8, 9, 10].map((next) => {
