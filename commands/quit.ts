@@ -6,7 +6,7 @@ export class Quit extends TroopCommand {
   static override summary = 'Stop the node once its open requests have finished'
   static override flags = {
     config: configFlag,
-    timeout: timeoutFlag('how long they may take before they are cut', quitTimeoutMs),
+    timeout: timeoutFlag('how long they may take after proxy.drain_delay before they are cut', quitTimeoutMs),
   }
 
   override async run(): Promise<void> {

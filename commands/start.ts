@@ -12,7 +12,7 @@ import type { RunningNode as StartedNode } from '../src/node/node.ts'
 export class Start extends TroopCommand {
   static override summary = 'Start a node, and wait until it serves'
   static override description =
-    'In the background it logs to logs/troop.log in the working directory. In the foreground it logs to standard output and stops on SIGTERM or SIGINT; SIGQUIT lets open requests finish, SIGHUP reloads.'
+    'In the background it logs to logs/troop.log in the working directory. In the foreground it logs to standard output and stops on SIGTERM or SIGINT; SIGQUIT drains it and lets open requests finish, SIGHUP reloads.'
   static override flags = {
     config: configFlag,
     foreground: Flags.boolean({ description: 'stay in the foreground, for containers and supervisors' }),

@@ -96,6 +96,13 @@ export const settings = {
     reload: true,
     help: 'Time a worker may block, e.g. in an endless loop of a plugin, before it is replaced and its connections are closed. At least `1s`; `0ms` disables this.',
   },
+  stop_on_sigterm: {
+    type: 'text',
+    default: 'stop',
+    choices: ['stop', 'quit'],
+    reload: true,
+    help: 'The command that SIGTERM stands for. `stop` cuts open requests after a second; `quit` [drains the node](operating.md#stop-without-losing-requests) and lets them finish.',
+  },
   custom_plugins: {
     type: 'list',
     default: [],
@@ -248,6 +255,13 @@ export const settings = {
     default: '60s',
     minimum: '100ms',
     help: 'Time a client connection stays open between two requests. Longer saves handshakes.',
+  },
+  'proxy.drain_delay': {
+    type: 'duration',
+    default: '0ms',
+    minimum: '0ms',
+    reload: true,
+    help: 'Time a node still accepts requests after `quit`, while it reports that it is not ready. It should be longer than a load balancer takes to notice that ([draining](operating.md#stop-without-losing-requests)).',
   },
   'proxy.upload_grace': {
     type: 'duration',

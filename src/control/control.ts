@@ -62,8 +62,15 @@ const reloaded = z.object({
 })
 export type Reloaded = z.infer<typeof reloaded>
 
-/** A node that `pauses` announces no leave. Versions up to 0.2.0 reply with nothing. */
-const stopping = z.object({ pauses: z.boolean() }).catch({ pauses: false })
+/** Versions up to 0.2.0 reply with nothing. */
+const stopping = z
+  .object({
+    /** True if the node announces no leave. */
+    pauses: z.boolean(),
+    /** Time for which the node still accepts requests. */
+    delayMs: z.number().exactOptional(),
+  })
+  .catch({ pauses: false })
 export type Stopping = z.infer<typeof stopping>
 
 export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
@@ -80,7 +87,7 @@ export interface ControlMethods {
   reload(): Promise<Reloaded>
   /** Begins to stop the node, and returns once it has decided whether it leaves the cluster. */
   stop(): Promise<Stopping>
-  /** Like `stop`, after open requests have finished. */
+  /** Like `stop`, after `proxy.drain_delay` has passed and open requests have finished. */
   quit(): Promise<Stopping>
   /** Says what `stop` would decide now. */
   wouldPause(): Promise<boolean>

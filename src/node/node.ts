@@ -69,6 +69,7 @@ import {
   requireMigrated,
   type SystemServices,
 } from './host/datastore.ts'
+import { DrainDelay } from './host/drain-delay.ts'
 import { LookupsChanged, NodeWaits, PluginMissing, StartInterrupted } from './host/errors.ts'
 import { identify, rename } from './host/identity.ts'
 import { NodeFiles } from './host/node-files.ts'
@@ -118,7 +119,7 @@ export interface RunningNode {
   readonly stopped: Promise<void>
   /** True if a thread that can't be terminated keeps the process alive after `stopped`. */
   readonly isHeldUp: boolean
-  /** `stop` cuts open requests after a short grace period, `quit` waits for them. */
+  /** `stop` cuts open requests after a short grace period, `quit` drains and waits for them. */
   stop(how: 'stop' | 'quit'): void
 }
 
@@ -170,6 +171,7 @@ class Node implements RunningNode {
   /** Reloads run one after the other. */
   #reloading: Promise<unknown> = Promise.resolve()
   #ending: Promise<void> | undefined
+  readonly #drainDelay = new DrainDelay(systemClock)
   readonly #admins = new AdminApis()
   readonly #targetMarks = new TargetMarks(() => this.#upstreams)
   /** As text. Workers start before this node has a name, and read it here. */
@@ -259,6 +261,7 @@ class Node implements RunningNode {
 
   stop(how: 'stop' | 'quit'): void {
     if (this.#ending) {
+      this.#drainDelay.end()
       // Cuts the requests that a `quit` waits for.
       if (how === 'stop') void this.#workers.stop()
     } else if (this.#ready) {
@@ -598,12 +601,16 @@ class Node implements RunningNode {
 
   async #stopOnCommand(how: 'stop' | 'quit'): Promise<Stopping> {
     this.stop(how)
-    return { pauses: this.#ending !== undefined && (await this.#agent.cluster.depart()) === 'paused' }
+    if (!this.#ending) return { pauses: false }
+    const { remainingMs: delayMs } = this.#drainDelay
+    if (delayMs > 0) return { pauses: await this.#agent.cluster.wouldPause(), delayMs }
+    return { pauses: (await this.#agent.cluster.depart()) === 'paused' }
   }
 
   #handleSignals(): void {
     const logger = this.#services.logger.scope('node')
     const release = handleSignals({
+      terminate: () => this.stop(this.#config.stop_on_sigterm),
       stop: () => this.stop('stop'),
       quit: () => this.stop('quit'),
       reload: () => {
@@ -631,6 +638,7 @@ class Node implements RunningNode {
   async #shutDown(how: 'stop' | 'quit'): Promise<void> {
     const logger = this.#services.logger.scope('node')
     logger.info('stopping', { how })
+    if (how === 'quit') await this.#drainDelay.wait(this.#config['proxy.drain_delay'], this.#workers, logger)
     // Announced before requests finish, so that other nodes stop waiting for this one.
     const announced = this.#agent.cluster.announceLeave()
     await (how === 'quit' ? this.#workers.drain() : this.#workers.stop())

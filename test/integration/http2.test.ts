@@ -500,6 +500,17 @@ function suite(isEncrypted: boolean): void {
       expect(open()).deep.equal([0, 0, 0, 0])
     })
 
+    it('sends GOAWAY with the next request once keep-alive has ended, also on new connections', async () => {
+      addApi()
+      inbound().endKeepAlive()
+      for (const client of [session, await connectClient()]) {
+        const goodbye = once(client, 'goaway')
+        expect(await askHttp2(client)).include({ status: 200 })
+        expect((await goodbye).slice(0, 2)).deep.equal([0, 1])
+        await until(() => client.destroyed)
+      }
+    })
+
     it('tells an idle client at once which request was the last, so that it can repeat later ones', async () => {
       await askHttp2(session)
       const goodbyes: [code: number, last: number][] = []

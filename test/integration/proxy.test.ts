@@ -1179,6 +1179,19 @@ forEachProtocol('proxy', (way) => {
       agent.destroy()
     })
 
+    it('keeps an idle connection until its next response once keep-alive has ended, and accepts new ones', async () => {
+      addApi()
+      const agent = new http.Agent({ keepAlive: true })
+      await ask('/', { agent })
+      gateway.inbound.endKeepAlive()
+      for (const accepted of [1, 2]) {
+        const { status, headers } = await ask('/', { agent })
+        expect([status, headers.connection]).deep.equal([200, 'close'])
+        expect(new ProxyCounters(gateway.counters).get('accepted')).equal(accepted)
+      }
+      agent.destroy()
+    })
+
     it('disconnects a client that continues its upload long after an early response', async () => {
       await restart({ inboundTimeoutMs: 200 })
       const socket = await connect(gateway.port)

@@ -47,13 +47,14 @@ export class NodeClient {
   /**
    * Stops the node and waits for the end of its process. `quit` lets requests finish, then becomes `stop`, which
    * becomes SIGKILL.
+   * @param timeoutMs  for `quit`, counted from the end of the node's `proxy.drain_delay`
    * @param warn  called with a line for each of these steps
    * @throws {WouldNotStop} if the process survives SIGKILL
    */
   async end(how: 'quit' | 'stop', timeoutMs: number, warn: (line: string) => void): Promise<void> {
     if (how === 'quit') {
-      await this.#order('quit', warn)
-      if (await this.#gone(timeoutMs)) return
+      const delayMs = await this.#order('quit', warn)
+      if (await this.#gone(delayMs + timeoutMs)) return
       warn(`requests are still open after ${timeoutMs / 1000} s: stopping`)
     }
     await this.#order('stop', warn)
@@ -63,15 +64,18 @@ export class NodeClient {
     if (!(await this.#gone(killedLimitMs))) throw new WouldNotStop(this.pid)
   }
 
-  async #order(order: 'quit' | 'stop', warn: (line: string) => void): Promise<void> {
+  /** Returns the time in ms for which the node says that it still accepts requests. */
+  async #order(order: 'quit' | 'stop', warn: (line: string) => void): Promise<number> {
     try {
-      const { pauses } = await this.ask((client) => client[order]())
+      const { pauses, delayMs = 0 } = await this.ask((client) => client[order]())
       if (pauses) warn(pauseNotice)
+      return delayMs
     } catch (error) {
       const signal = order === 'quit' ? 'SIGQUIT' : 'SIGTERM'
-      if (!(await this.#isRunning())) return
+      if (!(await this.#isRunning())) return 0
       warn(`the node does not take commands (${describeError(error)}): sending ${signal}`)
       sendSignal(this.pid, signal)
+      return 0
     }
   }
 

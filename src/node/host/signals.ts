@@ -1,7 +1,9 @@
 // Signal handlers of a node in the foreground. SIGSTOP and SIGCONT have none: see cluster/delivery/heartbeat.ts.
 
 export interface SignalHandlers {
-  /** SIGTERM, SIGINT. */
+  /** SIGTERM. */
+  terminate(): void
+  /** SIGINT. */
   stop(): void
   /** SIGQUIT. */
   quit(): void
@@ -16,7 +18,7 @@ export interface SignalHandlers {
 /** Returns a function that removes the handlers. */
 export function handleSignals(handlers: SignalHandlers): () => void {
   const bindings: [NodeJS.Signals, () => void][] = [
-    ['SIGTERM', handlers.stop],
+    ['SIGTERM', handlers.terminate],
     ['SIGINT', handlers.stop],
     ['SIGQUIT', handlers.quit],
     ['SIGHUP', handlers.reload],

@@ -105,6 +105,7 @@ export class WorkerPool {
   #launched: readonly WorkerThread[] = []
   /** Threads that can't be terminated: they block in a system call. */
   readonly #hanging = new Set<WorkerThread>()
+  #keepsAlive = true
   #closing = false
   #deaths = 0
   #hangs = 0
@@ -236,6 +237,12 @@ export class WorkerPool {
     return thread.explain({ ...question, ports: { plain: plain.port, tls: tls.port } })
   }
 
+  /** Tells each client, with its next response, to use another connection. */
+  endKeepAlive(): void {
+    this.#keepsAlive = false
+    for (const thread of this.#threads()) thread.endKeepAlive()
+  }
+
   /** Accepts no more requests and resolves once the open ones have finished, or `stop` has cut them. */
   async drain(): Promise<void> {
     this.#closing = true
@@ -284,6 +291,7 @@ export class WorkerPool {
       clock,
       logger,
     })
+    if (!this.#keepsAlive) thread.endKeepAlive()
     slot.thread = thread
     slot.startedAtMs = clock.monotonic()
     void thread.ended.then((error) => {

@@ -90,6 +90,8 @@ export interface WorkerMethods {
   /** Returns the series that plugins have counted since the last call. */
   takeSeries(): readonly SeriesGrowth[]
   takeActivity(): WorkerActivity
+  /** Tells each client, with its next response, to use another connection. */
+  endKeepAlive(): void
   /** Accepts no more requests and resolves once the open ones have finished; `cut` limits their time. */
   close(cut: boolean): Promise<void>
 }

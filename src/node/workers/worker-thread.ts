@@ -122,6 +122,11 @@ export class WorkerThread implements WatchedThread {
     return this.#limit(this.#worker.call('explain', request), explainLimitMs, 'explain the request')
   }
 
+  /** Does not wait for the worker, which may block or have ended. */
+  endKeepAlive(): void {
+    this.#worker.call('endKeepAlive').catch(() => undefined)
+  }
+
   /** Resolves once all requests have finished; `cut` limits their time. */
   async close(cut: boolean): Promise<void> {
     await this.#worker.call('close', cut)

@@ -171,6 +171,10 @@ class ProxyWorker implements WorkerMethods {
     }
   }
 
+  endKeepAlive(): void {
+    for (const inbound of [this.#inbound, this.#tlsInbound]) inbound.endKeepAlive()
+  }
+
   async close(cut: boolean): Promise<void> {
     const inbounds = [this.#inbound, this.#tlsInbound]
     await Promise.all(inbounds.map((inbound) => (cut ? inbound.stop() : inbound.drain())))

@@ -201,7 +201,7 @@ export class FastReply extends SocketReply implements Reply {
   #headText(given: number, reason: string | undefined, headers: Headers): string {
     const status = statusOf(given)
     const method = this.#method
-    const { date, keepAlive, isDraining } = this.context
+    const { date, keepAlive, keepsAlive } = this.context
     let sent = 0
     let isLast = false
     let text = `HTTP/1.1 ${status} ${phraseOf(status, reason)}\r\n`
@@ -216,7 +216,7 @@ export class FastReply extends SocketReply implements Reply {
       sent |= flags
       text += field.line
     }
-    if (this.isRequestAborted || isDraining()) {
+    if (this.isRequestAborted || !keepsAlive()) {
       isLast = true
       text += 'Connection: close\r\n'
     }

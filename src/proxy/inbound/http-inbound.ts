@@ -93,6 +93,7 @@ export class HttpInbound implements Inbound {
   readonly #fastLane: FastLaneDeps | undefined
   readonly #http2Connections: Http2Connections
   readonly #nodeHttp: NodeHttpLane
+  #keepsAlive = true
   #isDraining = false
   #sweep: Timer | undefined
 
@@ -110,7 +111,7 @@ export class HttpInbound implements Inbound {
       writes: new WriteBatch(),
       date: new DateLine(this.#clock),
       keepAlive: `Keep-Alive: timeout=${Math.floor(this.#limits.idleMs / 1000)}\r\n`,
-      isDraining: () => this.#isDraining,
+      keepsAlive: () => this.#keepsAlive,
     }
     const serverOptions = {
       ...strictOptions(this.#limits),
@@ -156,7 +157,14 @@ export class HttpInbound implements Inbound {
     if (this.#tlsServer) setCertificate(this.#tlsServer, pair)
   }
 
+  /** Idle connections stay open, since a request may be on its way on any of them. */
+  endKeepAlive(): void {
+    this.#keepsAlive = false
+    this.#http2Connections.endKeepAlive()
+  }
+
   async drain(): Promise<void> {
+    this.#keepsAlive = false
     this.#isDraining = true
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     for (const [socket, { reply }] of this.#connections) if (!reply) socket.destroy()

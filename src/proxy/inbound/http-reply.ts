@@ -66,7 +66,7 @@ export class HttpReply extends SocketReply implements Reply {
     const sent = new Headers(headers.fields.filter((field) => (field.flags & dropped) === 0))
     // With a `Connection` of the response, such as `Upgrade`, node:http ignores that of the request.
     const isLast = !this.#response.shouldKeepAlive && !/close/i.test(headers.get('connection') ?? 'close')
-    if (isLast || this.isRequestAborted || this.context.isDraining()) sent.append('Connection', 'close')
+    if (isLast || this.isRequestAborted || !this.context.keepsAlive()) sent.append('Connection', 'close')
     this.#headers = sent
     this.#isBodiless = method === 'HEAD' || isBodilessStatus(status)
     this.#response.writeHead(status, phraseOf(status, reason), sent.raw())

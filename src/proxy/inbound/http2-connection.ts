@@ -33,6 +33,8 @@ export interface Http2Deps {
   readonly refusalPage: RefusalPage
   /** Number of open requests of all connections, and of those with a body. */
   readonly open: { requests: number; uploads: number }
+  /** False once the next request of a connection is to be its last one. */
+  keepsAlive(): boolean
   /** Called for each refused request, timeout and protocol error. */
   onRefused(reason: RefusalReason, peer: string | undefined, error?: Error): void
 }
@@ -67,7 +69,11 @@ export class Http2Connection {
     const window = streamWindow(deps.open.uploads + 1)
     this.#session = performServerHandshake(socket, sessionOptions(deps.limits, window))
     this.#window = new FlowWindow(this.#session, window)
-    this.#session.on('stream', (stream, _headers, _flags, raw) => this.#onStream(stream, raw))
+    this.#session.on('stream', (stream, _headers, _flags, raw) => {
+      this.#onStream(stream, raw)
+      // GOAWAY names the last request, so the client knows that it can repeat those that were on their way.
+      if (!deps.keepsAlive() && !this.#isLeaving) this.#close()
+    })
     this.#session.on('error', (error) => {
       // A client that disconnects did nothing wrong.
       if (codeOf(error) !== 'ECONNRESET') deps.onRefused(reasonOf(error), socket.remoteAddress, error)

@@ -2,15 +2,16 @@
 import type { Socket } from 'node:net'
 import { Http2Connection, type Http2Deps } from './http2-connection.ts'
 
-export type Http2ConnectionsOptions = Omit<Http2Deps, 'open'>
+export type Http2ConnectionsOptions = Omit<Http2Deps, 'open' | 'keepsAlive'>
 
 export class Http2Connections {
   readonly #deps: Http2Deps
   readonly #connections = new Map<Socket, Http2Connection>()
+  #keepsAlive = true
   #isDraining = false
 
   constructor(options: Http2ConnectionsOptions) {
-    this.#deps = { ...options, open: { requests: 0, uploads: 0 } }
+    this.#deps = { ...options, open: { requests: 0, uploads: 0 }, keepsAlive: () => this.#keepsAlive }
   }
 
   add(socket: Socket): void {
@@ -23,6 +24,11 @@ export class Http2Connections {
   /** Called by every sweep. */
   checkTimeouts(now: number): void {
     for (const connection of this.#connections.values()) connection.checkTimeouts(now)
+  }
+
+  /** Each connection gets GOAWAY with its next request. */
+  endKeepAlive(): void {
+    this.#keepsAlive = false
   }
 
   /** Takes no more requests, and lets open ones finish. */

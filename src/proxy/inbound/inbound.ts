@@ -55,6 +55,8 @@ export const noObserver: ReplyObserver = { onDrain() {}, onRequestAborted() {}, 
 export interface Inbound {
   /** Opens the port and resolves with its actual address. @throws {ListenFailed} */
   start(listen: Address): Promise<Address>
+  /** Makes the next request of each connection its last one, and tells the client so. New connections are accepted. */
+  endKeepAlive(): void
   /** Accepts no connections or requests any more, and resolves when all open requests are complete. */
   drain(): Promise<void>
   /** As `drain`, but aborts requests that take longer than a short grace period. */

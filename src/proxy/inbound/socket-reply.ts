@@ -15,8 +15,8 @@ export interface ReplyContext {
   readonly date: DateLine
   /** The `Keep-Alive` header line, with CRLF. */
   readonly keepAlive: string
-  /** True if connections close after the current response. */
-  readonly isDraining: () => boolean
+  /** False if connections close after the current response. */
+  readonly keepsAlive: () => boolean
 }
 
 export abstract class SocketReply implements Flushable {
