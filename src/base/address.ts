@@ -36,6 +36,11 @@ export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
+/** True if a listener on `host` has all addresses of this machine. */
+export function isEverywhere(host: string): boolean {
+  return host === '0.0.0.0' || host === '::'
+}
+
 /** True if only this machine can reach a listener on `host`. */
 export function isLoopback(host: string): boolean {
   // A host name may also begin with `127.`.

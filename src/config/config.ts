@@ -5,9 +5,17 @@ import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Address, formatAddress, isLoopback } from '../base/address.ts'
 import { formatDuration } from '../base/duration.ts'
+import { formatListeners, type Listener } from '../base/listener.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/postgres-url.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
+import {
+  adminSettings,
+  listenersOf,
+  sharedPorts,
+  untrustedBalancers,
+  withDefaultListeners,
+} from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
 import { readSecretFiles } from './secret-files.ts'
@@ -84,7 +92,7 @@ export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfi
     config,
     path,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
-    warnings: shortOfFiles(config, filesMax),
+    warnings: [...shortOfFiles(config, filesMax), ...untrustedBalancers(config)],
   }
 }
 
@@ -176,47 +184,33 @@ function isEmbedded({ places }: Loaded): boolean {
 
 const derivedNames = ['proxy.connections_max', 'admin_listen', 'admin_api_listen'] as const
 
-/** The Admin API that is not named gives way: to other listeners, or to the other API on its port. */
-function adminListeners(values: Values): Partial<Values> {
-  const [admin, api] = [8002, 8001].map((port): Address => ({ host: '127.0.0.1', port })) as [
-    Address,
-    Address,
-  ]
-  const { admin_listen = admin, admin_api_listen } = values
-  const legacy = admin_api_listen ?? (overlap(admin_listen, api) ? undefined : api)
-  const isTaken = listeners.some((name) => {
-    const address = name === 'admin_api_listen' ? legacy : values[name]
-    return address !== undefined && name !== 'admin_listen' && overlap(admin_listen, address)
-  })
-  return {
-    admin_api_listen: legacy,
-    admin_listen: isTaken && !values.admin_listen ? undefined : admin_listen,
-  }
-}
-
 /** Adds the defaults that depend on the machine or on other settings. */
 function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Config {
   const { values } = loaded
   const workers = values.workers ?? availableParallelism()
   const room = roomForConnections(filesMax, workers, values['postgres.pool_size'])
   const defaults: Partial<Values> = {
-    ...adminListeners(values),
     workers,
     'proxy.connections_max': Math.min(room, connectionsMost),
     ...(!isEmbedded(loaded) && { ...serverDefaults, ...shownParts(values['postgres.url']) }),
   }
   const missing = Object.entries(defaults).filter(([name]) => values[name as SettingName] === undefined)
   const derived = derivedNames.filter((name) => values[name] === undefined)
-  return freeze({ ...values, ...Object.fromEntries(missing), derived } as unknown as Config)
+  return freeze({
+    ...withDefaultListeners(loaded),
+    ...Object.fromEntries(missing),
+    derived,
+  } as unknown as Config)
 }
 
 /** Settings that are valid alone but not together. */
-function contradictions({ values }: Loaded): ConfigIssue[] {
+function contradictions(loaded: Loaded): ConfigIssue[] {
+  const { values } = loaded
   const faults: ConfigIssue[] = []
   const hasToken = values.admin_api_token !== undefined || values.admin_api_tokens.length > 0
   for (const property of adminSettings) {
-    const address = values[property]
-    if (!address || isLoopback(address.host) || hasToken || values.admin_api_insecure) continue
+    const address = values[property]?.find(({ host }) => !isLoopback(host))
+    if (!address || hasToken || values.admin_api_insecure) continue
     faults.push({
       property,
       reason: 'other machines can reach this address, and no token is asked for',
@@ -266,57 +260,13 @@ function contradictions({ values }: Loaded): ConfigIssue[] {
       remedy: `set it to ${formatDuration(3 * interval)} or more`,
     })
   }
-  return [...faults, ...sharedPorts(values)]
+  return [...faults, ...sharedPorts(withDefaultListeners(loaded))]
 }
 
 const bothOrNeither = [
   ['ssl_cert_path', 'ssl_key_path'],
   ['admin_api_ssl_cert_path', 'admin_api_ssl_key_path'],
 ] as const
-
-const adminSettings = [
-  'admin_api_listen',
-  'admin_api_ssl_listen',
-  'admin_listen',
-  'admin_ssl_listen',
-] as const
-
-const listeners = [
-  'proxy_listen',
-  'proxy_listen_ssl',
-  ...adminSettings,
-  'cluster_listen',
-  'cluster_listen_rpc',
-] as const
-
-/** Only one of two listeners on the same port could start. */
-function sharedPorts(values: Values): ConfigIssue[] {
-  const addresses = { ...values, ...adminListeners(values) }
-  const open = listeners.flatMap((name): [SettingName, Address][] => {
-    const address = addresses[name]
-    return address ? [[name, address]] : []
-  })
-  return open.flatMap(([property, address], i) =>
-    open
-      .slice(0, i)
-      .filter(([, earlier]) => overlap(address, earlier))
-      .map(([earlier]) => ({
-        property,
-        reason: `is the same port as ${earlier}`,
-        value: formatAddress(address),
-        remedy: 'give each listener a port of its own',
-      })),
-  )
-}
-
-function overlap(a: Address, b: Address): boolean {
-  const everywhere = ['0.0.0.0', '::']
-  return (
-    a.port === b.port &&
-    a.port !== 0 &&
-    (a.host === b.host || everywhere.includes(a.host) || everywhere.includes(b.host))
-  )
-}
 
 /** Settings without effect next to the others. */
 function withoutEffect(loaded: Loaded): ConfigIssue[] {
@@ -330,8 +280,8 @@ function withoutEffect(loaded: Loaded): ConfigIssue[] {
   for (const name of replacedByUrl(values['postgres.url'])) {
     if (places.has(name)) say(name, '`postgres.url` has this part too, and comes first')
   }
-  const takesHttps = values.admin_api_ssl_listen ?? values.admin_ssl_listen
-  if (values.admin_api_ssl_cert_path !== undefined && takesHttps === undefined) {
+  const takesHttps = listenersOf(values, adminSettings).some(({ ssl }) => ssl)
+  if (values.admin_api_ssl_cert_path !== undefined && !takesHttps) {
     say('admin_api_ssl_cert_path', 'the Admin API takes no HTTPS without `admin_api_ssl_listen`')
   }
   return notices
@@ -391,7 +341,8 @@ function freeze<T extends object>(value: T): T {
 /** Formats a value as in a file. */
 function written(setting: Setting, value: unknown): unknown {
   if (setting.secret) return Array.isArray(value) ? value.map(() => '******') : '******'
-  if (setting.type === 'address' || setting.type === 'ip-address') return formatAddress(value as Address)
+  if (setting.type === 'listeners') return formatListeners(value as Listener[])
+  if (setting.type === 'ip-address') return formatAddress(value as Address)
   if (setting.type === 'duration') return formatDuration(value as number)
   return value
 }

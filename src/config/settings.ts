@@ -1,5 +1,6 @@
 // All settings. The parser, environment variables, masking, `troop check` and docs/configuration.md use this table.
 import type { Address } from '../base/address.ts'
+import type { Listener } from '../base/listener.ts'
 
 interface Common {
   /** Complete sentences, with the effect of raising the value. */
@@ -30,9 +31,9 @@ export type Setting = Common &
     | { type: 'boolean'; default: boolean }
     /** A number with its unit (`250ms`, `1s`, `2m`, `1h`), parsed to ms. */
     | { type: 'duration'; default?: string; minimum: string }
-    /** `host:port`; port 0 lets the system choose. */
-    | { type: 'address'; default?: string }
-    /** `IPv4:port`. */
+    /** A list of `host:port` with flags, or `off`. Port 0 lets the system choose. With `ssl`, all entries take HTTPS. */
+    | { type: 'listeners'; default?: string; ssl?: true }
+    /** `IPv4:port` or `[IPv6]:port`. */
     | { type: 'ip-address'; default?: string }
     /** A file or directory. `~/` is the home directory; other relative paths start at the current directory. */
     | { type: 'path'; default?: string }
@@ -53,6 +54,7 @@ export type Setting = Common &
 export type Form =
   | 'ip-or-cidr'
   | 'host'
+  | 'header'
   | 'origin'
   | 'key'
   | 'token'
@@ -159,20 +161,21 @@ export const settings = {
   },
 
   proxy_listen: {
-    type: 'address',
+    type: 'listeners',
     default: '0.0.0.0:8000',
-    help: 'Address for HTTP traffic.',
+    help: 'Addresses for traffic, [with flags](listeners.md) as in Kong: `0.0.0.0:8000, 0.0.0.0:8443 ssl`. An entry with `ssl` takes HTTPS, the others HTTP.',
   },
   proxy_listen_ssl: {
-    type: 'address',
+    type: 'listeners',
+    ssl: true,
     default: '0.0.0.0:8443',
-    help: 'Address for HTTPS traffic (TLS 1.2 and 1.3).',
+    help: 'Addresses for HTTPS traffic (TLS 1.2 and 1.3), or `off`. The default does not apply if `proxy_listen` has an entry with `ssl`, or is `off`. A value that you set is always opened, in addition to `proxy_listen`.',
   },
   ssl_cert_path: {
     type: 'file',
     defaultText: 'a self-signed one for localhost in `working_dir`',
     reload: true,
-    help: "Certificate chain (PEM) for `proxy_listen_ssl`, the server's own first. Needs `ssl_key_path`.",
+    help: "Certificate chain (PEM) for HTTPS traffic, the server's own first. Needs `ssl_key_path`.",
   },
   ssl_key_path: {
     type: 'file',
@@ -186,6 +189,19 @@ export const settings = {
     items: 'ip-or-cidr',
     reload: true,
     help: 'Addresses and CIDR ranges of your load balancers, whose `Forwarded` and `X-Forwarded-*` headers are trusted. List no clients: they could forge their address. If set, only these can use `X-Troop-Min-Position`.',
+  },
+  real_ip_header: {
+    type: 'text',
+    default: 'X-Forwarded-For',
+    form: 'header',
+    reload: true,
+    help: "Header in which the proxies of `trusted_ips` send the client's address, such as `X-Real-IP`. With `proxy_protocol`, no header counts, but only the [PROXY protocol](listeners.md#the-proxy-protocol). Kong's default is `X-Real-IP`.",
+  },
+  real_ip_recursive: {
+    type: 'boolean',
+    default: true,
+    reload: true,
+    help: "The client is the last address in `real_ip_header` that is not in `trusted_ips`. With `false`, which is Kong's default, it is the last address, trusted or not.",
   },
   'proxy.connect_timeout': {
     type: 'duration',
@@ -350,27 +366,29 @@ export const settings = {
   },
 
   admin_listen: {
-    type: 'address',
+    type: 'listeners',
     defaultText: '127.0.0.1:8002, unless that port is in use',
-    help: 'Address of the Admin API for services and routes. If other machines can reach it, `admin_api_token` or `admin_api_insecure` must be set.',
+    help: 'Addresses of the Admin API for services and routes, [with flags](listeners.md), or `off`. An entry with `ssl` takes HTTPS. If other machines can reach it, `admin_api_token` or `admin_api_insecure` must be set.',
   },
   admin_ssl_listen: {
-    type: 'address',
+    type: 'listeners',
+    ssl: true,
     defaultText: 'no HTTPS',
-    help: 'Additional HTTPS address of the Admin API for services and routes, with the certificate of `admin_api_ssl_cert_path`.',
+    help: 'Additional HTTPS addresses of the Admin API for services and routes, with the certificate of `admin_api_ssl_cert_path`.',
   },
   admin_api_listen: {
-    type: 'address',
-    defaultText: '127.0.0.1:8001, or none if `admin_listen` has this port',
-    help: 'Address of the Admin API for APIs of Kong 0.8. Like `admin_listen`, it needs a token if other machines can reach it.',
+    type: 'listeners',
+    defaultText: '127.0.0.1:8001, or none if `admin_listen` has this port or is `off`',
+    help: 'Addresses of the Admin API for APIs of Kong 0.8, or `off`. Like `admin_listen`, it needs a token if other machines can reach it.',
   },
   admin_api_ssl_listen: {
-    type: 'address',
+    type: 'listeners',
+    ssl: true,
     defaultText: 'no HTTPS',
-    help: 'Additional HTTPS address of the Admin API for APIs of Kong 0.8. It needs a token if other machines can reach it.',
+    help: 'Additional HTTPS addresses of the Admin API for APIs of Kong 0.8. It needs a token if other machines can reach it.',
   },
   status_listen: {
-    type: 'address',
+    type: 'listeners',
     defaultText: 'none',
     help: 'Address for probes and Prometheus. It has `/health`, `/ready`, `/status`, `/status/ready` and `/metrics` alone, for any `Host` and without a token.',
   },
@@ -378,7 +396,7 @@ export const settings = {
     type: 'file',
     defaultText: 'the self-signed one for localhost',
     reload: true,
-    help: "Certificate chain (PEM) for both HTTPS addresses, the server's own first. Needs `admin_api_ssl_key_path`.",
+    help: "Certificate chain (PEM) for all HTTPS addresses of the Admin APIs, the server's own first. Needs `admin_api_ssl_key_path`.",
   },
   admin_api_ssl_key_path: {
     type: 'file',
@@ -728,7 +746,7 @@ interface Parsed {
   number: number
   boolean: boolean
   duration: number
-  address: Address
+  listeners: readonly Listener[]
   'ip-address': Address
   path: string
   output: string

@@ -1,10 +1,11 @@
 // Parses the value of one setting. All unambiguous spellings are accepted; an error has an example.
-import { isIPv4 } from 'node:net'
+import { isIP, isIPv4 } from 'node:net'
 import { isAbsolute, join, resolve } from 'node:path'
 import { type Address, parseAddress, parseHost } from '../base/address.ts'
 import { faultOfRange } from '../base/address-list.ts'
 import { parseDuration } from '../base/duration.ts'
 import { splitList } from '../base/list.ts'
+import { type Listener, parseFlag } from '../base/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/postgres-url.ts'
 import { parseOrigin } from '../base/url.ts'
 import type { Form, Setting } from './settings.ts'
@@ -28,9 +29,10 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
       return parseBoolean(raw)
     case 'duration':
       return parseTime(raw, setting.minimum)
-    case 'address':
+    case 'listeners':
+      return parseListeners(raw, setting)
     case 'ip-address':
-      return parseListener(raw, setting)
+      return parseIpAddress(raw, setting.default)
     case 'path':
     case 'file':
     case 'secret-file':
@@ -113,19 +115,55 @@ function parseTime(raw: unknown, minimum: string): ParseResult {
   return { value: ms }
 }
 
-function parseListener(
-  raw: unknown,
-  setting: Extract<Setting, { type: 'address' | 'ip-address' }>,
-): ParseResult {
-  if (typeof raw !== 'string') return notText
-  const isIp = setting.type === 'ip-address'
-  if (isIp && raw.trim() === '') return { value: undefined }
-  const address = parseHostPort(raw, setting.default)
-  if (address && (!isIp || isIPv4(address.host))) return { value: address }
-  const [form, example] = isIp ? ['ip:port', '10.1.2.3:7946'] : ['host:port', '127.0.0.1:8444']
+type ListenersSetting = Extract<Setting, { type: 'listeners' }>
+
+function parseListeners(raw: unknown, setting: ListenersSetting): ParseResult {
+  if (typeof raw !== 'string' && !Array.isArray(raw)) return notText
+  if (/^\s*off\s*$/i.test(String(raw))) return { value: [] }
+  const entries = typeof raw === 'string' ? splitList(raw) : raw.map(String)
+  const listeners: Listener[] = []
+  for (const entry of entries.length > 0 ? entries : ['']) {
+    const outcome = parseListener(entry, setting)
+    if ('reason' in outcome) return outcome
+    listeners.push(outcome.value as Listener)
+  }
+  return { value: listeners.map((listener) => besideIpv4(listener, listeners)) }
+}
+
+/** An unknown flag is refused, because a misspelt `ssl` would open a port without TLS. */
+function parseListener(entry: string, { default: usual, ssl }: ListenersSetting): ParseResult {
+  const [text = '', ...flags] = entry.trim().split(/\s+/)
+  const address = parseHostPort(text, usual)
+  if (!address) {
+    const remedy = `write it as ${usual ?? '127.0.0.1:9000'}, or write off alone`
+    return { reason: `${text} is not a valid "host:port" value`, remedy }
+  }
+  const unknown = flags.find((flag) => !parseFlag(flag))
+  if (unknown !== undefined) {
+    const remedy =
+      'put commas between addresses; docs/listeners.md has the flags, such as ssl and proxy_protocol'
+    return { reason: `${unknown} is not a flag of a listener`, remedy }
+  }
   return {
-    reason: `${raw} is not a valid "${form}" value`,
-    remedy: `write it as ${setting.default ?? example}`,
+    value: Object.assign(address, ssl && { ssl }, flags.length > 0 && { flags }, ...flags.map(parseFlag)),
+  }
+}
+
+/** In `0.0.0.0:8000, [::]:8000`, the second entry has to leave IPv4 to the first. */
+function besideIpv4(listener: Listener, all: readonly Listener[]): Listener {
+  const isBeside =
+    listener.host === '::' && all.some(({ host, port }) => isIPv4(host) && port === listener.port)
+  return isBeside ? { ipv6Only: true, ...listener } : listener
+}
+
+function parseIpAddress(raw: unknown, usual: string | undefined): ParseResult {
+  if (typeof raw !== 'string') return notText
+  if (raw.trim() === '') return { value: undefined }
+  const address = parseHostPort(raw, usual)
+  if (address && isIP(address.host) !== 0) return { value: address }
+  return {
+    reason: `${raw} is not a valid "ip:port" value`,
+    remedy: `write it as ${usual ?? '10.1.2.3:7946'}`,
   }
 }
 
@@ -188,6 +226,10 @@ const forms: Readonly<
     parse: (text) => (text.startsWith('/') ? text : parseHost(text)),
     reason: (text) =>
       `${text} is not a host: write a name or an address alone, and the port into postgres.port; a URL belongs in postgres.url`,
+  },
+  header: {
+    parse: (text) => (/^[\w!#$%&'*+.^`|~-]+$/.test(text) ? text : undefined),
+    reason: (text) => `${text} is not the name of a header`,
   },
   origin: {
     parse: parseOrigin,

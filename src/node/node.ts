@@ -16,6 +16,7 @@ import { systemClock, withTimeout } from '../base/clock.ts'
 import { Deadline, deadlineBuffer } from '../base/deadline.ts'
 import { TroopError } from '../base/errors.ts'
 import type { JsonObject } from '../base/json.ts'
+import { nameListeners } from '../base/listener.ts'
 import { type LogFile, openLog } from '../base/logger.ts'
 import { packageVersion } from '../base/os/version.ts'
 import { systemRandom } from '../base/random.ts'
@@ -30,6 +31,7 @@ import {
   reloadedConfig,
   withoutSecrets,
 } from '../config/config.ts'
+import { listenerSettings, listenersOf } from '../config/listeners.ts'
 import type { SettingName } from '../config/settings.ts'
 import type { NodeStatus, Reloaded, Stopping } from '../control/control.ts'
 import { createControlServer } from '../control/server.ts'
@@ -43,7 +45,13 @@ import { HostResolver } from '../proxy/outbound/host-resolver.ts'
 import { problemsMax } from '../reports/row-problem.ts'
 import { PostgresRowSearch } from '../store/row-search.ts'
 import { readSuspects } from '../store/suspect-rows.ts'
-import { AdminApis, type AdminApisOptions, adminAddresses, pageUrl } from './admin/admin-apis.ts'
+import {
+  AdminApis,
+  type AdminApisOptions,
+  adminAddresses,
+  adminListeners,
+  pageUrl,
+} from './admin/admin-apis.ts'
 import { explain } from './admin/explain.ts'
 import { lostChangesFile } from './admin/lost-changes-file.ts'
 import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
@@ -484,7 +492,7 @@ class Node implements RunningNode {
     if (count < config.workers) this.#options.report('ports cannot be shared on this platform: 1 worker')
     this.#workers = new WorkerPool({
       count,
-      listen: { plain: config.proxy_listen, tls: config.proxy_listen_ssl },
+      listen: listenersOf(config, listenerSettings.proxy),
       catalog: this.#agent.catalog,
       balancing: this.#upstreams,
       countBatch: (asks) => this.#counters.count(asks),
@@ -521,9 +529,8 @@ class Node implements RunningNode {
     await this.#targetMarks.adopt(this.#agent.cluster, this.#services.clock)
     this.#startActivity()
     await this.#workers.open()
-    const { plain, tls } = this.#workers.addresses
-    this.#addListener('proxy_listen', plain)
-    this.#addListener('proxy_listen_ssl', tls)
+    for (const named of nameListeners(this.#workers.listeners, listenerSettings.proxy))
+      this.#addListener(...named)
   }
 
   #startActivity(): void {
@@ -536,7 +543,7 @@ class Node implements RunningNode {
       problems: () => this.#problems.problems.slice(0, problemsMax),
       addresses: () => ({
         adminUrl: pageUrl(this.#listeners, cluster.address),
-        proxyPort: this.#workers.addresses.plain.port,
+        proxyPort: this.#workers.ports.plain,
       }),
     })
     this.#resources.use('activity', this.#activity).start()
@@ -813,7 +820,7 @@ class Node implements RunningNode {
 
   /** Undefined without an HTTPS listener: a reload opens no port. @throws {CertificateUnusable} */
   async #readAdminPair(config: Config): Promise<KeyPair | undefined> {
-    if (!this.#config.admin_api_ssl_listen && !this.#config.admin_ssl_listen) return undefined
+    if (!adminListeners(this.#config).some(({ ssl }) => ssl)) return undefined
     return loadPair('admin_api_ssl', config, this.#dir, this.#services)
   }
 }

@@ -23,7 +23,7 @@ describe('Admin API over HTTPS', () => {
     plain = await startAdmin(new MemoryStore())
     for (const username of ['a', 'b']) await plain.json('POST', '/consumers', { username })
     server = new AdminServer(adminSetup(plain.options), { certificate, key: certificateKey })
-    const { port } = await server.startTls({ host: '127.0.0.1', port: 0 })
+    const { port } = await server.start({ host: '127.0.0.1', port: 0, ssl: true })
     url = `https://127.0.0.1:${port}`
   })
   after(async () => {

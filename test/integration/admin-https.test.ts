@@ -20,7 +20,7 @@ describe('Admin API over HTTPS', () => {
       certificate,
       key: certificateKey,
     })
-    port = (await server.startTls({ host: '127.0.0.1', port: 0 })).port
+    port = (await server.start({ host: '127.0.0.1', port: 0, ssl: true })).port
     await server.start({ host: '127.0.0.1', port: 0 })
     host = `localhost:${port}`
   })
@@ -98,7 +98,7 @@ describe('Admin API over HTTPS', () => {
     const stopping = new AdminServer(adminSetup(plain.options), { certificate, key: certificateKey })
     const ports = [
       await stopping.start({ host: '127.0.0.1', port: 0 }),
-      await stopping.startTls({ host: '127.0.0.1', port: 0 }),
+      await stopping.start({ host: '127.0.0.1', port: 0, ssl: true }),
     ].map((address: Pick<AddressInfo, 'port'>) => address.port)
     await stopping.stop()
     for (const closed of ports) {

@@ -35,7 +35,7 @@ describe('Admin APIs of a node', () => {
     const options = { ...standaloneAdminOptions, store: new MemoryStore(), name: 'gw-1', pair: undefined }
     const urls: Record<string, string> = {}
     await new AdminApis().start(
-      { ...options, config: { ...config, admin_api_listen: anyPort, ...changes } as Config },
+      { ...options, config: { ...config, admin_api_listen: [anyPort], ...changes } as Config },
       {
         resources,
         onListening: (setting, { host, port }) => {
@@ -48,12 +48,12 @@ describe('Admin APIs of a node', () => {
   }
 
   it('do without the one whose default port another program has', async () => {
-    expect(Object.keys(await start({ admin_listen: taken }))).to.deep.equal(['admin_api_listen'])
+    expect(Object.keys(await start({ admin_listen: [taken] }))).to.deep.equal(['admin_api_listen'])
     expect(lines.join()).to.match(/^127\.0\.0\.1:\d+ is in use: no Admin API for services and routes/)
   })
 
   it('fail if a port that the configuration names is taken', async () => {
-    const named = { admin_listen: taken, derived: [] }
+    const named = { admin_listen: [taken], derived: [] }
     expect((await start(named).catch((error) => error)).code).to.equal('EADDRINUSE')
     const { config } = await loadConfig({ path: '/dev/null', env: {} })
     expect(adminAddresses(config)).to.have.keys('admin_api_listen')
@@ -61,7 +61,7 @@ describe('Admin APIs of a node', () => {
   })
 
   it('serve one model each, and the older one names the other', async () => {
-    const urls = await start({ admin_listen: anyPort })
+    const urls = await start({ admin_listen: [anyPort] })
     const get = async (setting: string, path: string) =>
       (await fetch(urls[setting] + path)).json() as Promise<{ message?: string }>
     expect(await get('admin_listen', '/services')).to.deep.equal({ data: [], next: null })

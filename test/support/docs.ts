@@ -89,7 +89,7 @@ troop are ignored.
 |---|---|
 | text | In quotes if it contains \`#\`, \`&\`, \`!\` or \`: \`, e.g. a password. |
 | size, time | \`256MB\`, \`8k\`; \`250ms\`, \`1s\`, \`2m\`, \`1h\`. |
-| address | \`host:port\`, or the port alone. With port 0 the system chooses one. |
+| address | \`host:port\`, or the port alone. With port 0 the system chooses one. IPv6 is written as \`[::1]:8000\`. [Listeners](listeners.md) take a list, flags and \`off\`. |
 | file | \`~/\` is the home directory; other relative paths start at the current directory. |
 | list | A YAML list, or one text with commas. |
 

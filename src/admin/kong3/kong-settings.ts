@@ -1,6 +1,7 @@
 // The settings of a node under the names, and in the forms, that tools for Kong read from `GET /`.
 import { parseAddress } from '../../base/address.ts'
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { splitList } from '../../base/list.ts'
 
 type Listener = { listener: string; ip: string; port: number; ssl: boolean }
 
@@ -22,11 +23,19 @@ export function kongSettings(configuration: JsonObject): JsonObject {
 
 /** Kong has one list for both protocols, in which `ssl` follows an address for HTTPS. */
 function listenersOf(plain: Json | undefined, secure: Json | undefined): Listener[] {
-  return [plain, secure].flatMap((text, index) => {
-    const address = typeof text === 'string' ? parseAddress(text) : undefined
+  return [...entriesOf(plain, []), ...entriesOf(secure, ['ssl'])]
+}
+
+/** Each flag is also a field. `off` has no entries. */
+function entriesOf(setting: Json | undefined, implied: readonly string[]): Listener[] {
+  return splitList(typeof setting === 'string' ? setting : '').flatMap((entry) => {
+    const [text = '', ...written] = entry.split(' ')
+    const address = parseAddress(text)
     if (!address) return []
-    const ssl = index === 1
-    return [{ listener: ssl ? `${text} ssl` : `${text}`, ip: address.host, port: address.port, ssl }]
+    const flags = [...new Set([...written, ...implied])]
+    const listener = [text, ...flags].join(' ')
+    const fields = Object.fromEntries(flags.map((flag) => [flag, true]))
+    return [{ listener, ip: address.host, port: address.port, ssl: false, ...fields }]
   })
 }
 

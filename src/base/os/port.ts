@@ -1,7 +1,8 @@
 // Binds TCP ports.
 import { once } from 'node:events'
-import { type AddressInfo, createServer, type ListenOptions, type Server } from 'node:net'
+import { type AddressInfo, createServer, isIPv6, type ListenOptions, type Server } from 'node:net'
 import type { Address } from '../address.ts'
+import type { Listener } from '../listener.ts'
 import type { Logger } from '../logger.ts'
 
 /** Opens the port of a server, and returns the bound address. @throws the system's error, e.g. `EADDRINUSE` */
@@ -11,6 +12,11 @@ export async function listen(server: Server, options: ListenOptions, logger: Log
   server.on('error', (error) => logger.warn('connection not accepted', { error }))
   const { address: host, port } = server.address() as AddressInfo
   return { host, port }
+}
+
+/** Returns the options with which node:net binds a listener. */
+export function bindOptions({ host, port, ipv6Only, backlog }: Listener): ListenOptions {
+  return { host, port, ...(ipv6Only && isIPv6(host) && { ipv6Only }), ...(backlog && { backlog }) }
 }
 
 /** Binds a port and frees it again. Returns its number. @throws as `listen` */

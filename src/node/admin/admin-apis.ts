@@ -2,11 +2,13 @@
 
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../admin/kong3/admin.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
-import { type Address, formatAddress, isLoopback, parseAddress } from '../../base/address.ts'
+import { type Address, formatAddress, isEverywhere, isLoopback, parseAddress } from '../../base/address.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { codeOf } from '../../base/errors.ts'
 import { isObject, type Json } from '../../base/json.ts'
+import { type Listener, nameListeners } from '../../base/listener.ts'
 import type { Config } from '../../config/config.ts'
+import { adminSettings, listenerSettings, listenersOf } from '../../config/listeners.ts'
 import { createKong08Admin, type Kong08AdminOptions } from '../../kong08/admin/admin.ts'
 import { PluginShapes } from '../../kong08/admin/plugin-shapes.ts'
 import { gatewayTables } from '../../model/stored.ts'
@@ -35,32 +37,23 @@ interface StartOptions {
   readonly report: (line: string) => void
 }
 
-/** The settings of their listeners, for HTTP and HTTPS. */
-const apis = [
-  ['admin_api_listen', 'admin_api_ssl_listen'],
-  ['admin_listen', 'admin_ssl_listen'],
-] as const
+const apis = [listenerSettings.kong08Admin, listenerSettings.admin] as const
 
 type Api = (typeof apis)[number]
 
 /** The addresses that must be free, by setting. */
-export function adminAddresses(config: Config): Readonly<Record<string, Address>> {
-  const given = apis.flat().flatMap((name) => {
-    const address = config[name]
-    return address && !isOptional(config, name) ? [[name, address] as const] : []
-  })
-  return Object.fromEntries(given)
+export function adminAddresses(config: Config): Readonly<Record<string, readonly Listener[]>> {
+  const required = adminSettings.filter((name) => config[name] && !isOptional(config, name))
+  return Object.fromEntries(required.map((name) => [name, listenersOf(config, [name])]))
 }
 
 /** The configured listeners of both APIs. */
-export function adminListeners(config: Config): { address: Address; isTls: boolean }[] {
-  return apis.flatMap(([plain, tls]) =>
-    [plain, tls].flatMap((name) => (config[name] ? { address: config[name], isTls: name === tls } : [])),
-  )
+export function adminListeners(config: Config): Listener[] {
+  return listenersOf(config, adminSettings)
 }
 
 /** Another program may have the default port of the newer API, as older nodes start beside it. */
-function isOptional({ derived }: Config, setting: Api[number]): boolean {
+function isOptional({ derived }: Config, setting: string): boolean {
   return setting === 'admin_listen' && derived.includes(setting)
 }
 
@@ -70,19 +63,18 @@ export class AdminApis {
   async start(options: AdminApisOptions, { resources, onListening, report }: StartOptions): Promise<void> {
     const { config, pair } = options
     for (const api of apis) {
-      const [plain, tls] = api
-      const { [plain]: address, [tls]: tlsAddress } = config
-      if (!address && !tlsAddress) continue
+      const listeners = nameListeners(listenersOf(config, api), api)
+      if (listeners.length === 0) continue
       const server = new AdminServer(setupOf(api, options), pair)
-      resources.use(plain, server)
+      resources.use(api[0], server)
       this.#servers.push([api, server])
-      if (tlsAddress) onListening(tls, await server.startTls(tlsAddress))
-      if (!address) continue
-      try {
-        onListening(plain, await server.start(address))
-      } catch (error) {
-        if (!isOptional(config, plain) || codeOf(error) !== 'EADDRINUSE') throw error
-        report(`${formatAddress(address)} is in use: no Admin API for services and routes (admin_listen)`)
+      for (const [name, listener] of listeners) {
+        try {
+          onListening(name, await server.start(listener))
+        } catch (error) {
+          if (!isOptional(config, name) || codeOf(error) !== 'EADDRINUSE') throw error
+          report(`${formatAddress(listener)} is in use: no Admin API for services and routes (admin_listen)`)
+        }
       }
     }
   }
@@ -99,7 +91,7 @@ export class AdminApis {
 
 function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
   const { config, plugins, name } = all
-  const listens = api.flatMap((setting) => config[setting] ?? [])
+  const listens = listenersOf(config, api)
   const createApp: AdminSetup['createApp'] = (streams) =>
     api[0] === 'admin_api_listen'
       ? createKong08Admin({
@@ -157,7 +149,7 @@ export function pageUrl(listeners: Readonly<Record<string, string>>, advertised:
   ] as const) {
     const { host, port } = parseAddress(listeners[setting] ?? '') ?? {}
     if (host === undefined || port === undefined || (isLoopback(host) && !isLoopback(own))) continue
-    return `${scheme}://${formatAddress({ host: ['0.0.0.0', '::'].includes(host) ? own : host, port })}`
+    return `${scheme}://${formatAddress({ host: isEverywhere(host) ? own : host, port })}`
   }
   return null
 }

@@ -1,5 +1,5 @@
 // HTTP and HTTPS listeners of one Admin API. A reload replaces the app; ports stay open.
-import type { RequestListener, Server } from 'node:http'
+import type { RequestListener, Server, ServerOptions } from 'node:http'
 import type { Server as TlsServer } from 'node:https'
 import { isDeepStrictEqual } from 'node:util'
 import type Koa from 'koa'
@@ -8,8 +8,9 @@ import type { GuardOptions } from '../../admin/server/guard.ts'
 import type { Address } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import { http } from '../../base/http.ts'
+import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
-import { listen } from '../../base/os/port.ts'
+import { bindOptions, listen } from '../../base/os/port.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 import { createTlsServer, setCertificate } from '../../proxy/inbound/tls-server.ts'
 import { AdminClients, type AdminLimits, adminLimits } from './admin-clients.ts'
@@ -27,13 +28,15 @@ export interface AdminSetup extends Pick<GuardOptions, 'tokens' | 'origins' | 'l
 }
 
 export class AdminServer {
-  readonly #server: Server
-  readonly #tlsServer: TlsServer | undefined
+  readonly #servers: Server[] = []
+  readonly #tlsServers: TlsServer[] = []
+  readonly #limits: AdminLimits
   readonly #clock: Clock
   readonly #logger: Logger
   readonly #streams: EventStreams
   readonly #clients: AdminClients
   #setup: AdminSetup
+  #pair: KeyPair | undefined
   #app: RequestListener
 
   /** @param pair  for HTTPS; undefined without it */
@@ -43,31 +46,19 @@ export class AdminServer {
     this.#streams = new EventStreams(setup)
     this.#setup = setup
     this.#app = this.#createApp(setup)
+    this.#pair = pair
+    this.#limits = { ...adminLimits, ...limits }
+    this.#clients = new AdminClients(setup.clock, setup.logger, this.#limits)
+  }
+
+  /** Opens one more port, and returns the bound address. A listener with `ssl` needs a pair. */
+  start(listener: Listener): Promise<Address> {
+    const options = { connectionsCheckingInterval: Math.min(checkEveryMs, this.#limits.headMs / 4) }
+    const server = listener.ssl ? this.#createTlsServer(options) : http.createServer(options)
     const handle: RequestListener = (request, response) => this.#app(request, response)
-    const bounds = { ...adminLimits, ...limits }
-    const common = { connectionsCheckingInterval: Math.min(checkEveryMs, bounds.headMs / 4) }
-    this.#clients = new AdminClients(setup.clock, setup.logger, bounds)
-    this.#server = http.createServer(common)
-    this.#clients.watch(this.#server, 'connection', handle)
-    if (!pair) return
-    this.#tlsServer = createTlsServer(common, { pair, http2: false }, setup.clock)
-    this.#clients.watch(this.#tlsServer, 'secureConnection', handle)
-    const logger = setup.logger.scope('tls')
-    // Not a warning, since port scans would fill the log.
-    this.#tlsServer.on('tlsClientError', (error, socket) => {
-      socket.destroy()
-      logger.debug('TLS handshake failed', { error, client: socket.remoteAddress })
-    })
-  }
-
-  /** Listens for HTTP, and returns the bound address. */
-  start(address: Address): Promise<Address> {
-    return listen(this.#server, address, this.#logger)
-  }
-
-  /** Like `start`, for HTTPS. Needs a pair. */
-  startTls(address: Address): Promise<Address> {
-    return listen(this.#tlsServer as TlsServer, address, this.#logger)
+    this.#clients.watch(server, listener.ssl ? 'secureConnection' : 'connection', handle)
+    this.#servers.push(server)
+    return listen(server, bindOptions(listener), this.#logger)
   }
 
   /** Throws what `reload` would throw, and changes nothing. */
@@ -78,7 +69,8 @@ export class AdminServer {
   /** Applies to the next request, and `pair` to the next handshake. */
   reload(setup: AdminSetup, pair?: KeyPair): void {
     this.#app = this.#createApp(setup)
-    if (this.#tlsServer && pair) setCertificate(this.#tlsServer, pair)
+    if (pair) for (const server of this.#tlsServers) setCertificate(server, pair)
+    this.#pair = pair ?? this.#pair
     // Streams end, so that their clients have to authenticate again.
     if (!isDeepStrictEqual(accessRules(setup), accessRules(this.#setup))) this.#streams.endAll()
     this.#setup = setup
@@ -86,7 +78,7 @@ export class AdminServer {
 
   async stop(): Promise<void> {
     this.#streams.stop()
-    const servers = [this.#server, this.#tlsServer].filter((server) => server !== undefined)
+    const servers = this.#servers
     const closed = servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve())))
     for (const server of servers) server.closeIdleConnections()
     const cut = this.#clock.after(graceMs, () => {
@@ -95,6 +87,18 @@ export class AdminServer {
     await Promise.all(closed)
     cut.cancel()
     this.#clients.stop()
+  }
+
+  #createTlsServer(options: ServerOptions): TlsServer {
+    const server = createTlsServer(options, { pair: this.#pair as KeyPair, http2: false }, this.#clock)
+    const logger = this.#logger.scope('tls')
+    // Not a warning, since port scans would fill the log.
+    server.on('tlsClientError', (error, socket) => {
+      socket.destroy()
+      logger.debug('TLS handshake failed', { error, client: socket.remoteAddress })
+    })
+    this.#tlsServers.push(server)
+    return server
   }
 
   #createApp(setup: AdminSetup): RequestListener {

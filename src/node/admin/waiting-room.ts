@@ -91,10 +91,10 @@ export class WaitingRoom {
       clock: services.clock,
       createApp: () => this.#createApp(),
     }
-    for (const { address, isTls } of adminListeners(config)) {
-      const server = this.#servers.use('probes', new AdminServer(setup, isTls ? pair : undefined))
+    for (const address of adminListeners(config)) {
+      const server = this.#servers.use('probes', new AdminServer(setup, pair))
       // The Admin APIs decide later whether a port in use ends the start.
-      await (isTls ? server.startTls(address) : server.start(address)).catch((error) => {
+      await server.start(address).catch((error) => {
         logger.debug('probes are not answered', { address, error })
       })
     }

@@ -1,20 +1,25 @@
 // Checks that a node's ports are free. Workers share ports with SO_REUSEPORT, so a second node could silently take half
 // of the connections. An exclusive bind detects that.
-import { type Address, formatAddress } from '../../base/address.ts'
+import { formatAddress } from '../../base/address.ts'
 import { codeOf } from '../../base/errors.ts'
-import { canBind, tryPort } from '../../base/os/port.ts'
+import type { Listener } from '../../base/listener.ts'
+import { bindOptions, canBind, tryPort } from '../../base/os/port.ts'
 import { PortTaken, type TakenPort } from './errors.ts'
 
 /**
  * @param listeners  addresses by setting
  * @throws {PortTaken} with all settings and addresses that can't be bound
  */
-export async function requireFreePorts(listeners: Readonly<Record<string, Address>>): Promise<void> {
+export async function requireFreePorts(
+  listeners: Readonly<Record<string, Listener | readonly Listener[]>>,
+): Promise<void> {
   const taken: TakenPort[] = []
-  for (const [setting, address] of Object.entries(listeners)) {
-    await tryPort({ ...address, exclusive: true }).catch((error) => {
-      taken.push({ setting, address: formatAddress(address), code: codeOf(error) ?? 'unknown' })
-    })
+  for (const [setting, value] of Object.entries(listeners)) {
+    for (const address of [value].flat()) {
+      await tryPort({ ...bindOptions(address), exclusive: true }).catch((error) => {
+        taken.push({ setting, address: formatAddress(address), code: codeOf(error) ?? 'unknown' })
+      })
+    }
   }
   if (taken.length > 0) throw new PortTaken(taken)
 }

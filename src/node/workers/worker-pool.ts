@@ -4,6 +4,7 @@ import type { HealthMonitor } from '../../balancing/health-monitor.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { withTimeout } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
+import type { Listener } from '../../base/listener.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { SharedCounters, sumArrays } from '../../base/shared-counters.ts'
@@ -30,18 +31,12 @@ import type { RowWriter } from './row-writer.ts'
 import type { SeriesTable } from './series-table.ts'
 import { SubjectSeries } from './subject-series.ts'
 import { type Stall, Watchdog } from './watchdog.ts'
-import type {
-  ProxyAddresses,
-  ProxySetup,
-  WorkerActivity,
-  WorkerSetup,
-  WorkerStats,
-} from './worker-protocol.ts'
+import type { ProxySetup, WorkerActivity, WorkerSetup, WorkerStats } from './worker-protocol.ts'
 import { WorkerThread } from './worker-thread.ts'
 
 export interface WorkerPoolOptions {
   readonly count: number
-  readonly listen: ProxyAddresses
+  readonly listen: readonly Listener[]
   readonly catalog: AgentCatalog
   readonly balancing: Pick<HealthMonitor, 'connect' | 'disconnect'>
   readonly countBatch: CountBatch
@@ -100,7 +95,7 @@ export class WorkerPool {
   readonly #subjectSlots: WorkerSetup['subjectSlots']
   readonly #series: Readonly<Record<SubjectKind, SubjectSeries>>
   #proxy: ProxySetup
-  #addresses: ProxyAddresses
+  #listeners: readonly Listener[]
   readonly #watchdog: Watchdog<WorkerThread>
   #launched: readonly WorkerThread[] = []
   /** Threads that can't be terminated: they block in a system call. */
@@ -113,7 +108,7 @@ export class WorkerPool {
   constructor(options: WorkerPoolOptions) {
     this.#options = options
     this.#proxy = options.setup.proxy
-    this.#addresses = options.listen
+    this.#listeners = options.listen
     const { catalog, apisMax } = options
     this.#slots = Array.from({ length: options.count }, (_, i) => createSlot(i + 1, apisMax))
     this.#subjectSlots = forEachKind(() => SubjectSlots.bufferFor(apisMax))
@@ -147,8 +142,8 @@ export class WorkerPool {
     await Promise.all(threads.map((thread) => thread.prepare()))
     // The system may choose the first one's port, which the others share.
     const [first, ...others] = threads
-    if (first) this.#addresses = await first.open(this.#options.listen)
-    await Promise.all(others.map((thread) => thread.open(this.#addresses)))
+    if (first) this.#listeners = await first.open(this.#options.listen)
+    await Promise.all(others.map((thread) => thread.open(this.#listeners)))
     this.#watchdog.start()
   }
 
@@ -157,9 +152,15 @@ export class WorkerPool {
     return { running: this.running, wanted: this.#slots.length, hanging: this.#hanging.size }
   }
 
-  /** Bound addresses. */
-  get addresses(): ProxyAddresses {
-    return this.#addresses
+  /** With their bound ports. */
+  get listeners(): readonly Listener[] {
+    return this.#listeners
+  }
+
+  /** The first port for each protocol, or its usual port if no listener takes it. */
+  get ports(): ExplainedRequest['ports'] {
+    const portOf = (isTls: boolean) => this.#listeners.find(({ ssl = false }) => ssl === isTls)?.port
+    return { plain: portOf(false) ?? 80, tls: portOf(true) ?? 443 }
   }
 
   get running(): number {
@@ -233,8 +234,7 @@ export class WorkerPool {
   async explain(question: Omit<ExplainedRequest, 'ports'>): Promise<RequestExplanation> {
     const thread = this.#threads().find(({ isListening }) => isListening)
     if (!thread) throw new WorkerFailed('no worker thread serves requests')
-    const { plain, tls } = this.#addresses
-    return thread.explain({ ...question, ports: { plain: plain.port, tls: tls.port } })
+    return thread.explain({ ...question, ports: this.ports })
   }
 
   /** Tells each client, with its next response, to use another connection. */
@@ -324,7 +324,7 @@ export class WorkerPool {
     try {
       await thread.prepare()
       if (this.#closing) return
-      await thread.open(this.#addresses)
+      await thread.open(this.#listeners)
       this.#logger.info('a worker was replaced', { worker: slot.number })
     } catch (error) {
       this.#logger.error('a worker could not be replaced yet', { worker: slot.number, error })

@@ -1,6 +1,6 @@
 // Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
 import type { BalancingEnd } from '../../balancing/balancing.ts'
-import type { Address } from '../../base/address.ts'
+import type { Listener } from '../../base/listener.ts'
 import type { LogFields, LogLevel } from '../../base/logger.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
 import type { PublicConfig } from '../../config/config.ts'
@@ -14,15 +14,10 @@ import type { RefusedRequest } from '../../reports/cluster-activity.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { SeriesGrowth } from './series-table.ts'
 
-export interface ProxyAddresses {
-  readonly plain: Address
-  readonly tls: Address
-}
-
 /** How a worker handles requests; `reload` replaces it. */
 export interface ProxySetup {
   readonly config: PublicConfig
-  /** For the TLS listener. */
+  /** For the TLS listeners. */
   readonly pair: KeyPair
   readonly upstreamTls: UpstreamTlsContextOptions
   /** Where relative paths of `custom_plugins` start. */
@@ -83,8 +78,8 @@ export interface WorkerActivity {
 export interface WorkerMethods {
   /** Resolves once it can serve requests, with the thread's name (base/os/process.ts). */
   prepare(): Promise<string | undefined>
-  /** Listens, and returns the bound addresses. */
-  open(listen: ProxyAddresses): Promise<ProxyAddresses>
+  /** Listens, and returns the listeners with their bound ports. */
+  open(listeners: readonly Listener[]): Promise<readonly Listener[]>
   reload(proxy: ProxySetup): Promise<void>
   explain(request: ExplainedRequest): Promise<RequestExplanation>
   /** Returns the series that plugins have counted since the last call. */

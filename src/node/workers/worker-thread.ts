@@ -1,8 +1,10 @@
 // A worker thread as the agent sees it.
+
 import type { HeapInfo } from 'node:v8'
 import { Worker } from 'node:worker_threads'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
+import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { threadTimes } from '../../base/os/process.ts'
 import { ThreadRpc } from '../../base/thread-rpc.ts'
@@ -23,13 +25,7 @@ import type { RowWriter } from './row-writer.ts'
 import type { SeriesTable } from './series-table.ts'
 import { stackOf } from './stack.ts'
 import type { ThreadSample, WatchedThread } from './watchdog.ts'
-import type {
-  ProxyAddresses,
-  ProxySetup,
-  WorkerActivity,
-  WorkerMethods,
-  WorkerSetup,
-} from './worker-protocol.ts'
+import type { ProxySetup, WorkerActivity, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
 
 export interface WorkerThreadOptions {
   readonly catalog: AgentCatalog
@@ -106,7 +102,7 @@ export class WorkerThread implements WatchedThread {
   }
 
   /** Listens, and returns the bound addresses. @throws {WorkerFailed} */
-  async open(listen: ProxyAddresses): Promise<ProxyAddresses> {
+  async open(listen: readonly Listener[]): Promise<readonly Listener[]> {
     const bound = await this.#limit(this.#worker.call('open', listen), openLimitMs, 'listen')
     this.#isListening = true
     return bound

@@ -4,6 +4,7 @@ import { Balancing } from '../../balancing/balancing.ts'
 import { systemClock } from '../../base/clock.ts'
 import { Deadline } from '../../base/deadline.ts'
 import { Histogram } from '../../base/histogram.ts'
+import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { currentThread } from '../../base/os/process.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -13,13 +14,13 @@ import type { PublicConfig } from '../../config/config.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
 import { Router } from '../../kong08/routing/router.ts'
-import type { Counters, Writer } from '../../plugin-api/plugin.ts'
+import type { Counters, KeyPair, Writer } from '../../plugin-api/plugin.ts'
 import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
-import type { ContextFor } from '../../proxy/inbound/tls-server.ts'
+import type { TlsOptions } from '../../proxy/inbound/tls-server.ts'
 import { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
 import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts'
@@ -42,13 +43,7 @@ import { createAgentClient } from './agent-client.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
 import { type SeriesGrowth, SeriesTable } from './series-table.ts'
 import { workerLogger } from './worker-logger.ts'
-import type {
-  ProxyAddresses,
-  ProxySetup,
-  WorkerActivity,
-  WorkerMethods,
-  WorkerSetup,
-} from './worker-protocol.ts'
+import type { ProxySetup, WorkerActivity, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
 
 class ProxyWorker implements WorkerMethods {
   readonly #setup: WorkerSetup
@@ -64,13 +59,14 @@ class ProxyWorker implements WorkerMethods {
   readonly #router = new Router()
   readonly #routes: RouteTables
   readonly #catalog: WorkerCatalog
-  readonly #inbound: HttpInbound
-  readonly #tlsInbound: HttpInbound
+  readonly #inboundOptions: HttpInboundOptions
+  readonly #inbounds: HttpInbound[] = []
   readonly #hosts = new HostResolver({ clock: systemClock })
   readonly #balancing: Balancing
   readonly #pluginActivity: PluginActivityTracker
   #upstreamTls = new UpstreamTlsContext()
   #gateway: Gateway | undefined
+  #pair: KeyPair
 
   constructor(setup: WorkerSetup, port: MessagePort) {
     this.#setup = setup
@@ -109,7 +105,7 @@ class ProxyWorker implements WorkerMethods {
       maxBytes,
       counters: new Float64Array(stats.cache),
     })
-    const inboundOptions: HttpInboundOptions = {
+    this.#inboundOptions = {
       // Read for each request, since a reload replaces the gateway while connections stay open.
       handler: (incoming, reply) => this.#gateway?.handle(incoming, reply),
       refusalPage: (reason) => (this.#gateway?.refusalPage ?? refusalPage)(reason),
@@ -122,19 +118,7 @@ class ProxyWorker implements WorkerMethods {
       http2: config['proxy.http2'],
       reusePort,
     }
-    this.#inbound = new HttpInbound(inboundOptions)
-    const ticketKeys = Buffer.from(setup.ticketKeys)
-    const contextFor: ContextFor = (serverName) => this.#gateway?.contextFor(serverName)
-    this.#tlsInbound = new HttpInbound({
-      ...inboundOptions,
-      tls: {
-        pair: proxy.pair,
-        contextFor,
-        ticketKeys,
-        needsHellos: () => this.#gateway?.needsHellos() ?? false,
-        handshakeTimeoutMs: config['proxy.tls_handshake_timeout'],
-      },
-    })
+    this.#pair = proxy.pair
   }
 
   async prepare(): Promise<string | undefined> {
@@ -143,13 +127,21 @@ class ProxyWorker implements WorkerMethods {
     return currentThread()
   }
 
-  async open({ plain, tls }: ProxyAddresses): Promise<ProxyAddresses> {
-    return { plain: await this.#inbound.start(plain), tls: await this.#tlsInbound.start(tls) }
+  async open(listeners: readonly Listener[]): Promise<readonly Listener[]> {
+    const bound: Listener[] = []
+    for (const listener of listeners) {
+      const tls = listener.ssl && { tls: this.#tlsOptions() }
+      const inbound = new HttpInbound({ ...this.#inboundOptions, ...tls })
+      this.#inbounds.push(inbound)
+      bound.push({ ...listener, ...(await inbound.start(listener)) })
+    }
+    return bound
   }
 
   async reload(setup: ProxySetup): Promise<void> {
     const before = this.#gateway
-    this.#tlsInbound.present(setup.pair)
+    for (const inbound of this.#inbounds) inbound.present(setup.pair)
+    this.#pair = setup.pair
     this.#gateway = await this.#makeGateway(setup)
     // Resolves after its last request, so it is not awaited.
     before?.stop().catch((error) => this.#logger.error('plugins failed to stop', { error }))
@@ -172,14 +164,23 @@ class ProxyWorker implements WorkerMethods {
   }
 
   endKeepAlive(): void {
-    for (const inbound of [this.#inbound, this.#tlsInbound]) inbound.endKeepAlive()
+    for (const inbound of this.#inbounds) inbound.endKeepAlive()
   }
 
   async close(cut: boolean): Promise<void> {
-    const inbounds = [this.#inbound, this.#tlsInbound]
-    await Promise.all(inbounds.map((inbound) => (cut ? inbound.stop() : inbound.drain())))
+    await Promise.all(this.#inbounds.map((inbound) => (cut ? inbound.stop() : inbound.drain())))
     await this.#gateway?.stop()
     await this.#counting.cluster.stop()
+  }
+
+  #tlsOptions(): TlsOptions {
+    return {
+      pair: this.#pair,
+      contextFor: (serverName) => this.#gateway?.contextFor(serverName),
+      ticketKeys: Buffer.from(this.#setup.ticketKeys),
+      needsHellos: () => this.#gateway?.needsHellos() ?? false,
+      handshakeTimeoutMs: this.#setup.proxy.config['proxy.tls_handshake_timeout'],
+    }
   }
 
   async #makeGateway({ config, upstreamTls, pluginDir, pluginVersions }: ProxySetup): Promise<Gateway> {

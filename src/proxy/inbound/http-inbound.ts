@@ -10,9 +10,10 @@ import { type Address, formatAddress } from '../../base/address.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
+import type { Listener } from '../../base/listener.ts'
 import { LogThrottle } from '../../base/log-throttle.ts'
 import type { Logger } from '../../base/logger.ts'
-import { listen } from '../../base/os/port.ts'
+import { bindOptions, listen } from '../../base/os/port.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 import { ListenFailed, type RefusalPage, type RefusalReason, refusalPage } from '../http/errors.ts'
@@ -123,7 +124,7 @@ export class HttpInbound implements Inbound {
     this.#server = this.#tlsServer ?? http.createServer(serverOptions)
     // By default, node:http silently drops fields after the 2,000th.
     this.#server.maxHeadersCount = 0
-    // The limit is shared with this thread's other listener.
+    // The limit is shared with this thread's other listeners.
     Object.defineProperty(this.#server, 'maxConnections', {
       get: () => this.#limits.connectionsMax - (this.#counters.get('active') - this.#sockets.size),
     })
@@ -143,8 +144,8 @@ export class HttpInbound implements Inbound {
     this.#server.on('drop', (dropped) => this.#onDrop(dropped?.remoteAddress))
   }
 
-  async start(address: Address): Promise<Address> {
-    const options = { ...address, backlog, reusePort: this.#options.reusePort ?? false }
+  async start(address: Listener): Promise<Address> {
+    const options = { backlog, ...bindOptions(address), reusePort: this.#options.reusePort ?? false }
     const { port } = await listen(this.#server, options, this.#logger).catch((cause) => {
       throw new ListenFailed(formatAddress(address), cause)
     })

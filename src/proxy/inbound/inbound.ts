@@ -2,6 +2,7 @@
 // by.
 import type { Duplex } from 'node:stream'
 import type { Address } from '../../base/address.ts'
+import type { Listener } from '../../base/listener.ts'
 import type { Headers } from '../http/headers.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 
@@ -54,7 +55,7 @@ export const noObserver: ReplyObserver = { onDrain() {}, onRequestAborted() {}, 
 
 export interface Inbound {
   /** Opens the port and resolves with its actual address. @throws {ListenFailed} */
-  start(listen: Address): Promise<Address>
+  start(listener: Listener): Promise<Address>
   /** Makes the next request of each connection its last one, and tells the client so. New connections are accepted. */
   endKeepAlive(): void
   /** Accepts no connections or requests any more, and resolves when all open requests are complete. */

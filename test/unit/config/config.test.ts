@@ -82,8 +82,8 @@ describe('a configuration', () => {
   describe('without a file', () => {
     it('has a default for each necessary setting [contract 124]', async () => {
       const { config } = await defaults()
-      expect(config.proxy_listen).to.deep.equal({ host: '0.0.0.0', port: 8000 })
-      expect(config.admin_api_listen).to.deep.equal({ host: '127.0.0.1', port: 8001 })
+      expect(config.proxy_listen).to.deep.equal([{ host: '0.0.0.0', port: 8000 }])
+      expect(config.admin_api_listen).to.deep.equal([{ host: '127.0.0.1', port: 8001 }])
       expect(config.working_dir).to.equal('/home/me/.troop')
       expect(config['cluster.profile']).to.equal('lan')
       expect(config['cluster.ttl_on_failure']).to.equal(3600)
@@ -121,7 +121,7 @@ postgres: {host: DB.internal, port: "5433", password: 0123}
       expect(config.workers).to.equal(8)
       expect(config.memory_cache_size).to.equal(256)
       expect(config.log_level).to.equal('info')
-      expect(config.proxy_listen).to.deep.equal({ host: '0.0.0.0', port: 8080 })
+      expect(config.proxy_listen).to.deep.equal([{ host: '0.0.0.0', port: 8080 }])
       expect(config.trusted_ips).to.deep.equal(['10.0.0.0/8'])
       expect(config['proxy.upstream_verify']).to.equal(false)
       expect(config['proxy.held_body_max']).to.equal(2 ** 20)
@@ -377,17 +377,17 @@ nginx: "worker_processes 1;"
         /is the same port as admin_api_listen/,
       )
       const { config } = await load('admin_api_ssl_listen: 0.0.0.0:8444\nadmin_api_token: s3cret')
-      expect(config.admin_api_ssl_listen).to.deep.equal({ host: '0.0.0.0', port: 8444 })
+      expect(config.admin_api_ssl_listen).to.deep.equal([{ host: '0.0.0.0', port: 8444, ssl: true }])
       expect((await load('')).config.admin_api_ssl_listen).to.equal(undefined)
     })
 
     it('two Admin APIs on one port, only if both are named', async () => {
-      const usual = { host: '127.0.0.1', port: 8001 }
+      const usual = [{ host: '127.0.0.1', port: 8001 }]
       const { config } = await load('admin_listen: 127.0.0.1:8001')
       expect([config.admin_listen, config.admin_api_listen]).to.deep.equal([usual, undefined])
       const older = await load('proxy_listen: 127.0.0.1:8002')
       expect([older.config.admin_listen, older.config.admin_api_listen]).to.deep.equal([undefined, usual])
-      expect((await load('')).config.admin_listen).to.deep.equal({ host: '127.0.0.1', port: 8002 })
+      expect((await load('')).config.admin_listen).to.deep.equal([{ host: '127.0.0.1', port: 8002 }])
       const both = 'admin_listen: 127.0.0.1:8001\nadmin_api_listen: 127.0.0.1:8001'
       expect((await faults(both))[0]).to.match(/is the same port as admin_api_listen/)
       expect((await faults('admin_ssl_listen: 0.0.0.0:8444'))[0]).to.match(

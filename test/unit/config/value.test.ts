@@ -28,9 +28,9 @@ describe('parsing a setting', () => {
   })
 
   it('accepts addresses with names, IPv4 and IPv6, and rejects ports out of range', () => {
-    const address = { type: 'address' } as const
-    expect(parse(address, 'localhost:80')).to.deep.equal({ value: { host: 'localhost', port: 80 } })
-    expect(parse(address, '[::1]:80')).to.deep.equal({ value: { host: '::1', port: 80 } })
+    const address = { type: 'listeners' } as const
+    expect(parse(address, 'localhost:80')).to.deep.equal({ value: [{ host: 'localhost', port: 80 }] })
+    expect(parse(address, '[::1]:80')).to.deep.equal({ value: [{ host: '::1', port: 80 }] })
     for (const wrong of ['localhost', ':80', '1.2.3.4:65536', '::1:80', 'a b:1']) {
       expect(parse(address, wrong), wrong).to.have.property('reason')
     }
@@ -38,10 +38,10 @@ describe('parsing a setting', () => {
   })
 
   it('accepts a port alone if there is a default host', () => {
-    const admin = { type: 'address', default: '127.0.0.1:8001' } as const
-    expect(parse(admin, '8002')).to.deep.equal({ value: { host: '127.0.0.1', port: 8002 } })
+    const admin = { type: 'listeners', default: '127.0.0.1:8001' } as const
+    expect(parse(admin, '8002')).to.deep.equal({ value: [{ host: '127.0.0.1', port: 8002 }] })
     for (const everywhere of [':8002', '*:8002'])
-      expect(parse(admin, everywhere)).to.deep.equal({ value: { host: '0.0.0.0', port: 8002 } })
+      expect(parse(admin, everywhere)).to.deep.equal({ value: [{ host: '0.0.0.0', port: 8002 }] })
     expect(parse({ type: 'ip-address' }, '7946')).to.have.property('remedy', 'write it as 10.1.2.3:7946')
   })
 
