@@ -7,22 +7,28 @@ import { certificateFaults, certificateWarnings } from '../src/node/host/certifi
 
 export class Check extends TroopCommand {
   static override summary = "Check the node's settings"
-  static override description = 'Shows all faults at once, and settings without effect.'
+  static override description =
+    'Shows all faults at once, settings without effect, and the settings that come from variables of Kong.'
   static override flags = { config: configFlag, json: jsonFlag }
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(Check)
     if (flags.json) return this.#printReport(flags.config)
-    this.printNotices(await checkFiles(await this.loadConfiguration(flags.config)))
+    const loaded = await checkFiles(await this.loadConfiguration(flags.config))
+    for (const [name, place] of loaded.places) {
+      if (loaded.config.fromKong.includes(name)) this.printer.line('info', `${name}: from ${place}`)
+    }
+    this.printNotices(loaded)
     this.printer.line('ok', 'The configuration is valid')
   }
 
   async #printReport(path: string | undefined): Promise<void> {
     this.printToStderr()
     try {
-      const { config, path: read, notices, warnings } = await checkFiles(await loadConfig({ path }))
+      const { config, path: read, places, notices, warnings } = await checkFiles(await loadConfig({ path }))
       const configuration = maskConfiguration(config)
-      this.printJson({ valid: true, path: read ?? null, notices, warnings, configuration })
+      const sources = Object.fromEntries(places)
+      this.printJson({ valid: true, path: read ?? null, notices, warnings, configuration, sources })
     } catch (error) {
       if (!(error instanceof ConfigurationInvalid)) throw error
       process.exitCode = 1

@@ -42,6 +42,8 @@ export type Config = Values &
     readonly 'proxy.connections_max': number
     /** Settings that are not set and whose default depends on other settings. */
     readonly derived: readonly SettingName[]
+    /** Settings that have their value from a variable or a default of Kong. */
+    readonly fromKong: readonly SettingName[]
   }
 
 type SecretName = {
@@ -55,6 +57,8 @@ export interface LoadedConfig {
   readonly config: Config
   /** Absolute; undefined without a file. */
   readonly path: string | undefined
+  /** The sources of the settings that are not Troop's defaults, such as `troop.yml:3` or `KONG_PG_HOST`. */
+  readonly places: ReadonlyMap<SettingName, string>
   /** Settings without effect. */
   readonly notices: readonly ConfigIssue[]
   /** Settings that work but are probably not intended. */
@@ -91,8 +95,9 @@ export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfi
   return {
     config,
     path,
+    places: loaded.places,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
-    warnings: [...shortOfFiles(config, filesMax), ...untrustedBalancers(config)],
+    warnings: [...loaded.warnings, ...shortOfFiles(config, filesMax), ...untrustedBalancers(config)],
   }
 }
 
@@ -200,6 +205,7 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Conf
     ...withDefaultListeners(loaded),
     ...Object.fromEntries(missing),
     derived,
+    fromKong: loaded.fromKong,
   } as unknown as Config)
 }
 

@@ -1,10 +1,18 @@
-// Reads a configuration. The environment overrides the file, which overrides the defaults.
+// Reads a configuration. The environment overrides the file, which overrides Kong's variables and the defaults.
 import { access, constants, readFile } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import { homeDir } from '../base/os/home.ts'
 import { decodeText } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationMissing, ConfigurationUnparsable } from './errors.ts'
-import { type ParsedSource, parseEnvironment, parseFile, shown, withoutLogin } from './parse.ts'
+import { ignoreVariables, kongVariables, translateVariables } from './kong-env/kong-env.ts'
+import {
+  type ParsedSource,
+  parseEnvironment,
+  parseFile,
+  type RawSetting,
+  shown,
+  withoutLogin,
+} from './parse.ts'
 import { listSecretFiles, readSecretFiles } from './secret-files.ts'
 import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
 import { type BaseDirs, type ParseResult, parseSetting } from './value.ts'
@@ -27,7 +35,12 @@ export interface Loaded {
   readonly places: ReadonlyMap<SettingName, string>
   readonly faults: readonly ConfigIssue[]
   readonly notices: readonly ConfigIssue[]
+  readonly warnings: readonly ConfigIssue[]
+  /** Settings that have their value from a variable or a default of Kong. */
+  readonly fromKong: readonly SettingName[]
 }
+
+type Merged = Omit<Loaded, 'warnings' | 'fromKong'>
 
 /**
  * @param path  of the file, absolute; undefined without one
@@ -37,8 +50,20 @@ export interface Loaded {
 export async function load(path: string | undefined, options: LoadOptions): Promise<Loaded> {
   const { env = process.env, home = homeDir(), cwd = process.cwd() } = options
   const fromFile = path === undefined ? nothing : parseFile(await read(path), path)
-  const merged = await withSecretFiles(merge(fromFile, parseEnvironment(env), { home, cwd }))
-  return { ...merged, faults: [...merged.faults, ...(await unreadableFiles(merged))] }
+  const own = [fromFile, parseEnvironment(env)]
+  const { kong_env: readsKong, working_dir: workingDir } = merge(own, { home, cwd }).values
+  const variables = kongVariables(env)
+  const ofKong = readsKong
+    ? translateVariables(variables, { own: own.flatMap(({ given }) => given), workingDir, env })
+    : ignoreVariables(variables)
+  const merged = await withSecretFiles(merge([ofKong, ...own], { home, cwd }))
+  const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
+  return {
+    ...merged,
+    faults: [...merged.faults, ...(await unreadableFiles(merged, hidden))],
+    warnings: ofKong.warnings,
+    fromKong: ofKong.given.map(({ name }) => name),
+  }
 }
 
 const nothing: ParsedSource = { given: [], faults: [], notices: [] }
@@ -52,19 +77,22 @@ async function read(path: string): Promise<string> {
   return text
 }
 
-function merge(fromFile: ParsedSource, fromEnvironment: ParsedSource, bases: BaseDirs): Loaded {
-  const faults = [...fromFile.faults, ...fromEnvironment.faults]
-  const notices = [...fromFile.notices, ...fromEnvironment.notices]
+/** A later source overrides an earlier one. */
+function merge(sources: readonly ParsedSource[], bases: BaseDirs): Merged {
+  const faults = sources.flatMap((source) => source.faults)
+  const notices = sources.flatMap((source) => source.notices)
   const places = new Map<SettingName, string>()
   const values: Record<string, unknown> = {}
   for (const [name, setting] of settingsList) values[name] = defaultValue(setting, bases)
-  for (const { name, raw, place } of [...fromFile.given, ...fromEnvironment.given]) {
+  for (const given of sources.flatMap((source) => source.given)) {
+    const { name, raw, place } = given
     const setting: Setting = settings[name]
     const outcome = parseSetting(setting, raw, bases)
-    if ('reason' in outcome) {
-      // The reason for a secret repeats nothing of it, and may have an example.
-      const reason = setting.secret ? outcome.reason : withoutLogin(outcome.reason)
-      faults.push({ property: name, ...outcome, reason, place, value: valueFor(outcome, setting, raw) })
+    if (isDefaultWord(setting, raw)) {
+      values[name] = defaultValue(setting, bases)
+      places.delete(name)
+    } else if ('reason' in outcome) {
+      faults.push(faultOf(given, outcome))
     } else if (setting.type === 'ignored') {
       notices.push({ property: name, place, reason: setting.noEffectReason })
     } else if (outcome.value !== undefined) {
@@ -75,8 +103,30 @@ function merge(fromFile: ParsedSource, fromEnvironment: ParsedSource, bases: Bas
   return { values: values as Values, places, faults, notices }
 }
 
+function isDefaultWord({ defaultWord }: Setting, raw: unknown): boolean {
+  return typeof raw === 'string' && raw.trim().toLowerCase() === defaultWord
+}
+
+function faultOf(
+  { name, raw, place, isSecret }: RawSetting,
+  outcome: ParseResult & { reason: string },
+): ConfigIssue {
+  const setting: Setting = settings[name]
+  const about = { property: name, place }
+  // The reason for a secret setting repeats nothing of the value, and may have an example.
+  if (setting.secret) return { ...about, ...outcome, value: '******' }
+  if (isSecret) return { ...about, reason: 'is not valid', value: '******' }
+  const isQuoted = typeof raw === 'string' && outcome.reason.includes(raw)
+  return {
+    ...about,
+    ...outcome,
+    reason: withoutLogin(outcome.reason),
+    value: isQuoted ? undefined : shown(raw),
+  }
+}
+
 /** A secret that is given twice is refused, since a rotation of the unused one would go unnoticed. */
-async function withSecretFiles(loaded: Loaded): Promise<Loaded> {
+async function withSecretFiles(loaded: Merged): Promise<Merged> {
   const read = await readSecretFiles(loaded.values)
   const faults = [...read.faults]
   const places = new Map(loaded.places)
@@ -98,24 +148,19 @@ function defaultValue(setting: Setting, bases: BaseDirs): unknown {
   return outcome.value
 }
 
-/** The value as shown in a message; undefined if the reason contains it. */
-function valueFor(
-  outcome: ParseResult & { reason: string },
-  setting: Setting,
-  raw: unknown,
-): string | undefined {
-  if (setting.secret) return '******'
-  return typeof raw === 'string' && outcome.reason.includes(raw) ? undefined : shown(raw)
-}
-
-async function unreadableFiles({ values, places }: Loaded): Promise<ConfigIssue[]> {
+/** @param hidden  settings whose value came from a secret */
+async function unreadableFiles(
+  { values, places }: Merged,
+  hidden: readonly SettingName[],
+): Promise<ConfigIssue[]> {
   const faults: ConfigIssue[] = []
   for (const [name, setting] of settingsList) {
     const path = values[name]
     if (setting.type !== 'file' || path === undefined) continue
     await access(path as string, constants.R_OK).catch((error) => {
       const reason = codeOf(error) === 'ENOENT' ? 'there is no such file' : 'the file cannot be read'
-      faults.push({ property: name, reason, value: path as string, place: places.get(name) })
+      const value = hidden.includes(name) ? '******' : (path as string)
+      faults.push({ property: name, reason, value, place: places.get(name) })
     })
   }
   return faults

@@ -18,6 +18,8 @@ export interface RawSetting {
   readonly raw: unknown
   /** `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. */
   readonly place: string
+  /** True if messages must hide the value, although the setting is no secret. */
+  readonly isSecret?: boolean
 }
 
 export interface ParsedSource {
@@ -102,18 +104,7 @@ export function parseEnvironment(env: Readonly<Record<string, string | undefined
     if (name !== undefined) given.push({ name, raw: unquoted(text, name), place: variable })
     else if (!(variable in otherVariables)) faults.push(unknown(variable, 'environment', variables))
   }
-  return { given, faults: [...faults, ...repeated(given)], notices: settingsOfKong(env) }
-}
-
-/** Containers that ran Kong before may still have its variables. */
-function settingsOfKong(env: Readonly<Record<string, string | undefined>>): ConfigIssue[] {
-  const reason = "it is Kong's; docs/kong-file.md names Troop's"
-  return Object.entries(env)
-    .filter(
-      ([variable, text]) =>
-        /^KONG_(?!DATADOG_AGENT_)/.test(variable) && text && !isServiceLink(variable, text),
-    )
-    .map(([property]) => ({ property, place: 'environment', reason }))
+  return { given, faults: [...faults, ...repeated(given)], notices: [] }
 }
 
 /** `docker run --env-file` keeps the quotes around a value. In a secret they may belong to the value. */
@@ -174,7 +165,7 @@ function repeated(given: readonly RawSetting[]): ConfigIssue[] {
  * Kubernetes sets such variables for each service in the namespace. Those of a service called `troop` look like
  * settings.
  */
-function isServiceLink(variable: string, text: string): boolean {
+export function isServiceLink(variable: string, text: string): boolean {
   return (
     /_SERVICE_(HOST|PORT)(_\w+)?$|_PORT_\d+_(TCP|UDP|SCTP)(_\w+)?$/.test(variable) ||
     (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(text))

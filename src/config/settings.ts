@@ -13,6 +13,10 @@ interface Common {
   readonly secret?: true
   /** Name in older configurations. */
   readonly alias?: string
+  /** Kong's word for the default. In a list, this element is left out. */
+  readonly defaultWord?: string
+  /** Kong's words for the `choices`. */
+  readonly synonyms?: Readonly<Record<string, string>>
 }
 
 /** A default is written and parsed as in a file. Without one, the setting is undefined until given. */
@@ -69,6 +73,11 @@ export const settings = {
     alias: 'nginx_working_dir',
     help: "Directory for the node's name, pid, control token, logs and local copy, which holds secrets ([its files](operating.md#the-working-directory)). Each node needs its own.",
   },
+  kong_env: {
+    type: 'boolean',
+    default: false,
+    help: "Reads [Kong's `KONG_*` variables](kong-variables.md), and takes the defaults of Kong's image. Troop's own settings come first.",
+  },
   apply: {
     type: 'paths',
     default: [],
@@ -86,6 +95,7 @@ export const settings = {
   },
   workers: {
     type: 'number',
+    defaultWord: 'auto',
     defaultText: 'one per core',
     minimum: 1,
     maximum: 256,
@@ -107,6 +117,7 @@ export const settings = {
   },
   custom_plugins: {
     type: 'list',
+    defaultWord: 'bundled',
     default: [],
     reload: true,
     help: 'Additional plugins: names of installed modules, or paths. A relative path begins with `./` or `../`, and starts at the folder of the configuration file.',
@@ -136,7 +147,8 @@ export const settings = {
     type: 'text',
     default: 'info',
     choices: ['debug', 'info', 'warn', 'error'],
-    help: 'Lowest level that is logged. `debug` logs each event.',
+    synonyms: { notice: 'info', crit: 'error', alert: 'error', emerg: 'error' },
+    help: 'Lowest level that is logged. `debug` logs each event. Of the levels of Kong, `notice` means `info`, and `crit`, `alert` and `emerg` mean `error`.',
   },
   log_output: {
     type: 'output',
@@ -467,6 +479,7 @@ export const settings = {
     type: 'text',
     defaultText: 'the embedded server, unless a `postgres` connection setting is given',
     choices: ['postgres'],
+    defaultWord: 'off',
     help: '`postgres` uses the server in `postgres.*`.',
   },
   'postgres.url': {

@@ -40,7 +40,7 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
     case 'output':
       return parseOutput(raw, bases)
     case 'list':
-      return parseList(raw, (text) => parseItem(text, setting.items))
+      return parseList(raw, (text) => parseItem(text, setting.items), setting.defaultWord)
     case 'paths':
       return parseList(raw, (path) => parsePath(path, bases))
     case 'ignored':
@@ -50,13 +50,14 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
 
 const notText = { reason: 'must be a string', remedy: 'write text, in quotes if it has special characters' }
 
-function parseText(raw: unknown, { choices, form, secret }: Extract<Setting, { type: 'text' }>): ParseResult {
+function parseText(raw: unknown, setting: Extract<Setting, { type: 'text' }>): ParseResult {
+  const { choices, synonyms, form, secret } = setting
   if (typeof raw !== 'string') return notText
   if (form) return parseForm(raw, form)
   // Passwords may begin or end with a space.
   const value = secret ? raw : raw.trim()
   if (!choices) return { value }
-  const choice = choices.find((one) => one === value.toLowerCase())
+  const choice = choices.find((one) => one === value.toLowerCase() || one === synonyms?.[value.toLowerCase()])
   if (choice !== undefined) return { value: choice }
   if (value.toLowerCase() === 'cassandra') {
     return {
@@ -188,7 +189,7 @@ function parseOutput(raw: unknown, bases: BaseDirs): ParseResult {
 }
 
 /** Text is split at commas. */
-function parseList(raw: unknown, parse: (text: string) => ParseResult): ParseResult {
+function parseList(raw: unknown, parse: (text: string) => ParseResult, skipped?: string): ParseResult {
   const elements = typeof raw === 'string' ? splitList(raw) : raw
   if (!Array.isArray(elements) || !elements.every((element) => typeof element === 'string')) {
     return {
@@ -196,7 +197,7 @@ function parseList(raw: unknown, parse: (text: string) => ParseResult): ParseRes
       remedy: 'write a list such as [one, two]',
     }
   }
-  const outcomes = elements.map(parse)
+  const outcomes = elements.filter((element) => element !== skipped).map(parse)
   const reasons = outcomes.flatMap((outcome) => ('reason' in outcome ? [outcome.reason] : []))
   if (reasons.length > 0) return { reason: reasons.join(', ') }
   return { value: Object.freeze(outcomes.flatMap((outcome) => ('value' in outcome ? [outcome.value] : []))) }

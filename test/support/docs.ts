@@ -10,6 +10,7 @@ import { hostileRequests } from '../integration/hostile/hostile-requests.ts'
 import { contractLines, deviations } from './contract-lines.ts'
 import { entitiesPage } from './entity-tables.ts'
 import { fillBlock } from './generated-block.ts'
+import { kongVariablesPage } from './kong-variables.ts'
 import { pluginPages, pluginsPage, priorityTable } from './plugin-tables.ts'
 import { readSources, root, type Source } from './sources.ts'
 
@@ -22,6 +23,10 @@ export const generatedPages: readonly GeneratedPage[] = [
   { path: 'docs/configuration.md', make: configurationPage },
   { path: 'docs/entities.md', make: entitiesPage },
   { path: 'docs/kong-0.8.md', make: kong08Page },
+  {
+    path: 'docs/kong-variables.md',
+    make: () => kongVariablesPage(readFileSync(join(root, 'docs/kong-variables.md'), 'utf8')),
+  },
   { path: 'docs/metrics.md', make: metricsPage },
   ...pluginPages,
   { path: 'docs/plugins.md', make: () => pluginsPage(readFileSync(join(root, 'docs/plugins.md'), 'utf8')) },
@@ -80,7 +85,8 @@ cluster:
 
 1. **Environment:** \`postgres.host\` is \`TROOP_POSTGRES_HOST\`; \`.\` and \`-\` become \`_\`. Empty variables are ignored.
 2. **File:** the one that \`-c\` names, else \`TROOP_CONFIG\`, else \`/etc/troop/troop.yml\`.
-3. **Defaults.**
+3. **[Kong's variables](kong-variables.md)**, with \`kong_env\`.
+4. **Defaults.**
 
 Unknown settings and \`TROOP_\` variables are errors, and so are values out of bounds. Variables that Kubernetes sets for a service named
 troop are ignored.
@@ -126,6 +132,7 @@ type NamedSetting = (typeof settingsList)[number]
 function settingLine([name, setting]: NamedSetting): string {
   const marks = [setting.reload ? ' *reload*' : '', setting.secret ? ' *secret*' : ''].join('')
   const values = [describeDefault(setting), describeValues(setting)].filter((text) => text !== '')
+  if (setting.defaultWord) values.push(`\`${setting.defaultWord}\` means the default`)
   return `| \`${name}\` | ${values.join('; ')} | ${setting.help}${marks} |`
 }
 

@@ -29,16 +29,6 @@ describe('parsing the environment', () => {
     })
     expect(reading).to.deep.equal({ given: [], faults: [], notices: [] })
   })
-
-  it("names Kong's variables, which have no effect, but not those of Kubernetes or the datadog plugin", () => {
-    const { notices } = parseEnvironment({
-      KONG_DATABASE: 'off',
-      KONG_PROXY_LISTEN: '0.0.0.0:8000',
-      KONG_PROXY_SERVICE_HOST: '10.1.1.1',
-      KONG_DATADOG_AGENT_HOST: 'agent',
-    })
-    expect(notices.map(({ property }) => property)).to.deep.equal(['KONG_DATABASE', 'KONG_PROXY_LISTEN'])
-  })
 })
 
 describe('the nearest name', () => {

@@ -1,0 +1,147 @@
+// Translates Kong's variables into settings. Pure functions; table.ts says what each variable means.
+import { joinWithAnd } from '../../base/list.ts'
+import type { ConfigIssue } from '../errors.ts'
+import { isServiceLink, type ParsedSource, type RawSetting } from '../parse.ts'
+import { environmentName, type Setting, type SettingName, settings } from '../settings.ts'
+import { proxyBlocks } from './nginx-rows.ts'
+import { serverVariables } from './postgres-rows.ts'
+import { type Environment, isReference, resolveReference } from './references.ts'
+import type { Context, Outcome, Refusal, Row, SettingTexts } from './row.ts'
+import { kongDefaults, rowOf, rows } from './table.ts'
+
+export interface KongVariable {
+  /** For example `KONG_PG_HOST`. */
+  readonly variable: string
+  readonly text: string
+  /** The name of the variable again, or a file with a line. */
+  readonly place: string
+}
+
+export interface Surroundings {
+  /** The settings of Troop's own file and variables. They win. */
+  readonly own: readonly RawSetting[]
+  /** The value of `working_dir` without Kong's variables. */
+  readonly workingDir: string
+  /** References are resolved from here. */
+  readonly env: Environment
+}
+
+export interface Translation extends ParsedSource {
+  readonly warnings: readonly ConfigIssue[]
+}
+
+/** The place of a value that no variable gives. */
+export const kongDefaultPlace = 'the default of Kong'
+
+/** A variable that Kong would read. */
+interface Known extends KongVariable {
+  /** Without `KONG_`. */
+  readonly name: string
+  readonly row: Row
+  /** True if the text came from a reference. */
+  readonly isSecret: boolean
+  /** Set if the text is a reference that cannot be resolved. */
+  readonly refusal?: Refusal
+}
+
+/** Lists the `KONG_…` variables, without the ones that Kubernetes sets for a service named kong. */
+export function kongVariables(env: Environment): KongVariable[] {
+  return Object.entries(env).flatMap(([variable, text]) =>
+    variable.startsWith('KONG_') && text !== undefined && !isServiceLink(variable, text)
+      ? [{ variable, text, place: variable }]
+      : [],
+  )
+}
+
+/**
+ * Returns each setting at most once. Names that Kong does not know are skipped, as Kong skips them.
+ * @param variables  each name at most once
+ */
+export function translateVariables(variables: readonly KongVariable[], around: Surroundings): Translation {
+  const known = knownAmong(variables).map((one) => resolved(one, around.env))
+  const context = contextOf(known, around)
+  const given = rawSettings(kongDefaults(context), { place: kongDefaultPlace })
+  const [faults, notices, warnings]: [ConfigIssue[], ConfigIssue[], ConfigIssue[]] = [[], [], []]
+  for (const one of known) {
+    const { texts = {}, unused, warning, refusal } = outcomeOf(one, context)
+    const about = subjectOf(one)
+    given.push(...rawSettings(texts, { place: one.place, isSecret: one.isSecret }))
+    if (refusal) faults.push({ ...about, ...refusal })
+    if (warning) warnings.push({ ...about, reason: warning })
+    if (unused && !one.row.isQuiet) notices.push({ ...about, reason: unused })
+  }
+  const latest = new Map(given.map((raw) => [raw.name, raw]))
+  return { given: [...latest.values()].filter(({ name }) => !context.isOwn(name)), faults, notices, warnings }
+}
+
+/** Without `kong_env`, says for each variable of Kong how to get its effect. */
+export function ignoreVariables(variables: readonly KongVariable[]): Translation {
+  const named = knownAmong(variables).filter(({ row }) => row.kind === 'setting' || !row.isQuiet)
+  const notices = named.map((one) => ({ ...subjectOf(one), reason: `it is Kong's; ${adviceFor(one.row)}` }))
+  return { given: [], faults: [], notices, warnings: [] }
+}
+
+function adviceFor({ kind, settings: names }: Row): string {
+  if (kind === 'unneeded') return 'Troop needs nothing in its place'
+  if (kind === 'guard') return 'Troop has nothing in its place (docs/kong-variables.md)'
+  return `set ${joinWithAnd(names.map(environmentName))}, or TROOP_KONG_ENV=true`
+}
+
+/** Kong drops the blanks around a value. The result has the order in which one variable overrides another. */
+function knownAmong(variables: readonly KongVariable[]): Known[] {
+  const known = variables.flatMap((one) => {
+    const [name, text] = [one.variable.slice('KONG_'.length), one.text.trim()]
+    const row = rowOf(name)
+    return row && (text !== '' || row.readsEmpty) ? [{ ...one, name, text, row, isSecret: false }] : []
+  })
+  return known.sort((a, b) => rankOf(a.name) - rankOf(b.name))
+}
+
+/** The rows of the table come first, and the directive of an inner block of nginx comes last. */
+function rankOf(name: string): number {
+  const names = Object.keys(rows)
+  const depth = proxyBlocks.findIndex((block) => name.startsWith(`NGINX_${block}_`))
+  return names.includes(name) ? names.indexOf(name) : names.length + 1 + depth
+}
+
+function resolved(one: Known, env: Environment): Known {
+  if (one.row.kind === 'unneeded' || !isReference(one.text)) return one
+  const result = resolveReference(one.text, env)
+  return typeof result === 'string' ? { ...one, text: result, isSecret: true } : { ...one, refusal: result }
+}
+
+function contextOf(known: readonly Known[], { own, workingDir }: Surroundings): Context {
+  const texts = new Map(known.map(({ name, text }) => [name, text]))
+  const textOf = (name: string) => texts.get(name) || undefined
+  const ownNames = new Set(own.map(({ name }) => heldBy(name)))
+  const database = textOf('DATABASE')
+  return {
+    textOf,
+    isOwn: (name) => ownNames.has(name),
+    usesPostgres: database === undefined ? serverVariables.some(textOf) : database !== 'off',
+    prefix: ownNames.has('working_dir') ? workingDir : (textOf('PREFIX') ?? workingDir),
+  }
+}
+
+/** A file with a secret counts as that secret. */
+function heldBy(name: SettingName): string {
+  const setting: Setting = settings[name]
+  return setting.type === 'secret-file' ? setting.holds : name
+}
+
+function outcomeOf({ row, text, refusal }: Known, context: Context): Outcome {
+  const [first] = row.settings
+  if (first && context.isOwn(first)) return { unused: `${first} is given too, and comes first` }
+  const outcome = row.translate(text, context)
+  return refusal && !outcome.unused ? { refusal } : outcome
+}
+
+function subjectOf({ variable, place }: KongVariable): Pick<ConfigIssue, 'property' | 'place'> {
+  return { property: variable, place: place === variable ? 'environment' : place }
+}
+
+function rawSettings(texts: SettingTexts, source: Omit<RawSetting, 'name' | 'raw'>): RawSetting[] {
+  return Object.entries(texts).flatMap(([name, raw]) =>
+    raw === undefined ? [] : [{ name: name as SettingName, raw, ...source }],
+  )
+}

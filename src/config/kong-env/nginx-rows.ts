@@ -1,0 +1,109 @@
+// The directives that Kong injects into nginx: `KONG_NGINX_PROXY_DENY` is `deny` in the block of the proxy.
+import type { SettingName } from '../settings.ts'
+import {
+  each,
+  flag,
+  guard,
+  type Outcome,
+  oneOf,
+  type Row,
+  setting,
+  translated,
+  unneeded,
+  wordsOf,
+} from './row.ts'
+import { ciphers, protocols } from './tls-rows.ts'
+
+export const tuning = unneeded('it tunes nginx, which Troop does not use')
+
+/** The directives that become settings, if they stand in a block that holds for the proxy. */
+export const proxyDirectives: Record<string, Row> = {
+  LARGE_CLIENT_HEADER_BUFFERS: translated(
+    ['proxy.head_line_max', 'proxy.request_line_max', 'proxy.head_max'],
+    'The size of a buffer bounds a line, and all buffers together bound the head.',
+    headerBuffers,
+  ),
+  CLIENT_HEADER_TIMEOUT: timeout('proxy.head_timeout'),
+  CLIENT_BODY_TIMEOUT: timeout('proxy.upload_grace'),
+  SEND_TIMEOUT: timeout('proxy.download_grace'),
+  KEEPALIVE_TIMEOUT: timeout('proxy.idle_timeout'),
+  HTTP2_MAX_CONCURRENT_STREAMS: setting('proxy.http2_streams_max'),
+  REAL_IP_HEADER: setting('real_ip_header'),
+  REAL_IP_RECURSIVE: flag('real_ip_recursive'),
+  PROXY_SSL_VERIFY: flag('proxy.upstream_verify', 'Unlike in Kong, the default is `on`.'),
+  PROXY_SSL_TRUSTED_CERTIFICATE: setting('proxy.upstream_certificate_authority'),
+}
+
+/** The directives that mean the same in every block. */
+export const commonDirectives: Record<string, Row> = {
+  ...each('SSL_PROTOCOLS PROXY_SSL_PROTOCOLS LUA_SSL_PROTOCOLS', protocols),
+  ...each('SSL_CIPHERS PROXY_SSL_CIPHERS', ciphers),
+  SSL_VERIFY_CLIENT: guard(
+    'Troop does not ask clients for certificates',
+    'check them at a load balancer that is the only way to Troop, and remove the variable',
+    oneOf('off'),
+  ),
+  ...each(
+    `CHARSET CLIENT_BODY_BUFFER_SIZE CLIENT_HEADER_BUFFER_SIZE SENDFILE TCP_NODELAY TCP_NOPUSH RESET_TIMEDOUT_CONNECTION
+     KEEPALIVE KEEPALIVE_REQUESTS KEEPALIVE_TIME RESOLVER RESOLVER_TIMEOUT SERVER_TOKENS UNDERSCORES_IN_HEADERS
+     LOG_FORMAT ACCESS_LOG ERROR_LOG MAP PROXY_BUFFERING PROXY_REQUEST_BUFFERING PROXY_BUFFERS PROXY_HTTP_VERSION
+     PROXY_CONNECT_TIMEOUT PROXY_READ_TIMEOUT PROXY_SEND_TIMEOUT PROXY_SOCKET_KEEPALIVE PROXY_MAX_TEMP_FILE_SIZE
+     PROXY_IGNORE_CLIENT_ABORT PROXY_SSL_VERIFY_DEPTH PROXY_SSL_SERVER_NAME SSL_PREFER_SERVER_CIPHERS SSL_DHPARAM
+     SSL_SESSION_CACHE SSL_SESSION_TICKETS SSL_SESSION_TIMEOUT LUA_SHARED_DICT LUA_REGEX_MATCH_LIMIT
+     LUA_REGEX_CACHE_MAX_ENTRIES LUA_MAX_RUNNING_TIMERS LUA_MAX_PENDING_TIMERS LUA_SSL_VERIFY_DEPTH`,
+    tuning,
+  ),
+}
+
+/** Families of directives that only tune. */
+const tuningPattern =
+  /^(GZIP|BROTLI|OPEN_FILE_CACHE|LINGERING)(_|$)|_(BUFFERS?|HASH_MAX|HASH_BUCKET)_SIZE$|_TEMP_PATH$/
+
+/** Any directive may guard something, as `allow`, `deny`, `include`, `limit_req` and `proxy_hide_header` do. */
+export const unknownDirective = guard(
+  'Troop cannot run this directive of nginx, which may guard something',
+  'do the same with a plugin, such as ip-restriction or response-transformer, and remove the variable',
+)
+
+const streams = unneeded('Troop does not proxy TCP or UDP')
+const proxyOnly = unneeded('Troop takes this directive only for the proxy')
+
+/** Lists the blocks that hold for the proxy, the outermost first. */
+export const proxyBlocks = ['HTTP', 'PROXY', 'LOCATION']
+
+/** @param name  of a variable, without `KONG_`; the result is undefined if Kong would not inject it */
+export function directiveRow(name: string): Row | undefined {
+  const [, block = '', directive = ''] = /^NGINX_([A-Z]+)_(.+)$/.exec(name) ?? []
+  if (['STREAM', 'SPROXY', 'SUPSTREAM'].includes(block)) return streams
+  if (block === 'EVENTS' || block === 'WASM') return tuning
+  if (block === 'MAIN') return /^(INCLUDE|LOAD_MODULE)$/.test(directive) ? unknownDirective : tuning
+  const isOfProxy = proxyBlocks.includes(block)
+  if (!isOfProxy && !['ADMIN', 'STATUS', 'UPSTREAM'].includes(block)) return undefined
+  const ofProxy = proxyDirectives[directive]
+  if (ofProxy) return isOfProxy ? ofProxy : proxyOnly
+  return commonDirectives[directive] ?? (tuningPattern.test(directive) ? tuning : unknownDirective)
+}
+
+/** Kong writes `4 16k`. */
+function headerBuffers(text: string): Outcome {
+  const [, count, digits, unit = ''] = /^(\d+)\s+(\d+)([km]?)$/i.exec(text) ?? []
+  if (count === undefined) {
+    return { refusal: { reason: 'must be a number and a size', remedy: 'write it as 4 16k' } }
+  }
+  return {
+    texts: {
+      'proxy.head_line_max': `${digits}${unit}`,
+      'proxy.request_line_max': `${digits}${unit}`,
+      'proxy.head_max': `${Number(count) * Number(digits)}${unit}`,
+    },
+  }
+}
+
+/** A time of nginx without a unit is in seconds. Troop has no timeout of 0, so the shortest one stands for it. */
+function timeout(name: SettingName): Row {
+  return translated([name], '', (text) => {
+    const [time = ''] = wordsOf(text)
+    if (/^0+[a-z]*$/.test(time)) return { texts: { [name]: '100ms' } }
+    return { texts: { [name]: /^\d+$/.test(time) ? `${time}s` : time } }
+  })
+}

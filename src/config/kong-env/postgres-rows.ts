@@ -1,0 +1,110 @@
+// Kong's variables for its database, and for the file that replaces the database.
+import {
+  type Context,
+  each,
+  flag,
+  guard,
+  isOn,
+  type Outcome,
+  oneOf,
+  type Row,
+  type SettingTexts,
+  setting,
+  switchedOff,
+  translated,
+  unneeded,
+} from './row.ts'
+
+/** Without `KONG_DATABASE`, one of these variables shows that a server is meant. */
+export const serverVariables = ['PG_HOST', 'PG_PORT', 'PG_USER', 'PG_PASSWORD', 'PG_DATABASE']
+
+const serverRows: Record<string, Row> = {
+  PG_HOST: setting('postgres.host'),
+  PG_PORT: setting('postgres.port'),
+  PG_USER: setting('postgres.user', 'The default is `kong`.'),
+  PG_PASSWORD: setting('postgres.password'),
+  PG_DATABASE: setting('postgres.database', 'The default is `kong`.'),
+  PG_SCHEMA: setting('postgres.schema'),
+  PG_TIMEOUT: translated(['postgres.query_timeout', 'postgres.connect_timeout'], '', (text) => ({
+    texts: { 'postgres.query_timeout': `${text}ms`, 'postgres.connect_timeout': `${text}ms` },
+  })),
+  PG_SSL: flag('postgres.ssl.enabled', 'A server without TLS is then refused.'),
+  PG_SSL_REQUIRED: translated(['postgres.ssl.enabled'], '', (text) =>
+    isOn(text) ? { texts: { 'postgres.ssl.enabled': 'true' } } : {},
+  ),
+  PG_SSL_VERIFY: flag('postgres.ssl.verify', 'With `KONG_PG_SSL=on`, the default is `off`, as in Kong.'),
+  PG_SSL_VERSION: guard(
+    'Troop accepts TLS 1.2 and 1.3 from Postgres',
+    'set ssl_min_protocol_version on the server, and remove the variable',
+    oneOf('tlsv1', 'tlsv1_1', 'tlsv1_2', 'any'),
+  ),
+  ...each(
+    'PG_SSL_CERT PG_SSL_CERT_KEY',
+    guard(
+      'Troop takes a client certificate for Postgres only from a URL',
+      'give sslcert and sslkey in postgres.url, and remove the variable',
+    ),
+  ),
+  ...each(
+    'PG_IAM_AUTH PG_AZURE_AUTH PG_GCP_AUTH',
+    guard("Troop cannot log in to Postgres by a cloud's identity", 'use a password', switchedOff),
+  ),
+}
+
+export const postgresRows: Record<string, Row> = {
+  DATABASE: translated(
+    ['database'],
+    '`off` runs the embedded Postgres. Without this variable, a server is used if `KONG_PG_HOST`, `_PORT`, `_USER`, `_PASSWORD` or `_DATABASE` is set.',
+    database,
+  ),
+  DECLARATIVE_CONFIG: withoutPostgres(setting('apply', 'As in Kong, it is not read beside a database.')),
+  ...Object.fromEntries(Object.entries(serverRows).map(([name, row]) => [name, withPostgres(row)])),
+  ...each(
+    'PG_MAX_CONCURRENT_QUERIES PG_SEMAPHORE_TIMEOUT PG_KEEPALIVE_TIMEOUT PG_POOL_SIZE PG_BACKLOG',
+    unneeded('a node has one pool for all workers, of the size postgres.pool_size'),
+  ),
+  ...each(
+    `PG_RO_HOST PG_RO_PORT PG_RO_DATABASE PG_RO_SCHEMA PG_RO_TIMEOUT PG_RO_USER PG_RO_PASSWORD PG_RO_SSL
+     PG_RO_SSL_VERIFY PG_RO_MAX_CONCURRENT_QUERIES PG_RO_SEMAPHORE_TIMEOUT PG_RO_KEEPALIVE_TIMEOUT PG_RO_POOL_SIZE
+     PG_RO_BACKLOG`,
+    unneeded('all reads use the primary, unless postgres.read_url names a replica'),
+  ),
+  ...each(
+    `DB_UPDATE_FREQUENCY DB_UPDATE_PROPAGATION DB_CACHE_TTL DB_CACHE_NEG_TTL DB_RESURRECT_TTL
+     DB_CACHE_WARMUP_ENTITIES WORKER_CONSISTENCY WORKER_STATE_UPDATE_FREQUENCY`,
+    unneeded('each change is sent to all nodes and workers at once'),
+  ),
+}
+
+/** Kong's defaults for a server. A URL of Troop's own names its user and database itself. */
+export function postgresDefaults({ usesPostgres, isOwn, textOf }: Context): SettingTexts {
+  if (!usesPostgres || isOwn('postgres.url')) return {}
+  return {
+    'postgres.user': 'kong',
+    'postgres.database': 'kong',
+    'postgres.ssl.verify': isOn(textOf('PG_SSL')) ? 'false' : undefined,
+  }
+}
+
+function database(text: string): Outcome {
+  if (text === 'postgres') return { texts: { database: text } }
+  if (text === 'off') return {}
+  return { refusal: { reason: 'must be postgres or off', remedy: 'write one of them, in lower case' } }
+}
+
+/** A file replaces all entities, so it must never be applied to a database that Kong would have left alone. */
+export function withoutPostgres(row: Row): Row {
+  const unused = 'as in Kong, it is read only with KONG_DATABASE=off'
+  return {
+    ...row,
+    translate: (text, context) => (context.usesPostgres ? { unused } : row.translate(text, context)),
+  }
+}
+
+function withPostgres(row: Row): Row {
+  const unused = 'it is read only with KONG_DATABASE=postgres'
+  return {
+    ...row,
+    translate: (text, context) => (context.usesPostgres ? row.translate(text, context) : { unused }),
+  }
+}

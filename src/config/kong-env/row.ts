@@ -1,0 +1,112 @@
+// The three kinds of rows in the table of Kong's variables, and how Kong reads a value.
+import type { SettingName } from '../settings.ts'
+
+/** The values are written as in an environment variable of Troop. */
+export type SettingTexts = Partial<Record<SettingName, string | undefined>>
+
+/** The effect of one variable. No part of it repeats the value in a message, since any value may be a secret. */
+export interface Outcome {
+  readonly texts?: SettingTexts
+  /** Why the variable has no effect. */
+  readonly unused?: string
+  /** How the effect differs from the one that its author expects. */
+  readonly warning?: string
+  readonly refusal?: Refusal
+}
+
+export interface Refusal {
+  readonly reason: string
+  readonly remedy: string
+}
+
+/** The other variables and settings, as far as the meaning of a variable depends on them. */
+export interface Context {
+  /** Returns the value of a variable, named without `KONG_`. It is undefined if the variable is missing or empty. */
+  textOf(name: string): string | undefined
+  /** Returns true if Troop's own file or variables give the setting. */
+  isOwn(name: SettingName): boolean
+  /** False if the node stands in for a Kong without a database. */
+  readonly usesPostgres: boolean
+  /** Relative paths of logs start here. */
+  readonly prefix: string
+}
+
+export type Translate = (text: string, context: Context) => Outcome
+
+export interface Row {
+  readonly kind: 'setting' | 'unneeded' | 'guard'
+  /** The settings that take the variable's place. If the first one is given itself, the variable is not read. */
+  readonly settings: readonly SettingName[]
+  /** For the manual, in whole sentences. */
+  readonly help: string
+  readonly translate: Translate
+  /** True if an empty value means an empty list. Other empty variables count as missing. */
+  readonly readsEmpty?: true
+  /** True if images and entry points set the variable, so that no message says that it has no effect. */
+  readonly isQuiet?: true
+}
+
+/** A variable whose value the setting takes as it is. */
+export function setting(name: SettingName, help = ''): Row {
+  return translated([name], help, (text) => ({ texts: { [name]: text } }))
+}
+
+export function translated(settings: readonly SettingName[], help: string, translate: Translate): Row {
+  return { kind: 'setting', settings, help, translate }
+}
+
+/** @param reason  a clause, which follows "has no effect:" */
+export function unneeded(reason: string): Row {
+  return { kind: 'unneeded', settings: [], help: sentence(reason), translate: () => ({ unused: reason }) }
+}
+
+/** The values of a guard that ask for nothing beyond Troop's behaviour. */
+export interface Harmless {
+  /** For the manual, after "unless". */
+  readonly help: string
+  test(text: string): boolean
+}
+
+/** A variable that protects something in a way that Troop lacks. */
+export function guard(reason: string, remedy: string, harmless?: Harmless): Row {
+  const condition = harmless ? `Refused unless ${harmless.help}` : 'Always refused'
+  return {
+    kind: 'guard',
+    settings: [],
+    help: `${condition}: ${reason}. ${sentence(remedy)}`,
+    translate: (text) => (harmless?.test(text) ? {} : { refusal: { reason, remedy } }),
+  }
+}
+
+export function oneOf(...values: string[]): Harmless {
+  const help = `it is ${values.map((value) => `\`${value}\``).join(' or ')}`
+  return { help, test: (text) => values.includes(text) }
+}
+
+export const switchedOff = oneOf('off', 'false')
+
+/** Kong takes every other text for off, also `ON` and `yes`. */
+export function isOn(text: string | undefined): boolean {
+  return text === 'on' || text === 'true'
+}
+
+/** A variable that is on or off. */
+export function flag(name: SettingName, help = ''): Row {
+  return translated([name], help, (text) => ({
+    texts: { [name]: String(isOn(text)) },
+    ...(!isOn(text) && !switchedOff.test(text) && { warning: 'counts as off, as in Kong: write on or off' }),
+  }))
+}
+
+/** Gives one row to several variables. @param names  separated by white space */
+export function each(names: string, row: Row): Record<string, Row> {
+  return Object.fromEntries(wordsOf(names).map((name) => [name, row]))
+}
+
+export function wordsOf(text: string): string[] {
+  return text.trim().split(/\s+/)
+}
+
+function sentence(clause: string): string {
+  return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`
+}

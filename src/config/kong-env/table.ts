@@ -1,0 +1,247 @@
+// Every property of Kong 3.9, by the name of its variable without `KONG_`. The start, `troop check` and
+// docs/kong-variables.md use this table. Of Kong Enterprise, it has the properties that guard something.
+import { isAbsolute, join } from 'node:path'
+import { parseOrigin } from '../../base/url.ts'
+import type { SettingName } from '../settings.ts'
+import { directiveRow, tuning } from './nginx-rows.ts'
+import { postgresDefaults, postgresRows } from './postgres-rows.ts'
+import {
+  type Context,
+  each,
+  flag,
+  guard,
+  type Outcome,
+  oneOf,
+  type Row,
+  type SettingTexts,
+  setting,
+  switchedOff,
+  translated,
+  unneeded,
+  wordsOf,
+} from './row.ts'
+import { tlsRows } from './tls-rows.ts'
+
+const listenerRows: Record<string, Row> = {
+  PROXY_LISTEN: listeners('proxy_listen', 'proxy_listen_ssl', ''),
+  ADMIN_LISTEN: listeners(
+    'admin_listen',
+    'admin_ssl_listen',
+    'The default is `127.0.0.1:8001, 127.0.0.1:8444 ssl`, and both speak the Admin API of Kong 3.',
+  ),
+  STATUS_LISTEN: setting('status_listen', 'Unlike in Kong, it is closed by default.'),
+  STREAM_LISTEN: unlessOff(unneeded('Troop does not proxy TCP or UDP, so these ports stay closed')),
+  TRUSTED_IPS: translated(
+    ['trusted_ips'],
+    'With it, the next two variables have the defaults of Kong.',
+    (text) => ({
+      texts: { trusted_ips: text, real_ip_header: 'X-Real-IP', real_ip_recursive: 'false' },
+    }),
+  ),
+  REAL_IP_HEADER: setting('real_ip_header'),
+  REAL_IP_RECURSIVE: flag('real_ip_recursive'),
+  ...each(
+    'ADMIN_GUI_URL ADMIN_GUI_API_URL',
+    translated(['admin_api_origins'], 'Pages of these origins may call the Admin API.', origins),
+  ),
+  ADMIN_GUI_LISTEN: unlessOff(unneeded("Troop's page is at the address of the Admin API")),
+  ADMIN_GUI_PATH: unneeded("Troop's page is at the address of the Admin API"),
+}
+
+const logRows: Record<string, Row> = {
+  LOG_LEVEL: setting('log_level'),
+  PROXY_ACCESS_LOG: accessLog(
+    'proxy.access_log',
+    'The default is standard output. A relative path starts at `working_dir`. A format behind the path is ignored.',
+  ),
+  ADMIN_ACCESS_LOG: accessLog('admin_access_log', 'The default is standard output.'),
+  PROXY_ERROR_LOG: translated(['log_output'], '', (text, context) => logOutput('log_output', text, context)),
+  ...each('ADMIN_ERROR_LOG STATUS_ERROR_LOG ADMIN_GUI_ERROR_LOG PROXY_STREAM_ERROR_LOG', {
+    ...unneeded('a node has one log, which KONG_PROXY_ERROR_LOG directs'),
+    isQuiet: true,
+  }),
+  ...each(
+    'STATUS_ACCESS_LOG ADMIN_GUI_ACCESS_LOG PROXY_STREAM_ACCESS_LOG',
+    unlessOff(unneeded('only the proxy and the Admin API have access logs')),
+  ),
+}
+
+const nodeRows: Record<string, Row> = {
+  PREFIX: { ...setting('working_dir'), isQuiet: true },
+  ...each('NGINX_WORKER_PROCESSES NGINX_MAIN_WORKER_PROCESSES', setting('workers')),
+  MEM_CACHE_SIZE: translated(['memory_cache_size'], 'Troop takes 32 MB at least.', cacheSize),
+  ...each('NGINX_DAEMON NGINX_MAIN_DAEMON', {
+    ...unneeded('only the command `kong start` reads it'),
+    isQuiet: true,
+  }),
+  ...each('NGINX_USER NGINX_MAIN_USER', unneeded('a node runs as the user that starts it')),
+  PLUGINS: unless(
+    'bundled',
+    unneeded(
+      "Troop's plugins are always on, custom_plugins adds your own, and a configuration with any other plugin is refused",
+    ),
+  ),
+  ...each(
+    'LUA_PACKAGE_PATH LUA_PACKAGE_CPATH PLUGINSERVER_NAMES WASM WASM_FILTERS WASM_FILTERS_PATH WASM_DYNAMIC_MODULE',
+    unneeded('Troop loads no plugins that were written for Kong, and refuses a configuration that uses one'),
+  ),
+  ...each(
+    'UNTRUSTED_LUA UNTRUSTED_LUA_SANDBOX_REQUIRES UNTRUSTED_LUA_SANDBOX_ENVIRONMENT',
+    unneeded('Troop runs no Lua'),
+  ),
+  ROUTER_FLAVOR: unneeded('Troop has one router, and refuses a route that it cannot match as Kong does'),
+  ...each(
+    'ERROR_DEFAULT_TYPE ERROR_TEMPLATE_HTML ERROR_TEMPLATE_JSON ERROR_TEMPLATE_XML ERROR_TEMPLATE_PLAIN',
+    unneeded("errors have the bodies that are Kong's default"),
+  ),
+  ...each(
+    'ALLOW_DEBUG_HEADER REQUEST_DEBUG REQUEST_DEBUG_TOKEN',
+    unneeded('Troop sends no debugging headers; `troop explain` shows the way of a request'),
+  ),
+  ...each(
+    'TRACING_INSTRUMENTATIONS TRACING_SAMPLING_RATE OPENTELEMETRY_TRACING OPENTELEMETRY_TRACING_SAMPLING_RATE',
+    unlessOff(unneeded('Troop records no traces')),
+  ),
+  ANONYMOUS_REPORTS: unlessOff(unneeded('Troop sends no reports')),
+  ...each('KIC NODE_ID HOST_PORTS', unneeded('it only concerns the bookkeeping of Kong')),
+  ...each(
+    `DNS_ORDER DNS_VALID_TTL DNS_STALE_TTL DNS_CACHE_SIZE DNS_NOT_FOUND_TTL DNS_ERROR_TTL DNS_NO_SYNC NEW_DNS_CLIENT
+     RESOLVER_FAMILY RESOLVER_VALID_TTL RESOLVER_STALE_TTL RESOLVER_LRU_CACHE_SIZE RESOLVER_MEM_CACHE_SIZE
+     RESOLVER_ERROR_TTL`,
+    unneeded('Troop keeps an address for its time to live, and longer while the name servers fail'),
+  ),
+  ...each(
+    `CLIENT_BODY_BUFFER_SIZE UPSTREAM_KEEPALIVE_POOL_SIZE UPSTREAM_KEEPALIVE_MAX_REQUESTS
+     UPSTREAM_KEEPALIVE_IDLE_TIMEOUT LUA_SOCKET_POOL_SIZE LUA_MAX_REQ_HEADERS LUA_MAX_RESP_HEADERS LUA_MAX_URI_ARGS
+     LUA_MAX_POST_ARGS LMDB_ENVIRONMENT_PATH LMDB_MAP_SIZE WORKER_EVENTS_MAX_PAYLOAD DEDICATED_CONFIG_PROCESSING
+     OPENRESTY_PATH`,
+    tuning,
+  ),
+}
+
+const useTokens =
+  'protect the Admin API with admin_api_tokens and admin_api_read_tokens, and remove the variable'
+
+const roleRows: Record<string, Row> = {
+  ROLE: guard(
+    'Troop has no control planes and data planes',
+    'let all nodes share one Postgres, with admin_listen off on the nodes that only proxy, and remove the variable',
+    oneOf('traditional'),
+  ),
+  ...each(
+    `CLUSTER_LISTEN CLUSTER_CONTROL_PLANE CLUSTER_CERT CLUSTER_CERT_KEY CLUSTER_MTLS CLUSTER_CA_CERT CLUSTER_SERVER_NAME
+     CLUSTER_DATA_PLANE_PURGE_DELAY CLUSTER_OCSP CLUSTER_MAX_PAYLOAD CLUSTER_USE_PROXY CLUSTER_DP_LABELS CLUSTER_RPC
+     CLUSTER_INCREMENTAL_SYNC CLUSTER_CJSON PROXY_SERVER PROXY_SERVER_SSL_VERIFY`,
+    unlessOff(unneeded('it concerns control planes and data planes')),
+  ),
+  KONNECT_MODE: guard(
+    'Troop cannot be managed by Konnect',
+    'export the configuration with decK',
+    switchedOff,
+  ),
+  ENFORCE_RBAC: guard("Troop does not have Kong's roles", useTokens, oneOf('off')),
+  ADMIN_GUI_AUTH: guard("Troop's page does not have Kong's logins", useTokens),
+  AUDIT_LOG: guard(
+    "Troop does not write Kong's audit log",
+    'use admin_access_log and the log of events, and remove the variable',
+    switchedOff,
+  ),
+  ...each(
+    'KEYRING_ENABLED DECLARATIVE_CONFIG_ENCRYPTION_MODE',
+    guard('Troop stores secrets unencrypted', 'encrypt the disks, and remove the variable', switchedOff),
+  ),
+  FIPS: guard('Troop has no FIPS mode', 'remove the variable if you can do without it', switchedOff),
+  VAULTS: guard(
+    "Troop's vault `env` is always on, so that administrators can refer to variables of the node",
+    'keep other secrets out of the environment, and remove the variable',
+    {
+      help: 'it lists `bundled` or `env`',
+      test: (text) => /^(?!off\b)(.*,)?\s*(bundled|env)\s*(,|$)/.test(text),
+    },
+  ),
+  VAULT_ENV_PREFIX: guard(
+    'references to `env` would read other variables than in Kong',
+    'create a vault with this config.prefix, refer to that vault, and remove the variable',
+  ),
+}
+
+/** If two variables give the same setting, the later row wins. */
+export const rows: Readonly<Record<string, Row>> = {
+  ...postgresRows,
+  ...listenerRows,
+  ...logRows,
+  ...tlsRows,
+  ...nodeRows,
+  ...roleRows,
+}
+
+/** @param name  without `KONG_`; the result is undefined if Kong has no such property */
+export function rowOf(name: string): Row | undefined {
+  return Object.hasOwn(rows, name) ? rows[name] : directiveRow(name)
+}
+
+/** The defaults of Kong's image, where they differ from Troop's and clients depend on them. */
+export function kongDefaults(context: Context): SettingTexts {
+  const namesAdmin = (['admin_listen', 'admin_api_listen', 'admin_api_ssl_listen'] as const).some(
+    context.isOwn,
+  )
+  return {
+    ...postgresDefaults(context),
+    ...(!namesAdmin && { admin_listen: '127.0.0.1:8001', admin_ssl_listen: '127.0.0.1:8444' }),
+    admin_api_listen: 'off',
+    'proxy.access_log': '/dev/stdout',
+    admin_access_log: '/dev/stdout',
+  }
+}
+
+/** Kong's one list has the addresses with TLS too, so Troop's setting for these adds no address. */
+function listeners(name: SettingName, withTls: SettingName, help: string): Row {
+  return translated([name], help, (text) => ({ texts: { [name]: text, [withTls]: 'off' } }))
+}
+
+/** Troop behaves as this value asks, so it needs no message. */
+function unless(value: string, row: Row): Row {
+  return { ...row, translate: (text, context) => (text === value ? {} : row.translate(text, context)) }
+}
+
+function unlessOff(row: Row): Row {
+  return unless('off', row)
+}
+
+/** Kong's Manager may be called by a URL with a path, or without a scheme. The second form is no origin. */
+function origins(_: string, { textOf }: Context): Outcome {
+  const urls = ['ADMIN_GUI_URL', 'ADMIN_GUI_API_URL'].flatMap((name) => textOf(name)?.split(',') ?? [])
+  const found = urls.flatMap((url) => parseOrigin(URL.parse(url)?.origin ?? '') ?? [])
+  if (found.length === 0) return { unused: 'it is no URL that begins with http:// or https://' }
+  return { texts: { admin_api_origins: [...new Set(found)].join(',') } }
+}
+
+function accessLog(name: SettingName, help: string): Row {
+  return translated([name], help, (text, context) => {
+    const [, format = 'combined'] = wordsOf(text)
+    const warning = 'names a format of nginx, but access_log_format decides'
+    return { ...(format !== 'combined' && { warning }), ...logOutput(name, text, context) }
+  })
+}
+
+/** The entry point of Kong's image links its default files to the standard streams. */
+const streams: ReadonlyMap<string, string> = new Map([
+  ['off', 'off'],
+  ['stderr', '/dev/stderr'],
+  ['logs/error.log', '/dev/stderr'],
+  ['logs/access.log', '/dev/stdout'],
+  ['logs/admin_access.log', '/dev/stdout'],
+])
+
+function logOutput(name: SettingName, text: string, { prefix }: Context): Outcome {
+  const [path = ''] = wordsOf(text)
+  if (/^(syslog|memory):/.test(path)) return { unused: 'Troop logs to files and standard streams only' }
+  return { texts: { [name]: streams.get(path) ?? (isAbsolute(path) ? path : join(prefix, path)) } }
+}
+
+function cacheSize(text: string): Outcome {
+  const [, digits, unit = ''] = /^(\d+)([km]?)$/i.exec(text) ?? []
+  if (digits === undefined) return { texts: { memory_cache_size: text } }
+  const perMb = { '': 2 ** 20, k: 2 ** 10, m: 1 }[unit.toLowerCase()] as number
+  return { texts: { memory_cache_size: String(Math.max(32, Math.ceil(Number(digits) / perMb))) } }
+}

@@ -1,0 +1,325 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { type LoadedConfig, loadConfig, maskConfiguration } from '../../../src/config/config.ts'
+import { ConfigurationInvalid, describeFaults } from '../../../src/config/errors.ts'
+
+type Variables = Record<string, string>
+
+describe("Kong's variables", () => {
+  let dir: string
+  let file: string
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-kong-env-'))
+    file = join(dir, 'some.pem')
+    await writeFile(file, 'content')
+  })
+  after(() => rm(dir, { recursive: true }))
+
+  async function load(env: Variables): Promise<LoadedConfig> {
+    const loaded = await loadConfig({
+      path: '/dev/null',
+      env: { TROOP_KONG_ENV: 'true', ...env },
+      home: '/home/me',
+      cwd: '/srv',
+      openFilesMax: undefined,
+    })
+    return { ...loaded, notices: loaded.notices.filter(({ property }) => property !== 'the file') }
+  }
+
+  const configOf = async (env: Variables) => (await load(env)).config
+  const writtenOf = async (env: Variables) => maskConfiguration(await configOf(env))
+  const noticesOf = async (env: Variables) =>
+    (await load(env)).notices.map(({ property, reason }) => `${property}: ${reason}`)
+
+  async function faultsOf(env: Variables): Promise<string[]> {
+    const error = await load(env).catch((error: unknown) => error)
+    if (!(error instanceof ConfigurationInvalid)) throw new Error(`expected faults for ${Object.keys(env)}`)
+    return describeFaults(error.faults).map(({ cause, remedies }) => [cause, ...remedies].join('; '))
+  }
+
+  describe('without kong_env', () => {
+    it('have no effect, and each notice names the replacement or says that there is no need for one', async () => {
+      const env = {
+        TROOP_KONG_ENV: 'false',
+        KONG_DECLARATIVE_CONFIG: '/kong.yml',
+        KONG_ROLE: 'data_plane',
+        KONG_DNS_ORDER: 'A',
+        KONG_PROXY_SERVICE_HOST: '10.1.1.1',
+        KONG_DATADOG_AGENT_HOST: 'agent',
+      }
+      expect(await configOf(env)).to.deep.include({ apply: [], fromKong: [], admin_access_log: 'off' })
+      expect(await noticesOf(env)).to.have.members([
+        "KONG_DECLARATIVE_CONFIG: it is Kong's; set TROOP_APPLY, or TROOP_KONG_ENV=true",
+        "KONG_DNS_ORDER: it is Kong's; Troop needs nothing in its place",
+        "KONG_ROLE: it is Kong's; Troop has nothing in its place (docs/kong-variables.md)",
+      ])
+    })
+
+    it("lend their words to Troop's own settings", async () => {
+      const plain = await configOf({ TROOP_KONG_ENV: 'false' })
+      const config = await configOf({
+        TROOP_KONG_ENV: 'false',
+        TROOP_WORKERS: 'auto',
+        TROOP_DATABASE: 'off',
+        TROOP_LOG_LEVEL: 'crit',
+        TROOP_CUSTOM_PLUGINS: 'bundled, ./own.js',
+      })
+      expect(config).to.deep.equal({ ...plain, log_level: 'error', custom_plugins: ['./own.js'] })
+    })
+  })
+
+  describe('for the database', () => {
+    const server = { KONG_PG_HOST: 'db', KONG_DECLARATIVE_CONFIG: '/kong.yml' }
+
+    it('apply the file to the embedded server with KONG_DATABASE=off, also beside KONG_PG_HOST', async () => {
+      const config = await configOf({ ...server, KONG_DATABASE: 'off', KONG_PG_SSL_CERT: '/client.crt' })
+      expect(config).to.deep.include({ database: undefined, apply: ['/kong.yml'] })
+    })
+
+    it('never apply the file to a server, where it would delete the other entities', async () => {
+      for (const env of [server, { ...server, KONG_DATABASE: 'postgres' }]) {
+        expect(await configOf(env)).to.deep.include({ 'postgres.host': 'db', apply: [] })
+        expect(await noticesOf(env)).to.deep.equal([
+          'KONG_DECLARATIVE_CONFIG: as in Kong, it is read only with KONG_DATABASE=off',
+        ])
+      }
+    })
+
+    it('run the embedded server if no variable names a server', async () => {
+      expect((await configOf({})).database).to.equal(undefined)
+    })
+
+    it("have Kong's user, database and verification as defaults", async () => {
+      expect(await configOf({ KONG_DATABASE: 'postgres', KONG_PG_SSL: 'on' })).to.include({
+        'postgres.host': '127.0.0.1',
+        'postgres.user': 'kong',
+        'postgres.database': 'kong',
+        'postgres.ssl.enabled': true,
+        'postgres.ssl.verify': false,
+      })
+    })
+
+    it("leave the verification of Troop's own TLS setting on", async () => {
+      const config = await configOf({ KONG_PG_HOST: 'db', TROOP_POSTGRES_SSL_ENABLED: 'true' })
+      expect(config['postgres.ssl.verify']).to.equal(true)
+    })
+
+    it('verify the server against the trusted certificate', async () => {
+      const env = { KONG_PG_HOST: 'db', KONG_PG_SSL: 'on', KONG_PG_SSL_VERIFY: 'true' }
+      expect(await configOf({ ...env, KONG_LUA_SSL_TRUSTED_CERTIFICATE: `system, ${file}` })).to.include({
+        'postgres.ssl.verify': true,
+        'postgres.ssl.certificate_authority': file,
+        'proxy.upstream_certificate_authority': file,
+      })
+    })
+  })
+
+  describe("beside Troop's own settings", () => {
+    it('give way, with a notice', async () => {
+      const env = { KONG_LOG_LEVEL: 'debug', TROOP_LOG_LEVEL: 'warn' }
+      const config = await configOf(env)
+      expect(config.log_level).to.equal('warn')
+      expect(config.fromKong).not.to.include('log_level')
+      expect(await noticesOf(env)).to.deep.equal(['KONG_LOG_LEVEL: log_level is given too, and comes first'])
+    })
+
+    it('give way to a secret from a file', async () => {
+      const config = await configOf({ KONG_PG_PASSWORD: 'old', TROOP_POSTGRES_PASSWORD_FILE: file })
+      expect(config['postgres.password']).to.equal('content')
+    })
+
+    it('are recorded as the source of their settings', async () => {
+      const { config, places } = await load({ KONG_PREFIX: '/run/kong', TROOP_WORKERS: '1' })
+      expect(config.fromKong).to.include('working_dir').and.not.include('workers')
+      expect(Object.fromEntries(places)).to.include({
+        working_dir: 'KONG_PREFIX',
+        workers: 'TROOP_WORKERS',
+        admin_listen: 'the default of Kong',
+      })
+    })
+  })
+
+  describe('for listeners', () => {
+    it('put the Admin API of Kong 3 on port 8001, and close that of Kong 0.8', async () => {
+      expect(await writtenOf({})).to.include({ admin_listen: '127.0.0.1:8001', admin_api_listen: 'off' })
+    })
+
+    it('leave port 8001 to admin_api_listen if that is set', async () => {
+      const written = await writtenOf({ TROOP_ADMIN_API_LISTEN: '127.0.0.1:8001' })
+      expect(written).to.include({ admin_listen: '127.0.0.1:8002', admin_api_listen: '127.0.0.1:8001' })
+    })
+
+    it('open no port that a list lacks', async () => {
+      const written = await writtenOf({ KONG_PROXY_LISTEN: '0.0.0.0:80', KONG_ADMIN_LISTEN: 'off' })
+      expect(written).to.include({ proxy_listen: '0.0.0.0:80', proxy_listen_ssl: 'off' })
+      expect(written).to.include({ admin_listen: 'off', admin_ssl_listen: 'off', admin_api_listen: 'off' })
+    })
+
+    it("take the client's address from X-Real-IP only if Kong's variable names the trusted proxies", async () => {
+      const ofKong = await configOf({ KONG_TRUSTED_IPS: '10.0.0.0/8' })
+      expect(ofKong).to.include({ real_ip_header: 'X-Real-IP', real_ip_recursive: false })
+      const own = await configOf({ TROOP_TRUSTED_IPS: '10.0.0.0/8' })
+      expect(own).to.include({ real_ip_header: 'X-Forwarded-For', real_ip_recursive: true })
+    })
+
+    it('let the origins of the Manager call the Admin API', async () => {
+      const env = {
+        KONG_ADMIN_GUI_URL: 'https://ui.test/manager',
+        KONG_ADMIN_GUI_API_URL: 'http://kong:8001',
+      }
+      expect((await configOf(env)).admin_api_origins).to.deep.equal(['https://ui.test', 'http://kong:8001'])
+    })
+  })
+
+  it('send logs where the image of Kong sends them', async () => {
+    expect(await configOf({})).to.include({ 'proxy.access_log': '/dev/stdout' })
+    const config = await configOf({
+      KONG_PREFIX: '/run/kong',
+      KONG_PROXY_ACCESS_LOG: 'logs/proxy.log own_format',
+      KONG_ADMIN_ACCESS_LOG: 'off',
+      KONG_PROXY_ERROR_LOG: 'logs/error.log',
+      KONG_LOG_LEVEL: 'notice',
+    })
+    expect(config).to.include({
+      'proxy.access_log': '/run/kong/logs/proxy.log',
+      admin_access_log: 'off',
+      log_output: '/dev/stderr',
+      log_level: 'info',
+    })
+  })
+
+  it('read the sizes and times of nginx, and let the inner block win', async () => {
+    const config = await configOf({
+      KONG_NGINX_PROXY_KEEPALIVE_TIMEOUT: '75 60',
+      KONG_NGINX_HTTP_KEEPALIVE_TIMEOUT: '5s',
+      KONG_NGINX_ADMIN_KEEPALIVE_TIMEOUT: '1s',
+      KONG_NGINX_HTTP_LARGE_CLIENT_HEADER_BUFFERS: '4 64k',
+      KONG_NGINX_WORKER_PROCESSES: '3',
+      KONG_MEM_CACHE_SIZE: '16m',
+    })
+    expect(config).to.include({
+      'proxy.idle_timeout': 75_000,
+      'proxy.head_line_max': 65_536,
+      'proxy.request_line_max': 65_536,
+      'proxy.head_max': 262_144,
+      workers: 3,
+      memory_cache_size: 32,
+    })
+  })
+
+  it('drop blanks, skip empty values, and take only on and true for on', async () => {
+    const { config, warnings } = await load({
+      KONG_PG_HOST: ' db ',
+      KONG_PG_PORT: ' ',
+      KONG_PG_SSL: 'ON',
+      KONG_ROLE: '',
+      KONG_log_level: 'debug',
+    })
+    expect(config).to.include({ 'postgres.host': 'db', 'postgres.port': 5432, log_level: 'info' })
+    expect(config['postgres.ssl.enabled']).to.equal(false)
+    expect(warnings.map(({ property }) => property)).to.deep.equal(['KONG_PG_SSL'])
+    expect(await faultsOf({ KONG_DATABASE: 'OFF' })).to.match(/^KONG_DATABASE: must be postgres or off/)
+  })
+
+  it('skip the variables of Kubernetes and of start scripts without a word', async () => {
+    const { config, notices } = await load({
+      KONG_PORT: 'tcp://10.0.0.1:80',
+      KONG_PG_PORT: 'tcp://10.0.0.2:5432',
+      KONG_NGINX_PROXY_SERVICE_HOST: '10.0.0.3',
+      KONG_NGINX_PROXY_PORT_80_TCP_ADDR: '10.0.0.3',
+      KONG_NGINX_TEMPLATE_NAME: 'mine',
+      KONG_NGINX_DAEMON: 'off',
+      KONG_JWT_SECRET: '{vault://aws/jwt}',
+      KONG_constructor: 'x',
+    })
+    expect(notices).to.deep.equal([])
+    expect(config.database).to.equal(undefined)
+  })
+
+  it('name each variable that only tunes nginx once', async () => {
+    const env = {
+      KONG_NGINX_PROXY_PROXY_BUFFER_SIZE: '160k',
+      KONG_NGINX_PROXY_PROXY_BUFFERS: '64 160k',
+      KONG_NGINX_HTTP_GZIP_TYPES: 'text/css',
+      KONG_NGINX_EVENTS_WORKER_CONNECTIONS: '4096',
+      KONG_UPSTREAM_KEEPALIVE_POOL_SIZE: '60',
+    }
+    const expected = Object.keys(env).map((name) => `${name}: it tunes nginx, which Troop does not use`)
+    expect(await noticesOf(env)).to.have.members(expected)
+  })
+
+  describe('that guard something', () => {
+    const guards: Variables = {
+      KONG_ROLE: 'data_plane',
+      KONG_ENFORCE_RBAC: 'on',
+      KONG_ADMIN_GUI_AUTH: 'basic-auth',
+      KONG_CLIENT_SSL: 'on',
+      KONG_SSL_PROTOCOLS: 'TLSv1.3',
+      KONG_SSL_CIPHER_SUITE: 'modern',
+      KONG_PG_SSL_CERT: '/client.crt',
+      KONG_VAULTS: 'off',
+      KONG_NGINX_PROXY_SSL_VERIFY_CLIENT: 'on',
+      KONG_NGINX_ADMIN_SSL_CLIENT_CERTIFICATE: '/ca.crt',
+      KONG_NGINX_ADMIN_ALLOW: '10.0.0.0/8',
+      KONG_NGINX_STATUS_DENY: 'all',
+      KONG_NGINX_HTTP_INCLUDE: '/more.conf',
+      KONG_NGINX_MAIN_LOAD_MODULE: 'modsecurity.so',
+      KONG_NGINX_LOCATION_A_NEW_DIRECTIVE: 'on',
+    }
+
+    it('stop the start, all at once', async () => {
+      const faults = await faultsOf({ KONG_PG_HOST: 'db', ...guards })
+      expect(faults.map((fault) => fault.split(':')[0])).to.have.members(Object.keys(guards))
+    })
+
+    it('pass with values that ask for nothing more than Troop does', async () => {
+      const notices = await noticesOf({
+        KONG_ROLE: 'traditional',
+        KONG_ENFORCE_RBAC: 'off',
+        KONG_CLIENT_SSL: 'off',
+        KONG_SSL_PROTOCOLS: 'TLSv1.2 TLSv1.3',
+        KONG_VAULTS: 'aws, env',
+        KONG_PLUGINS: 'bundled',
+        KONG_NGINX_PROXY_SSL_VERIFY_CLIENT: 'off',
+      })
+      expect(notices).to.deep.equal([])
+    })
+  })
+
+  describe('with secrets', () => {
+    it('resolve references to the environment', async () => {
+      const config = await configOf({
+        KONG_PG_PASSWORD: '{vault://env/kong-db-password}',
+        KONG_PG_USER: '{vault://env/login/user}',
+        KONG_DB_PASSWORD: 'hunter2',
+        LOGIN: '{"user": "gate"}',
+      })
+      expect(config).to.include({ 'postgres.password': 'hunter2', 'postgres.user': 'gate' })
+    })
+
+    it('never take a reference without a value for the password', async () => {
+      for (const reference of ['{vault://env/missing}', '{vault://aws/db/password}']) {
+        expect(await faultsOf({ KONG_PG_PASSWORD: reference })).to.match(/^KONG_PG_PASSWORD: /)
+      }
+    })
+
+    it('keep them out of every message', async () => {
+      const key = `-----BEGIN PRIVATE KEY-----\n${'hunter2'.repeat(12)}\n-----END PRIVATE KEY-----`
+      const encoded = Buffer.from(key).toString('base64')
+      const faults = await faultsOf({
+        KONG_SSL_CERT_KEY: key,
+        KONG_ADMIN_SSL_CERT_KEY: encoded,
+        KONG_SSL_CERT: '{vault://env/secret}',
+        KONG_PG_PORT: '{vault://env/secret}',
+        KONG_TRUSTED_IPS: '{vault://env/secret}',
+        KONG_PG_USER: '{vault://env/secret/user}',
+        KONG_NGINX_PROXY_PROXY_SET_HEADER: 'Authorization hunter2',
+        SECRET: 'hunter2',
+      })
+      expect(faults).to.have.length.of.at.least(7)
+      expect(faults.join('\n')).not.to.include('hunter2').and.not.include(encoded.slice(0, 20))
+    })
+  })
+})
