@@ -1,6 +1,6 @@
 // Parses and formats hosts, and `host:port` as in settings.
 
-import { isIP, isIPv4 } from 'node:net'
+import { isIP, isIPv4, isIPv6, SocketAddress } from 'node:net'
 
 export interface Address {
   /** A name, an IPv4 address, or an IPv6 address without brackets. */
@@ -34,6 +34,12 @@ export function parseAddress(text: string): Address | undefined {
 
 export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+/** Gives an IPv6 address its shortest spelling, and unwraps a mapped IPv4 address, so that equal addresses have equal texts. */
+export function canonicalHost(host: string): string {
+  if (!isIPv6(host)) return host
+  return new SocketAddress({ address: host, family: 'ipv6' }).address.replace(/^::ffff:(?=\d+\.)/, '')
 }
 
 /** True if a listener on `host` has all addresses of this machine. */

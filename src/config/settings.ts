@@ -200,7 +200,7 @@ export const settings = {
     default: [],
     items: 'ip-or-cidr',
     reload: true,
-    help: 'Addresses and CIDR ranges of your load balancers, whose `Forwarded` and `X-Forwarded-*` headers are trusted. List no clients: they could forge their address. If set, only these can use `X-Troop-Min-Position`.',
+    help: 'Addresses and CIDR ranges of your load balancers, whose `Forwarded` and `X-Forwarded-*` headers and PROXY headers are trusted. List no clients: they could forge their address. If set, only these can use `X-Troop-Min-Position`.',
   },
   real_ip_header: {
     type: 'text',

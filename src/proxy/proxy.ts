@@ -8,7 +8,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { Plugin, PluginHost } from '../plugin-api/plugin.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import { heldBytesMaxDefault } from './http/buffered-body.ts'
-import { clientAddressRule, peerTrustRule } from './http/client-address.ts'
+import { clientAddressRule, peerTrustRule, type RealIp } from './http/client-address.ts'
 import type { RefusalPage } from './http/errors.ts'
 import type { RequestHandler } from './inbound/inbound.ts'
 import type { ContextFor } from './inbound/tls-server.ts'
@@ -46,6 +46,8 @@ export interface ProxyOptions {
   readonly outbound: Outbound
   /** Addresses and ranges of proxies whose `X-Forwarded-For` and similar headers are trusted. */
   readonly trustedIps: readonly string[]
+  /** Where these proxies send the client's address. Default: `X-Forwarded-For`, recursively. */
+  readonly realIp?: RealIp | undefined
   /** Maximum wait of a request with `X-Troop-Min-Position`. */
   readonly minPositionWaitMs: number
   /** Bounds a request or response body that is buffered for a plugin. Default 8 MiB. */
@@ -75,6 +77,8 @@ export interface Gateway {
   readonly needsHellos: () => boolean
   /** Says what would be done with a request, without doing it. */
   readonly explain: (request: ExplainedRequest) => Promise<RequestExplanation>
+  /** True for an address in `trustedIps`. */
+  readonly trusts: (address: string) => boolean
   /** For requests that never reach `handle`. */
   readonly refusalPage: RefusalPage
   /** Waits for open requests, then closes upstream connections and plugins. */
@@ -86,7 +90,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   const { catalog, clock, outbound, trustedIps, minPositionWaitMs } = options
   const logger = options.logger.scope('proxy')
   const logThrottle = new LogThrottle(clock)
-  const clientAddress = clientAddressRule(trustedIps)
+  const clientAddress = clientAddressRule(trustedIps, options.realIp)
   const { freshness, heldBytesMax = heldBytesMaxDefault } = options
   const readConsistency = new ReadConsistency({
     catalog,
@@ -150,6 +154,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       new ActiveRequest(deps, incoming, reply).start()
     },
     refusalPage: (reason) => routing.dialect.refusalPage(reason),
+    trusts: (remoteAddress) => peerTrust?.({ remoteAddress }) ?? false,
     contextFor: (serverName) => certificates.contextFor(serverName),
     needsHellos: () => options.routes.needsHellos,
     explain: (request) =>

@@ -34,6 +34,8 @@ export interface DataPlaneOptions {
   /** Clock of plugins. Default: the system clock. */
   readonly pluginClock?: Clock
   readonly trustedIps?: readonly string[] | undefined
+  /** Both listeners expect the PROXY protocol. */
+  readonly proxyProtocol?: boolean | undefined
   /** Default 1,000. */
   readonly minPositionWaitMs?: number | undefined
   /** Default: as the proxy. */
@@ -125,6 +127,7 @@ export class DataPlane {
       graceMs: options.graceMs ?? 1000,
       fastLane: options.fastLane ?? true,
       http2: options.http2 ?? true,
+      ...(options.proxyProtocol && { proxyProtocol: { isTrusted: this.gateway.trusts } }),
     }
     const { contextFor, needsHellos } = this.gateway
     this.inbound = new HttpInbound(inboundOptions)

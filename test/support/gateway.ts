@@ -20,6 +20,8 @@ export interface TestGatewayOptions {
   /** Clock of plugins. Default: `fairClock`, as for the rest. */
   readonly pluginClock?: Clock
   readonly trustedIps?: readonly string[]
+  /** Both listeners expect the PROXY protocol. */
+  readonly proxyProtocol?: boolean
   /** Default 1,000. */
   readonly minPositionWaitMs?: number
   /** Default: the proxy's. */

@@ -15,6 +15,9 @@ export interface NginxPlace {
 /** Returns the `http` block of the configuration. */
 export type NginxConfig = (place: NginxPlace) => string
 
+/** Debian's package libnginx-mod-stream has this file. */
+export const streamModule = '/usr/lib/nginx/modules/ngx_stream_module.so'
+
 /** Another program may take a free port before nginx listens on it. */
 const attemptsMax = 5
 
@@ -29,15 +32,22 @@ export class Nginx {
     this.#child = child
   }
 
-  /** @param program  its path, see program.ts */
-  static async start(program: string, config: NginxConfig): Promise<Nginx> {
+  /**
+   * @param program  its path, see program.ts
+   * @param block    with `stream`, `config` is the block for TCP, which needs `streamModule`
+   */
+  static async start(
+    program: string,
+    config: NginxConfig,
+    block: 'http' | 'stream' = 'http',
+  ): Promise<Nginx> {
     const dir = await mkdtemp(join(tmpdir(), 'troop-nginx-'))
     const files = join(dir, 'files')
     await mkdir(files)
     for (let attempt = 1; ; attempt++) {
       const place = { port: await freePort(), files }
       const path = join(dir, 'nginx.conf')
-      await writeFile(path, configuration(dir, config(place)))
+      await writeFile(path, configuration(dir, { [block]: config(place) }))
       const child = spawn(program, ['-p', dir, '-c', path, '-e', 'stderr'], {
         stdio: ['ignore', 'ignore', 'pipe'],
       })
@@ -68,15 +78,17 @@ export class Nginx {
   }
 }
 
-function configuration(dir: string, http: string): string {
+function configuration(dir: string, { http = '', stream }: { http?: string; stream?: string }): string {
   const kinds = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   return `
+    ${stream ? `load_module ${streamModule};` : ''}
     daemon off;
     master_process off;
     pid ${dir}/nginx.pid;
     error_log stderr notice;
     worker_rlimit_nofile 4096;
     events { worker_connections 2048; }
+    ${stream ? `stream { ${stream} }` : ''}
     http {
       ${kinds.map((kind) => `${kind}_temp_path ${dir}/${kind};`).join(' ')}
       access_log off;

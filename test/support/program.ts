@@ -16,7 +16,11 @@ export function findProgram(name: string): string | undefined {
 /** Skips the tests of `context` if the program is missing, or fails if TEST_SKIPS is `none`. */
 export function requireProgram(context: Mocha.Context, name: string): string {
   const path = findProgram(name)
-  if (path !== undefined) return path
+  return path ?? skipWithout(context, name)
+}
+
+/** Skips the tests of `context` since the machine lacks something, or fails if TEST_SKIPS is `none`. */
+export function skipWithout(context: Mocha.Context, name: string): never {
   if (process.env.TEST_SKIPS === 'none') throw new Error(`${name} is missing, and nothing may be skipped`)
   return context.skip()
 }

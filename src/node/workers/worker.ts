@@ -128,10 +128,12 @@ class ProxyWorker implements WorkerMethods {
   }
 
   async open(listeners: readonly Listener[]): Promise<readonly Listener[]> {
+    const isTrusted = (peer: string) => this.#gateway?.trusts(peer) ?? false
     const bound: Listener[] = []
     for (const listener of listeners) {
       const tls = listener.ssl && { tls: this.#tlsOptions() }
-      const inbound = new HttpInbound({ ...this.#inboundOptions, ...tls })
+      const proxyProtocol = listener.proxyProtocol && { proxyProtocol: { isTrusted } }
+      const inbound = new HttpInbound({ ...this.#inboundOptions, ...tls, ...proxyProtocol })
       this.#inbounds.push(inbound)
       bound.push({ ...listener, ...(await inbound.start(listener)) })
     }
@@ -225,6 +227,7 @@ class ProxyWorker implements WorkerMethods {
         heldBytesMax,
       }),
       trustedIps: config.trusted_ips,
+      realIp: { header: config.real_ip_header, isRecursive: config.real_ip_recursive },
       freshness,
       minPositionWaitMs: config['proxy.min_position_wait'],
       heldBytesMax,

@@ -3,42 +3,55 @@ import { isIP } from 'node:net'
 import { AddressList, faultOfRange } from '../../base/address-list.ts'
 import { TroopError } from '../../base/errors.ts'
 import type { Headers } from './headers.ts'
+import type { IncomingRequest } from './request.ts'
+
+export type Peer = Pick<IncomingRequest, 'remoteAddress' | 'hidesClient'>
 
 /** @param headers  read only when the peer is trusted */
-export type ClientAddress = (peer: string, headers: Pick<Headers, 'all'>) => string
+export type ClientAddress = (peer: Peer, headers: Pick<Headers, 'all'>) => string
+
+/** The settings `real_ip_header` and `real_ip_recursive`. */
+export interface RealIp {
+  readonly header: string
+  readonly isRecursive: boolean
+}
 
 /**
- * Returns the rule for `trusted`: the client is the rightmost address of `X-Forwarded-For` that is not trusted, or the
- * leftmost of all. Headers of an untrusted peer are ignored.
+ * Returns the rule for `trusted`: the client is the rightmost address of the header that is not trusted, or the
+ * leftmost of all. Without recursion it is the rightmost address. Headers of an untrusted peer are ignored.
  * @param trusted  addresses and ranges, e.g. `10.0.0.0/8`, `::1`
  * @throws {TroopError} `trusted-ips` for an invalid value
  */
-export function clientAddressRule(trusted: readonly string[]): ClientAddress {
-  if (trusted.length === 0) return (peer) => plainAddress(peer)
+export function clientAddressRule(
+  trusted: readonly string[],
+  { header, isRecursive }: RealIp = { header: 'X-Forwarded-For', isRecursive: true },
+): ClientAddress {
+  const name = header.toLowerCase()
+  if (trusted.length === 0 || name === 'proxy_protocol') return (peer) => plainAddress(peer.remoteAddress)
   const isTrusted = trustRule(trusted)
   return (peer, headers) => {
-    let client = plainAddress(peer)
-    if (!isTrusted(client)) return client
-    const claims = headers.all('x-forwarded-for').flatMap((value) => value.split(','))
+    let client = plainAddress(peer.remoteAddress)
+    if (peer.hidesClient || !isTrusted(client)) return client
+    const claims = headers.all(name).flatMap((value) => value.split(','))
     for (const claim of claims.reverse()) {
       const address = plainAddress(withoutPort(claim.trim()))
       // Entries left of an invalid one can't be attributed to a trusted proxy.
       if (isIP(address) === 0) return client
       client = address
-      if (!isTrusted(client)) return client
+      if (!isRecursive || !isTrusted(client)) return client
     }
     return client
   }
 }
 
 /** True for a peer whose forwarding headers are trusted. Undefined if no peer is. */
-export type PeerTrust = ((peer: string) => boolean) | undefined
+export type PeerTrust = ((peer: Peer) => boolean) | undefined
 
 /** @throws {TroopError} as `clientAddressRule` */
 export function peerTrustRule(trusted: readonly string[]): PeerTrust {
   if (trusted.length === 0) return undefined
   const isTrusted = trustRule(trusted)
-  return (peer) => isTrusted(plainAddress(peer))
+  return (peer) => !peer.hidesClient && isTrusted(plainAddress(peer.remoteAddress))
 }
 
 /**

@@ -12,15 +12,15 @@ import type { IncomingRequest } from './request.ts'
  * @param dropped     of the former
  */
 export function clientHeaders(
-  { headers, remoteAddress }: IncomingRequest,
+  incoming: IncomingRequest,
   peerTrust: PeerTrust,
   claimFlags: number,
   dropped: number,
 ): Headers {
-  const fields = without(headers.fields, dropped)
+  const fields = without(incoming.headers.fields, dropped)
   let seen = 0
   for (const field of fields) seen |= field.flags
-  if ((seen & claimFlags) === 0 || peerTrust?.(remoteAddress)) return new Headers(fields)
+  if ((seen & claimFlags) === 0 || peerTrust?.(incoming)) return new Headers(fields)
   return new Headers(fields.filter((field) => (field.flags & claimFlags) === 0))
 }
 

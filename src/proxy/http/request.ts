@@ -15,8 +15,10 @@ export interface IncomingRequest {
   readonly body: RequestStream | null
   /** Names and values in turn. Complete once `body` has ended. */
   readonly trailers: () => readonly string[]
-  /** Address of the connection's peer, which can be a proxy. */
+  /** Address of the connection's peer, which can be a proxy. With the PROXY protocol, it is the client that the header names. */
   readonly remoteAddress: string
+  /** True if the peer passes on the bytes of a client that it has not named. The headers are then that client's claims. */
+  readonly hidesClient?: true
   readonly localPort: number
   /** The same object for all requests on one connection. */
   readonly connection?: object

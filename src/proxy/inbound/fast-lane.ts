@@ -52,6 +52,8 @@ export class FastLane {
     socket.on('close', () => this.#onClose())
     // An error is followed by `close`.
     socket.on('error', () => {})
+    // These bytes arrived together with a PROXY header.
+    if (socket instanceof SharedBufferSocket && socket.readableLength > 0) this.#onData(socket.read())
   }
 
   /** @param chunk  overwritten after the call if the socket is shared */

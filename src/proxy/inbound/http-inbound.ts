@@ -29,9 +29,10 @@ import { headText } from './head.ts'
 import { refusalOf, strictOptions, validateHead } from './head-validation.ts'
 import { HttpReply, hasBody } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
-import type { Inbound, RequestHandler } from './inbound.ts'
+import type { Inbound, Reply, RequestHandler } from './inbound.ts'
 import { type ClientLimits, defaultLimits } from './limits.ts'
 import { NodeHttpLane } from './node-http-lane.ts'
+import { ProxyProtocol } from './proxy-protocol.ts'
 import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import type { ReplyContext } from './socket-reply.ts'
 import { createTlsServer, setCertificate, type TlsOptions } from './tls-server.ts'
@@ -56,6 +57,8 @@ export interface HttpInboundOptions {
   readonly graceMs?: number
   /** Undefined for plain connections. */
   readonly tls?: Omit<TlsOptions, 'http2'>
+  /** If set, each connection must begin with a PROXY header, which is believed from the peers that pass this test. */
+  readonly proxyProtocol?: { readonly isTrusted: (peer: string) => boolean }
   /** Accepts HTTP/2. Default true. */
   readonly http2?: boolean
   /** Serves plain requests without node:http, at a fraction of the cost. Default true. */
@@ -95,12 +98,17 @@ export class HttpInbound implements Inbound {
   readonly #http2Connections: Http2Connections
   readonly #nodeHttp: NodeHttpLane
   #keepsAlive = true
+  readonly #proxyProtocol: ProxyProtocol | undefined
+  readonly #handler: RequestHandler
   #isDraining = false
   #sweep: Timer | undefined
 
   constructor(options: HttpInboundOptions) {
     const { tls, http2 = true } = options
     this.#options = options
+    this.#handler = options.proxyProtocol
+      ? (incoming, reply) => this.#handleRelayed(incoming, reply)
+      : options.handler
     this.#refusalPage = options.refusalPage ?? refusalPage
     this.#clock = options.clock
     this.#logger = options.logger.scope('proxy')
@@ -142,6 +150,9 @@ export class HttpInbound implements Inbound {
     this.#server.on('connect', (request, socket) => this.#onConnect(request, socket as Socket))
     this.#server.on('clientError', (error, socket) => this.#onClientError(error, socket as Socket))
     this.#server.on('drop', (dropped) => this.#onDrop(dropped?.remoteAddress))
+    const common = { clock: this.#clock, logger: this.#logger, timeoutMs: this.#limits.headMs }
+    this.#proxyProtocol =
+      options.proxyProtocol && new ProxyProtocol(this.#server, { ...options.proxyProtocol, ...common })
   }
 
   async start(address: Listener): Promise<Address> {
@@ -170,6 +181,7 @@ export class HttpInbound implements Inbound {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     for (const [socket, { reply }] of this.#connections) if (!reply) socket.destroy()
     this.#http2Connections.drain()
+    this.#proxyProtocol?.stop()
     await closed
     // The server reports `close` before its last connection does.
     await Promise.all([...this.#connections.keys()].map((socket) => once(socket, 'close')))
@@ -252,7 +264,7 @@ export class HttpInbound implements Inbound {
       clock: this.#clock,
       limits: this.#limits,
       counters: this.#counters,
-      handler: this.#options.handler,
+      handler: this.#handler,
       product: this.#options.product,
       refusalPage: this.#refusalPage,
       onRefused: (reason, peer, error) => this.#logRefusal(reason, peer, error),
@@ -318,7 +330,12 @@ export class HttpInbound implements Inbound {
     this.#counters.add('requests', 1)
     this.#enter(connection, 'writing')
     connection.begin(reply)
-    this.#options.handler(incoming, reply)
+    this.#handler(incoming, reply)
+  }
+
+  #handleRelayed(incoming: IncomingRequest, reply: Reply): void {
+    const isKnown = this.#proxyProtocol?.knowsClient(incoming.connection)
+    this.#options.handler(isKnown ? incoming : { ...incoming, hidesClient: true }, reply)
   }
 
   /**

@@ -15,19 +15,21 @@ export class SharedBufferSocket extends Socket {
   onRead: ((bytes: Buffer) => void) | undefined = undefined
 
   /**
-   * Takes over the connection of `socket`, which can't be used afterwards. Nothing may have been read of it.
+   * Takes over the connection of `socket`, which can't be used afterwards. Unread bytes move to the new socket's stream.
    * @returns  `socket` itself if this version of node doesn't allow it
    */
   static over(socket: Socket, memory: Buffer): Socket {
     const internals = socket as unknown as SocketInternals
     const { _handle: handle, _server: server } = internals
     if (typeof handle?.useUserBuffer !== 'function') return socket
+    const unread: Buffer | null = socket.readableLength > 0 ? socket.read() : null
     const options = { handle, allowHalfOpen: true, onread: { buffer: memory, callback: onRead } }
     const own = new SharedBufferSocket(options as unknown as SocketConstructorOpts)
     const ownInternals = own as unknown as SocketInternals
     ownInternals._server = server
     internals._handle = null
     internals._server = null
+    if (unread) own.unshift(unread)
     return own
   }
 }

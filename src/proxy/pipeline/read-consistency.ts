@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Deadline } from '../../base/deadline.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Catalog, View } from '../../catalog/catalog.ts'
-import { type ClientAddress, trustRule } from '../http/client-address.ts'
+import { type ClientAddress, type PeerTrust, peerTrustRule } from '../http/client-address.ts'
 import { minPositionInvalid, NotFresh, PositionNotReached } from '../http/errors.ts'
 import { minPositionHeader } from '../http/field-names.ts'
 import type { Headers } from '../http/headers.ts'
@@ -30,13 +30,13 @@ export interface ReadConsistencyDeps {
 
 export class ReadConsistency {
   readonly #deps: ReadConsistencyDeps
-  readonly #isTrusted: (address: string) => boolean
+  readonly #trust: PeerTrust
   #waiting = 0
 
   /** @throws {TroopError} `trusted-ips` */
   constructor(deps: ReadConsistencyDeps) {
     this.#deps = deps
-    this.#isTrusted = deps.trustedIps.length === 0 ? () => true : trustRule(deps.trustedIps)
+    this.#trust = peerTrustRule(deps.trustedIps)
   }
 
   /**
@@ -47,9 +47,9 @@ export class ReadConsistency {
     return headers.has(minPositionHeader) ? this.#positionIn(incoming, headers) : 0
   }
 
-  #positionIn({ remoteAddress }: IncomingRequest, headers: Headers): Position {
-    const client = this.#deps.clientAddress(remoteAddress, headers)
-    if (!this.#isTrusted(client)) return 0
+  #positionIn(incoming: IncomingRequest, headers: Headers): Position {
+    const remoteAddress = this.#deps.clientAddress(incoming, headers)
+    if (this.#trust?.({ ...incoming, remoteAddress }) === false) return 0
     const value = headers.all(minPositionHeader).join(', ')
     if (!/^\d+$/.test(value)) throw minPositionInvalid(value)
     return Math.min(Number(value), Number.MAX_SAFE_INTEGER)

@@ -121,7 +121,7 @@ export class RequestResolver {
   }
 
   #runAccessPhase(input: ResolverInput, match: Match, view: View): Resolution | Promise<Resolution> {
-    const client = this.#deps.clientAddress(input.incoming.remoteAddress, input.headers)
+    const client = this.#deps.clientAddress(input.incoming, input.headers)
     const request = match.open(input, client, this.#deps)
     const { answer } = match
     if (answer)

@@ -115,5 +115,5 @@ const dropped = (notForUpstream | headerFlags.oddName) & ~headerFlags.te
 /** Returns the scheme of the client's connection to the gateway, or to a trusted proxy before it. */
 export function schemeOf({ incoming, headers }: RoutedRequest, peerTrust: PeerTrust): Scheme {
   const own = incoming.encrypted ? 'https' : 'http'
-  return (peerTrust?.(incoming.remoteAddress) ? forwardedScheme(headers) : undefined) ?? own
+  return (peerTrust?.(incoming) ? forwardedScheme(headers) : undefined) ?? own
 }

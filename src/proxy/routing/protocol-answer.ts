@@ -52,7 +52,7 @@ function redirect(
   { incoming, headers, target }: RoutedRequest,
   peerTrust: PeerTrust,
 ): GatewayResponse {
-  const forwarded = peerTrust?.(incoming.remoteAddress) ? headers.get('x-forwarded-host') : undefined
+  const forwarded = peerTrust?.(incoming) ? headers.get('x-forwarded-host') : undefined
   const host = forwarded || splitHost(headers.get('host') ?? '').name
   const { path, query } = target
   const page = statusPage(status)

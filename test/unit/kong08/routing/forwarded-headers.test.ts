@@ -146,7 +146,7 @@ describe('forwarding', () => {
       ...['X-Forwarded-Scheme', 'https', 'X-Forwarded-Protocol', 'ssl'],
     ]
     const raw = [...claims, 'X-Forwarded-Proto', 'HTTPS']
-    const trusted = opened(raw, {}, {}, (peer) => peer === '1.2.3.4')
+    const trusted = opened(raw, {}, {}, ({ remoteAddress }) => remoteAddress === '1.2.3.4')
     expect(trusted.scheme).equal('https')
     expect(upstreamHeaders(trusted).raw()).include.members([...claims, 'https'])
     for (const peerTrust of [undefined, () => false]) {

@@ -1,0 +1,140 @@
+// Makes a server read the header of the PROXY protocol before anything else. The client that a trusted load balancer names
+// becomes the peer of the socket, so the rest of the gateway treats the connection as if that client had opened it.
+import { isIPv6, type Server, type Socket } from 'node:net'
+import type { Address } from '../../base/address.ts'
+import type { Clock } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/log-throttle.ts'
+import type { Logger } from '../../base/logger.ts'
+import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
+
+export interface ProxyProtocolOptions {
+  /** True for the address of a load balancer whose headers are believed. */
+  readonly isTrusted: (peer: string) => boolean
+  /** Time for the whole header. */
+  readonly timeoutMs: number
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** Undocumented members of a socket. A socket for TLS and a SharedBufferSocket take over its handle. */
+interface SocketInternals {
+  _handle: Handle | null
+  /** The cached result of `getpeername`. */
+  _peername: unknown
+}
+
+interface Handle {
+  getpeername(result: object): number
+  /** The handle of the TCP connection, if this one is for TLS. */
+  readonly _parent?: Handle
+}
+
+const problems = {
+  invalid: {
+    sentence: 'a connection does not begin with a valid PROXY header',
+    remedy: 'let the load balancer send it, or remove proxy_protocol from the listener',
+  },
+  slow: { sentence: 'a PROXY header did not arrive in time' },
+  untrusted: {
+    sentence: 'the PROXY header of a peer that is not trusted was ignored',
+    remedy: 'if the peer is a load balancer, add it to trusted_ips',
+  },
+} as const
+
+export class ProxyProtocol {
+  readonly #options: ProxyProtocolOptions
+  readonly #logThrottle: LogThrottle
+  /** Connections whose header is not complete. */
+  readonly #waiting = new Set<Socket>()
+  /** Connections whose peer is the client that a header has named. */
+  readonly #named = new WeakSet<Handle>()
+
+  /** @param server  has all its listeners for `connection`, which get each socket after its header */
+  constructor(server: Server, options: ProxyProtocolOptions) {
+    this.#options = options
+    this.#logThrottle = new LogThrottle(options.clock)
+    const listeners = server.listeners('connection')
+    server.removeAllListeners('connection')
+    server.on('connection', async (socket) => {
+      const header = await this.#readHeader(socket)
+      // A health check resets its connection right after the header, and the socket has no address then.
+      if (!header || socket.remoteAddress === undefined) return void socket.destroy()
+      if (header.client) this.#adopt(socket, header.client)
+      for (const listener of listeners) listener.call(server, socket)
+    })
+  }
+
+  /** False if the peer of a socket is still the load balancer, or the socket is closed. */
+  knowsClient(socket: object | undefined): boolean {
+    const handle = (socket as SocketInternals | undefined)?._handle
+    return handle ? this.#named.has(handle._parent ?? handle) : false
+  }
+
+  /** Closes the connections that have no header yet, since the server would wait for them. */
+  stop(): void {
+    for (const socket of this.#waiting) socket.destroy()
+  }
+
+  /** The bytes after the header stay in the socket. Without a valid header, the socket is closed. */
+  #readHeader(socket: Socket): Promise<ProxyHeader | undefined> {
+    const { clock, timeoutMs } = this.#options
+    const { promise, resolve } = Promise.withResolvers<ProxyHeader | undefined>()
+    let bytes: Buffer = Buffer.alloc(0)
+    const timer = clock.after(timeoutMs, () => refuse('slow'))
+    const refuse = (problem: keyof typeof problems) => {
+      this.#log(problem, socket)
+      onEnd()
+    }
+    const onEnd = () => {
+      socket.destroy()
+      finish(undefined)
+    }
+    const onData = (chunk: Buffer) => {
+      bytes = Buffer.concat([bytes, chunk])
+      const header = parseProxyHeader(bytes)
+      if (header === 'invalid') refuse(header)
+      if (typeof header === 'string') return
+      finish(header)
+      putBack(socket, bytes.subarray(header.bytes))
+    }
+    const finish = (header: ProxyHeader | undefined) => {
+      timer.cancel()
+      this.#waiting.delete(socket)
+      socket.off('data', onData).off('end', onEnd).off('close', onEnd)
+      resolve(header)
+    }
+    this.#waiting.add(socket)
+    // An error is followed by `close`.
+    socket.on('error', () => {})
+    socket.on('data', onData).on('end', onEnd).on('close', onEnd)
+    return promise
+  }
+
+  #adopt(socket: Socket, { host, port }: Address): void {
+    if (!this.#options.isTrusted(socket.remoteAddress ?? '')) {
+      this.#log('untrusted', socket)
+      return
+    }
+    const internals = socket as unknown as SocketInternals
+    const handle = internals._handle as Handle
+    handle.getpeername = (result) => {
+      Object.assign(result, { address: host, port, family: isIPv6(host) ? 'IPv6' : 'IPv4' })
+      return 0
+    }
+    internals._peername = null
+    this.#named.add(handle)
+  }
+
+  #log(problem: keyof typeof problems, { remoteAddress: peer, localPort: port }: Socket): void {
+    const { sentence, ...fields } = problems[problem]
+    this.#logThrottle.log(problem, (keptBack) =>
+      this.#options.logger.warn(sentence, { peer, port, ...fields, keptBack }),
+    )
+  }
+}
+
+/** A flowing stream would drop the bytes, and a paused one would not start for its next reader. */
+function putBack(socket: Socket, bytes: Buffer): void {
+  Object.assign(socket, { readableFlowing: null })
+  if (bytes.length > 0) socket.unshift(bytes)
+}

@@ -1,0 +1,123 @@
+// The PROXY protocol as HAProxy, nginx and curl send it. The client has another loopback address than the load balancer.
+import { existsSync, writeFileSync } from 'node:fs'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
+import { curl } from '../support/curl.ts'
+import { TestGateway } from '../support/gateway.ts'
+import { until } from '../support/log.ts'
+import { Nginx, streamModule } from '../support/nginx.ts'
+import { requireProgram, skipWithout } from '../support/program.ts'
+import { ServerProcess } from '../support/server-process.ts'
+
+describe('the PROXY protocol', () => {
+  const client = '127.0.0.7'
+  const versions = { http: ['--http1.1', '--http2-prior-knowledge'], https: ['--http1.1', '--http2'] }
+  let dir: string
+  let upstream: Upstream
+  let gateway: TestGateway
+  let balancer: ServerProcess | Nginx | undefined
+
+  before(async function () {
+    requireProgram(this, 'curl')
+    dir = await mkdtemp(join(tmpdir(), 'troop-proxy-protocol-'))
+    await writeFile(join(dir, 'pair.pem'), certificate + certificateKey)
+  })
+  after(async () => {
+    if (dir) await rm(dir, { recursive: true })
+  })
+  beforeEach(async () => {
+    balancer = undefined
+    upstream = await new Upstream().start()
+    gateway = await new TestGateway({ proxyProtocol: true, trustedIps: ['127.0.0.1'] }).start()
+    gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+  })
+  afterEach(async () => {
+    await balancer?.stop()
+    await gateway.stop()
+    await upstream.stop()
+  })
+
+  const portFor = (scheme: string) => (scheme === 'https' ? gateway.tlsPort : gateway.port)
+
+  async function startHaproxy(context: Mocha.Context, bind: string, backend: string): Promise<number> {
+    const config = join(dir, 'haproxy.cfg')
+    const defaults = 'defaults\n mode tcp\n timeout connect 60s\n timeout client 60s\n timeout server 60s\n'
+    balancer = await ServerProcess.start(requireProgram(context, 'haproxy'), (port) => {
+      writeFileSync(
+        config,
+        `global\n maxconn 100\n${defaults}listen troop\n bind 127.0.0.1:${port} ${bind}\n ${backend}\n`,
+      )
+      return ['-db', '-f', config]
+    })
+    return balancer.port
+  }
+
+  /** The client also claims another address, which the gateway must not believe. */
+  async function addressSeen(url: string, ...options: readonly string[]): Promise<string> {
+    const claim = ['--header', 'X-Forwarded-For: 198.51.100.1']
+    return JSON.parse(await curl('--insecure', '--interface', client, ...claim, ...options, url)).headers[
+      'x-real-ip'
+    ]
+  }
+
+  for (const scheme of ['http', 'https'] as const) {
+    for (const option of ['send-proxy', 'send-proxy-v2']) {
+      it(`names the client of ${scheme} behind HAProxy with ${option}`, async function () {
+        const port = await startHaproxy(this, '', `server one 127.0.0.1:${portFor(scheme)} ${option}`)
+        for (const version of versions[scheme]) {
+          expect(await addressSeen(`${scheme}://127.0.0.1:${port}`, version), version).to.equal(client)
+        }
+      })
+    }
+
+    it(`names the client of ${scheme} behind nginx`, async function () {
+      const program = requireProgram(this, 'nginx')
+      if (!existsSync(streamModule)) skipWithout(this, streamModule)
+      const pass = `proxy_pass 127.0.0.1:${portFor(scheme)}; proxy_protocol on;`
+      balancer = await Nginx.start(
+        program,
+        ({ port }) => `server { listen 127.0.0.1:${port}; ${pass} }`,
+        'stream',
+      )
+      for (const version of versions[scheme]) {
+        expect(await addressSeen(`${scheme}://127.0.0.1:${balancer.port}`, version), version).to.equal(client)
+      }
+    })
+  }
+
+  it('skips the extensions of an HAProxy that ends TLS', async function () {
+    const extensions = 'send-proxy-v2-ssl proxy-v2-options authority,crc32c,ssl-cipher'
+    const port = await startHaproxy(
+      this,
+      `ssl crt ${join(dir, 'pair.pem')}`,
+      `server one 127.0.0.1:${gateway.port} ${extensions}`,
+    )
+    expect(await addressSeen(`https://127.0.0.1:${port}`)).to.equal(client)
+  })
+
+  it("passes HAProxy's health check without a warning", async function () {
+    const server = `server one 127.0.0.1:${gateway.port} send-proxy-v2 check inter 30s`
+    await startHaproxy(
+      this,
+      '',
+      `option httpchk GET /check HTTP/1.1\n http-check send hdr Host test\n ${server}`,
+    )
+    await until(() => upstream.seen.length > 0)
+    expect(upstream.seen[0]?.headers).to.include({ 'x-real-ip': '127.0.0.1' })
+    expect(gateway.lines).to.deep.equal([])
+  })
+
+  it('takes the header of curl, over HTTP and HTTPS', async () => {
+    for (const scheme of ['http', 'https']) {
+      const url = `${scheme}://127.0.0.1:${portFor(scheme)}`
+      const claim = ['--header', 'X-Forwarded-For: 198.51.100.1']
+      // The header names curl's own address, which is trusted, so its claim counts.
+      const { headers } = JSON.parse(await curl('--insecure', '--haproxy-protocol', ...claim, url))
+      expect(headers, scheme).to.include({ 'x-real-ip': '198.51.100.1' })
+    }
+  })
+})
