@@ -73,7 +73,8 @@ async function main(argv: readonly string[]): Promise<number> {
   if (first === '--version') return runCommand(config, 'version', [])
   if (config.commandIDs.includes(first)) return runCommand(config, first, argv.slice(1))
   if (!config.commandIDs.some((id) => id.startsWith(`${first}:`))) {
-    return refuse(config, `Invalid <command>: ${first}`)
+    const advice = first === 'health' ? '. "troop status" shows whether the node serves.' : ''
+    return refuse(config, `Invalid <command>: ${first}${advice}`)
   }
   if (second === undefined) return refuseTopic(config, first, 'Missing required <command>.')
   if (isHelp(second)) return showHelp(config, [first])

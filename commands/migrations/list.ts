@@ -1,8 +1,18 @@
+import { Flags } from '@oclif/core'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+
+/** The codes of `kong migrations list`, which start scripts test. */
+const exitCodes = { empty: 3, pending: 5 }
 
 export class MigrationsList extends TroopCommand {
   static override summary = 'List the migrations that have run, and those that are to run'
-  static override flags = { config: configFlag, json: jsonFlag }
+  static override flags = {
+    config: configFlag,
+    json: jsonFlag,
+    'exit-code': Flags.boolean({
+      description: 'exit with 3 if no migration has run, with 5 if some are to run',
+    }),
+  }
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(MigrationsList)
@@ -13,9 +23,11 @@ export class MigrationsList extends TroopCommand {
       modules: await schema.list(),
       where: schema.description,
     }))
+    const executed = modules.filter((module) => module.executed.length > 0)
+    if (flags['exit-code'] && modules.some(({ pending }) => pending.length > 0))
+      process.exitCode = executed.length > 0 ? exitCodes.pending : exitCodes.empty
     if (flags.json) return this.printJson(modules)
 
-    const executed = modules.filter((module) => module.executed.length > 0)
     const heading = executed.length > 0 ? 'Executed migrations for' : 'No migrations have been run yet for'
     this.printer.line('info', `${heading} ${where}${executed.length > 0 ? ':' : ''}`)
     for (const { module, executed: done } of executed) {

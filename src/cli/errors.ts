@@ -10,6 +10,18 @@ export class NotRunning extends TroopError {
   }
 }
 
+export class NotServing extends TroopError {
+  constructor(workingDir: string) {
+    super('not-serving', `the node in ${workingDir} does not serve`, { hint: '"troop status" says why' })
+  }
+}
+
+export class KongCommandRefused extends TroopError {
+  constructor(why: string, hint = '"kong --help" lists the commands') {
+    super('kong-command-refused', why, { hint })
+  }
+}
+
 export class AdminFailed extends TroopError {
   /** @param cause  status of the response, or code of the error */
   constructor(admin: string, why: string, cause?: number | string) {

@@ -115,6 +115,7 @@ function unquoted(text: string, name: SettingName): string {
 /** Variables that are not settings. */
 export const otherVariables: Readonly<Record<string, string>> = {
   TROOP_CONFIG: 'path of the configuration file, where `--config` is not given',
+  TROOP_KONG_CONF: 'path of the `kong.conf` that `kong_env` reads; `kong -c` sets it',
   TROOP_ADMIN_TOKEN: 'token for the Admin API that `--admin` names',
 }
 

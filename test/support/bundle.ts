@@ -14,9 +14,13 @@ export const sourceProgram = join(root, 'src', 'bin.ts')
 /** The file that `node` runs as `troop`. */
 export const troopProgram = process.env[bundleVariable] ?? sourceProgram
 
+/** The file that `node` runs as `kong`. */
+export const kongProgram = troopProgram.replace(/bin(?=\.[jt]s$)/, 'kong-bin')
+
 /** Modules that are loaded by their path: by `node`, by oclif, as a thread, as a child process and by plugins. */
 const entryPoints = [
   'src/bin.ts',
+  'src/kong-bin.ts',
   'commands/index.ts',
   'src/node/workers/worker.ts',
   'src/local-copy/sqlite-thread.ts',

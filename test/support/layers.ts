@@ -111,6 +111,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'cli',
   ],
   'bin.ts': ['base'],
+  'kong-bin.ts': ['cli'],
   'index.ts': ['base', 'tables', 'catalog', 'plugin-api', 'plugin-kit'],
 }
 

@@ -1,5 +1,8 @@
 import { readFileSync } from 'node:fs'
 
+/** Tools test for this version of Kong's API. */
+export const kongVersion = '3.9.3'
+
 /** Troop's version, e.g. `0.1.0`. */
 export function packageVersion(): string {
   return JSON.parse(readFileSync(packageFile('package.json'), 'utf8')).version

@@ -1,6 +1,7 @@
 // Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at grafana.com.
-import { kongVersion } from '../../admin/kong3/routes/information.ts'
+
 import type { Health } from '../../balancing/monitored-upstream.ts'
+import { kongVersion } from '../../base/os/version.ts'
 import { gatewayPlugins } from '../../plugins/plugins.ts'
 import type { Counter } from '../../proxy/stats/proxy-counters.ts'
 import { nodeIdOf } from '../host/node-id.ts'

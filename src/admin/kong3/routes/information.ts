@@ -1,6 +1,7 @@
 // What a node says about itself in Kong 3's words: /, /status, /timers, /endpoints, /plugins/enabled and its log level.
 
 import type { JsonObject } from '../../../base/json.ts'
+import { kongVersion } from '../../../base/os/version.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import type { Store } from '../../../store/store.ts'
 import { badRequest } from '../../server/errors.ts'
@@ -9,9 +10,6 @@ import { jsonResponse, pathParameter, type Route, type Schema } from '../../serv
 import type { Information } from '../../server/routes/information.ts'
 import { kongSettings } from '../kong-settings.ts'
 import { queryOf } from '../listing.ts'
-
-/** Tools test for this version of Kong's API. */
-export const kongVersion = '3.9.3'
 
 export interface NodeInformation extends Information {
   /** A UUID. */

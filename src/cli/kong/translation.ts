@@ -1,0 +1,102 @@
+// Translates a command of Kong into one of Troop. docs/kong-commands.md has the table.
+import { KongCommandRefused } from '../errors.ts'
+import type { Invocation } from './invocation.ts'
+
+/** The facts that a translation depends on, besides its words. */
+export interface Surroundings {
+  /** False with Kong's `nginx_daemon = off`. */
+  isDaemon(): Promise<boolean>
+  isRunning(): Promise<boolean>
+  /** True if standard input is a terminal. */
+  readonly canAsk: boolean
+}
+
+export interface Translation {
+  /** The words after `troop`. */
+  readonly words: readonly string[]
+  /** Time to wait before the command runs. */
+  readonly delayMs?: number
+  readonly warning?: string
+}
+
+type Translate = (
+  given: { readonly file: string | undefined; readonly flags: Invocation['flags'] },
+  surroundings: Surroundings,
+) => Translation | Promise<Translation>
+
+const foreground = { words: ['start', '--foreground'] }
+
+const start: Translate = async (_, { isDaemon }) => ((await isDaemon()) ? { words: ['start'] } : foreground)
+
+const migrate: Translate = () => ({ words: ['migrations', 'up'] })
+
+const commands: Readonly<Record<string, Translate>> = {
+  'docker-start': () => foreground,
+  start,
+  restart: async (given, surroundings) =>
+    (await surroundings.isRunning()) ? { words: ['restart'] } : start(given, surroundings),
+  reload: () => ({ words: ['reload'] }),
+  stop: () => ({ words: ['stop'] }),
+  quit: ({ flags: { timeout, wait = '0' } }) => ({
+    words: ['quit', ...(timeout === undefined ? [] : ['--timeout', `${parseMs('--timeout', timeout)}ms`])],
+    delayMs: parseMs('--wait', wait),
+  }),
+  prepare: () => ({ words: ['check'] }),
+  check: () => ({ words: ['check'] }),
+  'migrations bootstrap': ({ flags }) => ({
+    words: ['migrations', 'up'],
+    ...(flags.force && { warning: '--force deletes no data here; "kong migrations reset" does' }),
+  }),
+  'migrations up': migrate,
+  'migrations finish': migrate,
+  'migrations list': () => ({ words: ['migrations', 'list', '--exit-code'] }),
+  'migrations status': () => ({ words: ['migrations', 'list', '--json'] }),
+  'migrations reset': ({ flags }, { canAsk }) => {
+    if (flags.yes) return { words: ['migrations', 'reset', '--yes'] }
+    if (canAsk) return { words: ['migrations', 'reset'] }
+    throw new KongCommandRefused('nothing was reset, since there is no terminal to ask at', 'add --yes')
+  },
+  'config parse': ({ file }) => ({ words: ['config', 'validate', '--', required(file)] }),
+  'config db_import': ({ file }) => ({ words: ['config', 'apply', '--yes', '--', required(file)] }),
+  'config db_export': ({ file = 'kong.yml' }) => ({ words: ['config', 'export', `--output=${file}`] }),
+}
+
+export const translatedCommands: readonly string[] = Object.keys(commands)
+
+/** @throws {KongCommandRefused} if Troop has no equal, or if the command could do harm */
+export async function translate(
+  { words, flags }: Invocation,
+  surroundings: Surroundings,
+): Promise<Translation> {
+  const [first = '', second = ''] = words
+  const hasSubcommands = translatedCommands.some((name) => name.startsWith(`${first} `))
+  const name = hasSubcommands ? `${first} ${second.replace('db-', 'db_')}`.trim() : first
+  if (!Object.hasOwn(commands, name)) throw new KongCommandRefused(`Troop has no equal of "kong ${name}"`)
+  if (flags['nginx-conf'] !== undefined) {
+    throw new KongCommandRefused(
+      `Troop has no nginx to run the template ${flags['nginx-conf']}, which may restrict access`,
+      'move its rules to routes and plugins, and remove --nginx-conf',
+    )
+  }
+  return (commands[name] as Translate)({ file: words[2], flags }, surroundings)
+}
+
+/** The variables that make the loader of the settings read what Kong would read. */
+export function variablesOf({ words, flags }: Invocation): Record<string, string> {
+  const conf = (words[0] === 'check' && words[1]) || flags.conf
+  return {
+    TROOP_KONG_ENV: 'true',
+    ...(conf && { TROOP_KONG_CONF: conf }),
+    ...(flags.prefix && { KONG_PREFIX: flags.prefix }),
+  }
+}
+
+function required(file: string | undefined): string {
+  if (file === undefined) throw new KongCommandRefused('the command needs the name of a file')
+  return file
+}
+
+function parseMs(flag: string, seconds: string): number {
+  if (/^\d+(\.\d+)?$/.test(seconds)) return Math.round(Number(seconds) * 1000)
+  throw new KongCommandRefused(`${flag}: expected a number of seconds, got "${seconds}"`)
+}
