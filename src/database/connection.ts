@@ -1,5 +1,6 @@
 import type { PostgresCursor, PostgresPoolClient, PostgresQueryResult } from 'kysely'
 import { endsConnection, toDatastoreError } from './failure.ts'
+import type { Placement } from './placement.ts'
 import type { Session } from './session.ts'
 
 /**
@@ -29,6 +30,10 @@ export class Connection implements PostgresPoolClient {
   /** True if a pooler such as PgBouncer is in front of the server. */
   get isPooled(): boolean {
     return this.#client.settings.isPooled
+  }
+
+  get placement(): Placement {
+    return this.#client.settings.placement
   }
 
   query<R>(sql: string, parameters?: readonly unknown[]): Promise<PostgresQueryResult<R>>

@@ -13,7 +13,7 @@ export interface DatabaseOptions {
   readonly ssl?: boolean | ConnectionOptions | undefined
   /** A PEM file of authorities for the server's certificate, in place of the system's. */
   readonly authorityPath?: string | undefined
-  /** The only schema of the search path. Default: the search path of the user. */
+  /** The only schema of the search path, unless it has Kong's tables (placement.ts). Default: the search path of the user. */
   readonly schema?: string | undefined
   /**
    * Connections per pool. Default 10. Higher runs more reads and writes at once, and uses more of the server's

@@ -11,6 +11,7 @@ import type { DatabaseOptions } from './database-options.ts'
 import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
 import { DatastoreAway, DatastoreError, OutcomeUnknown } from './errors.ts'
 import { refusesStatement } from './failure.ts'
+import type { Placement } from './placement.ts'
 import { clientConfig } from './route.ts'
 import { ServerFinder } from './server-finder.ts'
 import { defaultPassword, hideVariables, Session, type SessionConfig } from './session.ts'
@@ -85,6 +86,13 @@ export class Database {
       this.connectApart('probe', (config) => new Session(config)),
       this.primary,
     )
+  }
+
+  /** The schema of the primary's sessions. With an open connection, this costs no round trip. */
+  async placement(): Promise<Placement> {
+    const connection = await this.#pool.connect()
+    connection.release()
+    return connection.placement
   }
 
   /** By server; `replica` exists only if one is configured. */
@@ -217,8 +225,8 @@ function sessionConfig(options: Destination): SessionConfig {
       tcp_keepalives_count: 3,
       // Same as in the triggers, whose images are compared.
       timezone: 'UTC',
-      ...(options.schema && { search_path: pg.escapeIdentifier(options.schema) }),
     },
+    schema: options.schema,
     types: { getTypeParser },
   }
 }

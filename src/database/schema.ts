@@ -1,8 +1,9 @@
-// Creates the schema that `postgres.schema` names.
+// Creates the schema that placement.ts has chosen.
 import { sql } from 'kysely'
 import pg from 'pg'
 import { DatastoreError, MigrationFailed } from './errors.ts'
 import type { AnyDatabase } from './migration-session.ts'
+import type { Placement } from './placement.ts'
 
 /** unique_violation and duplicate_schema: another node has created it at the same time. */
 const existsStates = ['23505', '42P06']
@@ -11,9 +12,18 @@ const insufficientPrivilege = '42501'
 
 /**
  * Call it only if the schema is missing: the statement needs the right to create schemas in any case.
- * @throws {MigrationFailed} if the user lacks that right
+ * @throws {MigrationFailed} if the user lacks that right, or if the new schema would hide a gateway that is in use
  */
-export async function createSchema(db: AnyDatabase, schema: string): Promise<void> {
+export async function createSchema(db: AnyDatabase, { schema, avoided, inUse }: Placement): Promise<void> {
+  if (schema === undefined) return
+  if (inUse !== undefined) {
+    throw new MigrationFailed(
+      `the schema ${avoided} has Kong's tables, and ${inUse} has a gateway of Troop`,
+      {
+        hint: `set postgres.schema to ${inUse} to go on with that gateway, or to ${schema} to begin an empty one`,
+      },
+    )
+  }
   try {
     await sql`create schema ${sql.id(schema)}`.execute(db)
   } catch (cause) {

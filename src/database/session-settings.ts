@@ -1,8 +1,11 @@
 // Makes server settings hold for each statement. Behind a pooler such as PgBouncer, each transaction may run in
 // another session of the server, which other programs use too. There, settings must begin and end with a transaction.
 import pg from 'pg'
+import { choosePlacement, type Placement, type Schemas, schemasQuery } from './placement.ts'
 
 export type Settings = Readonly<Record<string, string | number>>
+
+type Scope = 'session' | 'transaction'
 
 export interface Statement {
   /** Without values, it may consist of several statements. */
@@ -17,11 +20,19 @@ const opening = /^(begin|start transaction)\b[^;]*/
 export class SessionSettings {
   readonly #client: pg.Client
   readonly #settings: Settings
+  #placement: Placement
   #isPooled = false
 
-  constructor(client: pg.Client, settings: Settings) {
+  /** @param schema  the only one of the search path, unless it has Kong's tables */
+  constructor(client: pg.Client, settings: Settings, schema?: string) {
     this.#client = client
     this.#settings = settings
+    this.#placement = { schema }
+  }
+
+  /** The schema that `apply` has chosen. */
+  get placement(): Placement {
+    return this.#placement
   }
 
   /** True if `apply` has found a pooler between the client and the server. */
@@ -31,24 +42,35 @@ export class SessionSettings {
 
   /**
    * Changes the session if it belongs to this client alone. A pooler shows by the process id in its handshake, which
-   * it must invent, since it has not chosen a session yet.
+   * it must invent, since it has not chosen a session yet. Only a database with Kong's tables costs a second round trip.
    */
   async apply(): Promise<void> {
     if (Object.keys(this.#settings).length === 0) return
     const { processID } = this.#client as pg.Client & { processID: number | null }
-    const { rows } = await this.#client.query(
-      `${setConfig(this.#settings, 'session')} where pg_backend_pid() = ${processID}`,
-    )
-    this.#isPooled = rows.length === 0
+    const change = () => `${this.#setConfig('session')} where pg_backend_pid() = ${processID}`
+    const results: unknown = await this.#client.query(`${schemasQuery}; ${change()}`)
+    const [schemas, changed] = results as [pg.QueryResult<Schemas>, pg.QueryResult]
+    this.#isPooled = changed.rows.length === 0
+    const { schema: configured } = this.#placement
+    this.#placement = choosePlacement(schemas.rows[0] as Schemas, configured)
+    if (this.#placement.schema !== configured) await this.#client.query(change())
   }
 
   /** Runs a statement under the settings, in one round trip. Several statements return an array of results. */
   query(statement: Statement): Promise<unknown> {
     if (!this.#needsSettings(statement)) return this.#client.query(statement)
-    const prelude = setConfig(this.#settings, 'transaction')
+    const prelude = this.#setConfig('transaction')
     return statement.values.length > 0
       ? this.#queryBound(prelude, statement)
       : this.#queryText(prelude, statement)
+  }
+
+  #setConfig(scope: Scope): string {
+    const { schema } = this.#placement
+    return setConfig(
+      { ...this.#settings, ...(schema && { search_path: pg.escapeIdentifier(schema) }) },
+      scope,
+    )
   }
 
   /** pg reports an error before it learns that the transaction has failed, and then only a rollback can run. */
@@ -76,7 +98,7 @@ export class SessionSettings {
 }
 
 /** Returns a statement that changes the settings. Unlike `set`, it takes lists such as `search_path` as one text. */
-export function setConfig(settings: Settings, scope: 'session' | 'transaction'): string {
+export function setConfig(settings: Settings, scope: Scope): string {
   const calls = Object.entries(settings).map(
     ([name, value]) =>
       `set_config('${name}', ${pg.escapeLiteral(String(value))}, ${scope === 'transaction'})`,

@@ -20,6 +20,8 @@ export interface SessionConfig extends pg.ClientConfig {
   readonly link?: Link
   /** Server settings of the session. */
   readonly settings?: Settings
+  /** See `DatabaseOptions`. It counts only together with `settings`. */
+  readonly schema?: string | undefined
 }
 
 type Connected = (error: Error | null, client?: Session) => void
@@ -41,7 +43,7 @@ export class Session extends pg.Client {
     super({ ...config, ...(link && clientConfig(link.route, link.socket)) })
     this.#route = link?.route
     if (this.password === null) Object.assign(this, { password: defaultPassword })
-    this.settings = new SessionSettings(this, config.settings ?? {})
+    this.settings = new SessionSettings(this, config.settings ?? {}, config.schema)
     // The current or next statement fails with the same error. Without a listener, it would end the process.
     this.on('error', () => {})
   }

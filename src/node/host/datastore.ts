@@ -20,6 +20,7 @@ import {
 import { createSchema } from '../../database/schema.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import { gatewayPlugins } from '../../plugins/plugins.ts'
+import { reportKongTables } from './kong-tables.ts'
 
 export interface SystemServices {
   readonly clock: Clock
@@ -111,18 +112,31 @@ export async function requireMigrated(database: Database, plugins: readonly Plug
 export async function migrateDatastore(
   database: Database,
   plugins: readonly Plugin[],
-  { clock, logger }: SystemServices,
+  services: SystemServices,
   report: (line: string) => void,
   signal?: AbortSignal,
 ): Promise<void> {
+  const { logger } = services
   const modules = migrationModules(plugins)
   // The check can fail while another node changes the schema. Then it is repeated under the lock.
   const isPending = hasPendingMigrations(database.primary, modules).catch(() => true)
   const { schema, narrowEncoding: encoding } = await requirePostgres15(database.primary)
   if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
-  if (!(await isPending)) return
-  const { schema: wanted } = database.options
-  if (schema === null && wanted !== undefined) await createSchema(database.primary, wanted)
+  const placement = await database.placement()
+  if (await isPending) {
+    if (schema === null) await createSchema(database.primary, placement)
+    await runMigrations(database, modules, services, report, signal)
+  }
+  await reportKongTables(database, placement, logger, report)
+}
+
+async function runMigrations(
+  database: Database,
+  modules: readonly MigrationModule[],
+  { clock, logger }: SystemServices,
+  report: (line: string) => void,
+  signal?: AbortSignal,
+): Promise<void> {
   const patient = new Database(
     { ...database.options, poolSize: 1, queryTimeoutMs: migrationStatementMs },
     { logger },
