@@ -8,6 +8,8 @@ import { ClusterPositions } from './cluster/positions.ts'
 import { ClusterReachability } from './cluster/reachability.ts'
 import { ClusterVerify } from './cluster/verify.ts'
 import { ConfigApply } from './config/apply.ts'
+import { ConfigDbExport } from './config/db-export.ts'
+import { ConfigDbImport } from './config/db-import.ts'
 import { ConfigExport } from './config/export.ts'
 import { ConfigFromApis } from './config/from-apis.ts'
 import { ConfigValidate } from './config/validate.ts'
@@ -40,6 +42,8 @@ export const commands = {
   'config:validate': ConfigValidate,
   'config:export': ConfigExport,
   'config:from-apis': ConfigFromApis,
+  'config:db-import': ConfigDbImport,
+  'config:db-export': ConfigDbExport,
   'cluster:members': ClusterMembers,
   'cluster:positions': ClusterPositions,
   'cluster:reachability': ClusterReachability,

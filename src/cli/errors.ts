@@ -74,10 +74,8 @@ export class NameRefused extends TroopError {
 }
 
 export class WouldOverwrite extends TroopError {
-  constructor(path: string) {
-    super('would-overwrite', `${path} is there already, and is left as it is`, {
-      hint: 'choose another name, or another --directory',
-    })
+  constructor(path: string, hint = 'choose another name, or another --directory') {
+    super('would-overwrite', `${path} is there already, and is left as it is`, { hint })
   }
 }
 

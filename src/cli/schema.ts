@@ -12,6 +12,7 @@ import {
   requirePostgres15,
   resetDatabase,
 } from '../database/migrate.ts'
+import type { GatewayConfiguration } from '../declarative/configuration.ts'
 import { migrateDatastore, migrationModules, openDatastore } from '../node/host/datastore.ts'
 import { loadPlugins } from '../node/host/plugins.ts'
 
@@ -26,6 +27,8 @@ export interface Schema {
   migrate(report: (line: string) => void): Promise<void>
   /** @param report  called with a line for each blocking session */
   reset(report: (line: string) => void): Promise<void>
+  /** The entities in the tables, once the migrations have run. */
+  configuration(): Promise<GatewayConfiguration>
 }
 
 /** Connects to the datastore, or starts the embedded one, while `use` runs. */
@@ -50,6 +53,10 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
           blocked: (session) => report(`Waiting for session ${session}, which holds tables to drop`),
           locked: (session) => report(`Waiting for session ${session}, which holds the lock for migrations`),
         }),
+      configuration: async () => {
+        const { openConfiguration } = await import('../node/host/stored-configuration.ts')
+        return openConfiguration(database, plugins, services)
+      },
     })
   } finally {
     await resources.release()

@@ -1,4 +1,5 @@
 // Translates a command of Kong into one of Troop. docs/kong-commands.md has the table.
+import { resolve } from 'node:path'
 import { KongCommandRefused } from '../errors.ts'
 import type { Invocation } from './invocation.ts'
 
@@ -57,8 +58,8 @@ const commands: Readonly<Record<string, Translate>> = {
     throw new KongCommandRefused('nothing was reset, since there is no terminal to ask at', 'add --yes')
   },
   'config parse': ({ file }) => ({ words: ['config', 'validate', '--', required(file)] }),
-  'config db_import': ({ file }) => ({ words: ['config', 'apply', '--yes', '--', required(file)] }),
-  'config db_export': ({ file = 'kong.yml' }) => ({ words: ['config', 'export', `--output=${file}`] }),
+  'config db_import': ({ file }) => ({ words: ['config', 'db-import', '--', required(file)] }),
+  'config db_export': ({ file }) => ({ words: ['config', 'db-export', ...(file ? ['--', file] : [])] }),
 }
 
 export const translatedCommands: readonly string[] = Object.keys(commands)
@@ -86,7 +87,7 @@ export function variablesOf({ words, flags }: Invocation): Record<string, string
   const conf = (words[0] === 'check' && words[1]) || flags.conf
   return {
     TROOP_KONG_ENV: 'true',
-    ...(conf && { TROOP_KONG_CONF: conf }),
+    ...(conf && { TROOP_KONG_CONF: resolve(conf) }),
     ...(flags.prefix && { KONG_PREFIX: flags.prefix }),
   }
 }

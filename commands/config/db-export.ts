@@ -1,0 +1,28 @@
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { Args } from '@oclif/core'
+import { hasEntities, writeConfig } from '../../src/cli/config/output-file.ts'
+import { KongCommandRefused, WouldOverwrite } from '../../src/cli/errors.ts'
+import { DatastoreCommand } from '../../src/cli/kong/datastore-command.ts'
+import { Printer } from '../../src/cli/printer.ts'
+
+export class ConfigDbExport extends DatastoreCommand {
+  static override summary = 'Write the datastore to a new file, for "kong config db_export"'
+  static override args = { file: Args.string({ default: 'kong.yml', ignoreStdin: true }) }
+  protected override printer = new Printer(process.stderr)
+
+  override async run(): Promise<void> {
+    const { file } = (await this.parse(ConfigDbExport)).args
+    const output = ['-', '/dev/stdout'].includes(file) ? undefined : resolve(this.callerDir, file)
+    if (output && existsSync(output)) throw new WouldOverwrite(output, 'choose another name')
+    const text = await this.withDatastore(async (schema) => {
+      if ((await schema.list()).some(({ pending }) => pending.length > 0)) {
+        const hint = 'run "kong migrations up"; only Kong\'s own program exports Kong\'s tables'
+        throw new KongCommandRefused("the datastore lacks Troop's tables, or some of them", hint)
+      }
+      return (await schema.configuration()).export([], 'kong')
+    })
+    if (!hasEntities(text)) this.printer.line('warn', 'The file has no entities.')
+    await writeConfig(text, output, this.callerDir)
+  }
+}

@@ -1,0 +1,30 @@
+import { Args } from '@oclif/core'
+import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
+import { DatastoreCommand } from '../../src/cli/kong/datastore-command.ts'
+import { contentsOf, readFiles } from '../../src/declarative/input-files.ts'
+import { configurationRequest } from '../../src/reports/configuration-change.ts'
+
+export class ConfigDbImport extends DatastoreCommand {
+  static override summary = 'Write a file to the datastore, for "kong config db_import"; deletes nothing'
+  static override args = { file: Args.string({ required: true, ignoreStdin: true }) }
+
+  override async run(): Promise<void> {
+    const { file } = (await this.parse(ConfigDbImport)).args
+    const files = await readFiles([file], this.callerDir)
+    const { report } = await this.withDatastore(async (schema, { apply_env, apply_skip_unknown }) => {
+      const request = { ...contentsOf(files, apply_env), skip_unknown: apply_skip_unknown }
+      await schema.migrate((line) => this.printer.line('info', line))
+      return (await schema.configuration()).apply(
+        configurationRequest.parse(request),
+        'kong config db_import',
+      )
+    })
+    printFaults(this.printer, report.warnings)
+    if (report.errors.length === 0) {
+      this.printer.line('ok', `Imported: ${report.create} created, ${report.update} updated`)
+      return
+    }
+    process.exitCode = 1
+    printErrors(this.printer, report.errors, file, 'Not imported: ')
+  }
+}

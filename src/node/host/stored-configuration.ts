@@ -1,0 +1,17 @@
+// Applies and exports files in a process that has a datastore but no node. Running nodes get the changes from the log.
+import type { Database } from '../../database/database.ts'
+import { GatewayConfiguration } from '../../declarative/configuration.ts'
+import { GatewayModel } from '../../model/model.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+import { PostgresStore } from '../../store/postgres-store.ts'
+import type { SystemServices } from './datastore.ts'
+import { pluginTypes } from './plugins.ts'
+
+export function openConfiguration(
+  database: Database,
+  plugins: readonly Plugin[],
+  { clock, random }: SystemServices,
+): GatewayConfiguration {
+  const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
+  return new GatewayConfiguration({ model, clock, random, store: new PostgresStore(database) })
+}
