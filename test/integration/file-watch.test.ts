@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { type LogFields, silentLogger } from '../../src/base/logger.ts'
 import { FileWatch } from '../../src/node/declarative/file-watch.ts'
 
 describe('watched files', () => {
@@ -90,6 +90,28 @@ describe('watched files', () => {
     const steps = [() => point('two')]
     meanwhile = () => steps.shift()?.()
     expect(await next()).to.deep.equal(['two'])
+  })
+
+  it('are named once in the log if they are mounted alone, and replaced outside', async function () {
+    if (process.platform !== 'linux') this.skip()
+    // Like a mount, this path leads to the file itself, not to its name.
+    await using file = await open(path, 'r')
+    const mounted = `/proc/self/fd/${file.fd}`
+    const replaced: unknown[] = []
+    const logger = { ...silentLogger, warn: (_: string, fields?: LogFields) => replaced.push(fields?.file) }
+    const watch = new FileWatch([mounted], clock, logger)
+    await watch.next(signal)
+    await writeFile(path, 'written in place')
+    expect(String((await watch.next(signal))?.[0]?.bytes)).to.equal('written in place')
+    expect(replaced).to.deep.equal([])
+
+    await writeFile(join(dir, 'new'), 'replaced')
+    await rename(join(dir, 'new'), path)
+    const stop = new AbortController()
+    let reads = 0
+    meanwhile = () => ++reads === 5 && stop.abort()
+    expect(await watch.next(stop.signal)).to.equal(undefined)
+    expect(replaced).to.deep.equal([mounted])
   })
 
   it('are missed once, and given when they are back', async () => {

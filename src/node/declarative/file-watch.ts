@@ -25,6 +25,8 @@ export class FileWatch {
   #given: Reading | undefined
   /** The process that the log names already. */
   #writer: number | undefined
+  /** By name, the number of reads in a row at which a file was in no folder. */
+  readonly #unlinkedReads = new Map<string, number>()
 
   /** @param names  files and folders */
   constructor(names: readonly string[], clock: Clock, logger: Logger) {
@@ -48,6 +50,7 @@ export class FileWatch {
         return found
       }
       before = found
+      await this.#reportReplaced()
       await this.#clock.sleep(intervalMs, signal)
     }
     return undefined
@@ -63,6 +66,21 @@ export class FileWatch {
       return await readFiles(this.#names, process.cwd())
     } catch (error) {
       return FilesRefused.unreadable(error)
+    }
+  }
+
+  /**
+   * The mount of a single file keeps the old one after an editor has replaced it. That file can be opened although no
+   * folder has it. Any file may look so for an instant while it is replaced, so the second read counts.
+   */
+  async #reportReplaced(): Promise<void> {
+    for (const file of this.#names) {
+      const isUnlinked = (await stat(file).catch(() => undefined))?.nlink === 0
+      const reads = isUnlinked ? (this.#unlinkedReads.get(file) ?? 0) + 1 : 0
+      this.#unlinkedReads.set(file, reads)
+      if (reads !== 2) continue
+      const hint = 'restart the container; mount the folder of the file to avoid this'
+      this.#logger.warn('a mounted file was replaced, and the mount keeps the old one', { file, hint })
     }
   }
 
