@@ -3,8 +3,8 @@ import { printErrors, withRemedy } from '../src/cli/config/error-list.ts'
 import { readGateway } from '../src/cli/config/read-gateway.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import { type LoadedConfig, loadConfig } from '../src/config/config.ts'
-import { readFiles } from '../src/declarative/input-files.ts'
+import { appliedNames, type LoadedConfig, loadConfig } from '../src/config/config.ts'
+import { inlineFiles, readFiles } from '../src/declarative/input-files.ts'
 import { startTimeoutMs } from '../src/node/host/background-launch.ts'
 import { NodeClient, quitTimeoutMs, stopTimeoutMs } from '../src/node/host/node-client.ts'
 
@@ -57,15 +57,21 @@ export class Restart extends TroopCommand {
 
   /** Returns true if the files that the node applies have errors, with which it could not start again. */
   async #refuseFiles(loaded: LoadedConfig): Promise<boolean> {
-    const { apply, apply_env, apply_skip_unknown } = loaded.config
-    if (apply.length === 0) return false
-    const { errors } = await readGateway(await readFiles(apply, process.cwd()), loaded, apply_env)
+    const { apply, apply_text, apply_env, apply_skip_unknown } = loaded.config
+    const files = [...(await readFiles(apply, process.cwd())), ...inlineFiles(apply_text)]
+    if (files.length === 0) return false
+    const { errors } = await readGateway(files, loaded, apply_env)
     const refused = errors
       .map((error) => error.toJSON())
       .filter(({ code }) => !(apply_skip_unknown && code === 'not-supported'))
     if (refused.length === 0) return false
     process.exitCode = 1
-    printErrors(this.printer, refused.map(withRemedy), apply.join(' and '), 'Not restarted: ')
+    printErrors(
+      this.printer,
+      refused.map(withRemedy),
+      appliedNames(loaded.config).join(' and '),
+      'Not restarted: ',
+    )
     return true
   }
 }

@@ -3,7 +3,7 @@ import { extname } from 'node:path'
 import { Command, Errors, Flags } from '@oclif/core'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { listeningProcess, processName } from '../base/os/process.ts'
-import { configurationPath, type LoadedConfig, loadConfig } from '../config/config.ts'
+import { appliedNames, configurationPath, type LoadedConfig, loadConfig } from '../config/config.ts'
 import { ConfigurationInvalid, describeFaults } from '../config/errors.ts'
 import { shellWord } from '../dev/shell.ts'
 import { launch } from '../node/host/background-launch.ts'
@@ -118,7 +118,7 @@ export abstract class TroopCommand extends Command {
     const errors = error instanceof FilesRefused || error instanceof CouldNotStart ? error.errors : []
     const start = isTerminal(process.stdout) ? 'Not started: ' : ''
     if (errors.length > 0)
-      printErrors(this.printer, errors.map(withRemedy), config.apply.join(' and '), start)
+      printErrors(this.printer, errors.map(withRemedy), appliedNames(config).join(' and '), start)
     else if (!isTerminal(process.stdout)) {
       this.printError(error)
       this.printer.line('error', 'Could not start Troop')

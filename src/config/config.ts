@@ -118,6 +118,11 @@ export function maskConfiguration(config: Config): Readonly<Record<string, unkno
   return masked
 }
 
+/** Names the files that the node applies, for messages. The list is empty if the node applies no file. */
+export function appliedNames({ apply, apply_text }: Config): readonly string[] {
+  return apply_text === undefined ? apply : [...apply, 'apply_text']
+}
+
 export function withoutSecrets(config: Config): PublicConfig {
   const shown = settingsList.filter(([, { secret }]) => !secret)
   return Object.fromEntries(shown.map(([name]) => [name, config[name]])) as unknown as PublicConfig

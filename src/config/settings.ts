@@ -83,6 +83,11 @@ export const settings = {
     default: [],
     help: 'Files or folders of Kong or decK that describe the gateway, applied at start and after each change ([a gateway from a file](kong-file.md)).',
   },
+  apply_text: {
+    type: 'text',
+    secret: true,
+    help: 'The text of one more such file, for platforms that pass variables but mount no files.',
+  },
   apply_env: {
     type: 'boolean',
     default: false,

@@ -30,6 +30,11 @@ export async function readFiles(names: readonly string[], dir: string): Promise<
   )
 }
 
+/** Returns the file that the setting `apply_text` stands for, if it is set. */
+export function inlineFiles(text: string | undefined): readonly NamedFile[] {
+  return text === undefined ? [] : [{ name: 'apply_text', bytes: Buffer.from(text) }]
+}
+
 /** `kong.yml`, `3 files` */
 export function nameAll(files: readonly NamedFile[]): string {
   return files.length === 1 ? (files[0] as NamedFile).name : `${files.length} files`

@@ -24,6 +24,7 @@ import type { ClusterOptions } from '../cluster/cluster.ts'
 import { parseKeys } from '../cluster/transport/keys.ts'
 import { TlsTransport } from '../cluster/transport/tls-transport.ts'
 import {
+  appliedNames,
   type Config,
   changedSettings,
   loadConfig,
@@ -79,6 +80,7 @@ import {
 } from './host/datastore.ts'
 import { DrainDelay } from './host/drain-delay.ts'
 import { LookupsChanged, NodeWaits, PluginMissing, StartInterrupted } from './host/errors.ts'
+import { flagVariables } from './host/flag-variables.ts'
 import { identify, rename } from './host/identity.ts'
 import { NodeFiles } from './host/node-files.ts'
 import { nodeIdOf } from './host/node-id.ts'
@@ -444,10 +446,11 @@ class Node implements RunningNode {
 
   async #applyFiles(): Promise<void> {
     this.#resources.use('configuration processes', this.#configurationProcesses)
-    const { apply: names, apply_env: env, apply_skip_unknown: skip_unknown } = this.#config
-    if (names.length === 0) return
+    const { apply: names, apply_text: text, apply_env: env, apply_skip_unknown: skip_unknown } = this.#config
+    if (appliedNames(this.#config).length === 0) return
     this.#files = new FileApplier({
       names,
+      text,
       reading: { env, skip_unknown },
       plugins: () => pluginTypes(this.#plugins),
       store: this.#agent.store,
@@ -459,7 +462,7 @@ class Node implements RunningNode {
     })
     this.#resources.use('files', this.#files)
     if (this.#agent.copyState.resumedMs !== undefined) return
-    this.#options.report(`Applying ${names.join(' and ')}`)
+    this.#options.report(`Applying ${appliedNames(this.#config).join(' and ')}`)
     const omitted = await this.#files.start()
     for (const line of omitted) this.#options.report(line)
   }
@@ -835,14 +838,6 @@ function stalenessOf(config: Config): ClusterOptions['staleness'] {
 /** Workers and child processes load the custom plugins that this thread could load. */
 function withCustomPlugins(setup: ProxySetup, { custom }: LoadedPlugins): ProxySetup {
   return { ...setup, config: { ...setup.config, custom_plugins: custom } }
-}
-
-/** What `troop start` was told by flags, see commands/start.ts. */
-function flagVariables(env: NonNullable<NodeOptions['env']>): Pick<NodeStatus, 'variables'> {
-  const given = Object.entries(env).flatMap(([name, value]) =>
-    name.startsWith('TROOP_APPLY') && value ? [[name, value] as const] : [],
-  )
-  return given.length > 0 ? { variables: Object.fromEntries(given) } : {}
 }
 
 function retentionOf(config: Config): Retention {

@@ -7,7 +7,7 @@ import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import { readAppliedFile } from '../../declarative/applied-file.ts'
 import { charactersOf, createRun, type RunApart } from '../../declarative/configuration-service.ts'
 import { describeFault } from '../../declarative/errors.ts'
-import { contentsOf, type NamedFile } from '../../declarative/input-files.ts'
+import { contentsOf, inlineFiles, type NamedFile } from '../../declarative/input-files.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { GatewayModel } from '../../model/model.ts'
 import {
@@ -23,6 +23,8 @@ import { FileWatch } from './file-watch.ts'
 export interface FileApplierOptions {
   /** Files and folders. */
   readonly names: readonly string[]
+  /** The text of one more file. */
+  readonly text?: string | undefined
   /** How to read them. */
   readonly reading: Pick<ConfigurationRequest, 'env' | 'skip_unknown'>
   /** Those of the last reload. */
@@ -138,9 +140,10 @@ export class FileApplier {
    * @returns  what was left out
    * @throws {FilesRefused} {DatastoreAway}
    */
-  async #apply(files: readonly NamedFile[]): Promise<readonly string[]> {
+  async #apply(watched: readonly NamedFile[]): Promise<readonly string[]> {
     const { plugins, store, node, reading, services, runApart } = this.#options
     const { clock, random } = services
+    const files = [...watched, ...inlineFiles(this.#options.text)]
     const request = configurationRequest.parse({ ...readContents(files, reading.env), ...reading })
     const texts = request.files.map(({ text }) => text)
     const digest = createHash('sha256')
