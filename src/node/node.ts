@@ -811,6 +811,7 @@ class Node implements RunningNode {
     const { configPath } = this.#options
     return {
       config: withoutSecrets(config),
+      expectsRoutes: config.kong_env || appliedNames(config).length > 0,
       pair: await loadPair('ssl', config, this.#dir, this.#services),
       upstreamTls: {
         authorities: await loadUpstreamAuthorities(config),

@@ -33,6 +33,8 @@ export interface ProxyOptions {
   readonly catalog: Catalog
   /** Projections of `catalog`. */
   readonly routes: RouteTables
+  /** See `RouteRoutingOptions`. */
+  readonly expectsRoutes?: boolean
   /** The plugins for routes and services. Among equal priorities, the first runs first. */
   readonly routePlugins: readonly Plugin[]
   /**
@@ -112,6 +114,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   ): Resolving => {
     const routing = new RouteRouting({
       tables: options.routes,
+      expectsRoutes: options.expectsRoutes,
       chains: routeChains,
       product,
       peerTrust,

@@ -17,6 +17,8 @@ import type { SeriesGrowth } from './series-table.ts'
 /** How a worker handles requests; `reload` replaces it. */
 export interface ProxySetup {
   readonly config: PublicConfig
+  /** True if the settings show that the gateway is meant for routes, not for the APIs of Kong 0.8. */
+  readonly expectsRoutes: boolean
   /** For the TLS listeners. */
   readonly pair: KeyPair
   readonly upstreamTls: UpstreamTlsContextOptions

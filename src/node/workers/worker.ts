@@ -185,7 +185,8 @@ class ProxyWorker implements WorkerMethods {
     }
   }
 
-  async #makeGateway({ config, upstreamTls, pluginDir, pluginVersions }: ProxySetup): Promise<Gateway> {
+  async #makeGateway(setup: ProxySetup): Promise<Gateway> {
+    const { config, expectsRoutes, upstreamTls, pluginDir, pluginVersions } = setup
     const heldBytesMax = config['proxy.held_body_max']
     const logger = this.#logger
     const freshness = this.#setup.freshness && new Deadline(this.#setup.freshness, systemClock)
@@ -195,6 +196,7 @@ class ProxyWorker implements WorkerMethods {
     return createProxy({
       catalog: this.#catalog,
       routes: this.#routes,
+      expectsRoutes,
       routePlugins: routePlugins(plugins),
       kong08: (chains, product) => new ApiRouting(this.#router, chains, product),
       kong08Plugins: plugins,

@@ -41,6 +41,8 @@ export interface RouteRoutingOptions {
   readonly product: string
   readonly peerTrust: PeerTrust
   readonly random: Random
+  /** True if a gateway without routes and APIs answers as one with routes does. Default false. */
+  readonly expectsRoutes?: boolean | undefined
 }
 
 export class RouteRouting implements Routing {
@@ -62,14 +64,14 @@ export class RouteRouting implements Routing {
     return tables.revision + kong08.revision
   }
 
-  /** Requests without a match belong to Kong 0.8 only as long as there is no route. */
+  /** Requests without a match belong to Kong 0.8 only as long as no route exists or is expected. */
   get dialect(): Dialect {
-    return this.#hasRoutes ? this.#dialect : this.#options.kong08.dialect
+    return this.#usesRoutes ? this.#dialect : this.#options.kong08.dialect
   }
 
   match(request: RoutedRequest): Match | null {
     const { kong08: apis } = this.#options
-    if (!this.#hasRoutes) return apis.match(request)
+    if (!this.#usesRoutes) return apis.match(request)
     const kong08 = apis.isEmpty ? null : apis.match(request)
     const path = normalizePath(request.target.path)
     const found = path === undefined ? null : this.#find(request, path, kong08)
@@ -97,8 +99,9 @@ export class RouteRouting implements Routing {
     }
   }
 
-  get #hasRoutes(): boolean {
-    return this.#options.tables.routes.size > 0
+  get #usesRoutes(): boolean {
+    const { tables, kong08, expectsRoutes = false } = this.#options
+    return tables.routes.size > 0 || (expectsRoutes && kong08.isEmpty)
   }
 
   /** Compares the request with each route. The thread serves others meanwhile. @throws {PathAmbiguous} */

@@ -108,14 +108,25 @@ describe('RouteRouting', () => {
     expect(routing.match(requestOf('a.test', path))?.subject.id).equal('api')
     expect(matches).within(100, 1000)
   })
+
+  it('answers as Kong 3 while it is empty and expects routes, and as Kong 0.8 once it has only APIs', () => {
+    const request = requestOf('a.test', '/')
+    expect(routingOfBoth().routing.dialect.subject).equal('api')
+    const { router, routing } = routingOfBoth(true)
+    expect(routing.dialect.notFound(request).body).include('no Route matched')
+    router.patch(null, { id: 'api', created_at: 1, upstream_url: 'http://up', request_host: 'a.test' })
+    expect(routing.dialect.subject).equal('api')
+    expect(routing.match(request)?.subject.id).equal('api')
+  })
 })
 
-function routingOfBoth() {
+function routingOfBoth(expectsRoutes = false) {
   const [router, tables] = [new Router(), new RouteTables()]
   const chains = new PluginChains([], undefined as never)
   const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
     ...{ tables, kong08, chains, product: 'troop/1', peerTrust: undefined, random: systemRandom },
+    expectsRoutes,
   })
   return { router, tables, routing }
 }
