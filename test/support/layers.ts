@@ -157,6 +157,8 @@ const sideDoors: readonly string[] = [
   'src/catalog/apply.ts',
   'src/catalog/catalog-copy.ts',
   'src/catalog/keys.ts',
+  'src/config/kong-env/sources.ts',
+  'src/control/readiness.ts',
   'src/database/embedded/embedded.ts',
   'src/database/migrate.ts',
   'src/database/tables.ts',
@@ -165,6 +167,7 @@ const sideDoors: readonly string[] = [
   'src/event-log/event.ts',
   'src/event-log/history.ts',
   'src/event-log/transactions.ts',
+  'src/rpc/wire.ts',
 ]
 
 /** They put the parts of other folders together; `kong08` has a form of its own of parts of each folder. */

@@ -1,21 +1,28 @@
 // `kong health`: asks the node whether it serves.
-import { loadConfig } from '../../config/config.ts'
-import { NodeClient } from '../../node/host/node-client.ts'
+import { resolve } from 'node:path'
+import { systemClock } from '../../base/clock.ts'
+import { isServing } from '../../control/readiness.ts'
+import { workingDirAt } from '../../node/host/working-dir.ts'
 import { NotRunning, NotServing } from '../errors.ts'
 
 /**
  * @returns  the node's working directory
- * @throws {NotRunning} {NotServing}
+ * @throws {NotRunning} {NotServing} {ControlAway}
  */
 export async function requireHealthy(): Promise<string> {
-  const { working_dir } = (await loadConfig()).config
-  const node = await NodeClient.find(working_dir)
-  if (!node) throw new NotRunning(working_dir, '--prefix')
-  const { ready, workers } = await node.ask((client) => client.status())
-  if (!ready || workers.running === 0) throw new NotServing(working_dir)
-  return working_dir
+  let dir = ''
+  for await (dir of workingDirs()) {
+    const serves = await isServing(workingDirAt(dir).controlFile, systemClock)
+    if (serves === true) return dir
+    if (serves === false) throw new NotServing(dir)
+  }
+  throw new NotRunning(dir, '--prefix')
 }
 
-export async function isRunning(): Promise<boolean> {
-  return (await NodeClient.find((await loadConfig()).config.working_dir)) !== undefined
+/** Reading the settings costs more than the rest of the check, so the directory of the environment is tried first. */
+async function* workingDirs(): AsyncGenerator<string> {
+  const named = process.env.TROOP_WORKING_DIR || process.env.KONG_PREFIX
+  if (named) yield resolve(named)
+  const { loadConfig } = await import('../../config/config.ts')
+  yield (await loadConfig()).config.working_dir
 }

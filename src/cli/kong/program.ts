@@ -4,7 +4,8 @@ import { describeError, TroopError } from '../../base/errors.ts'
 import { kongVersion, packageVersion } from '../../base/os/version.ts'
 import { Printer } from '../printer.ts'
 import { type Invocation, parseInvocation } from './invocation.ts'
-import { type Surroundings, translate, translatedCommands, variablesOf } from './translation.ts'
+import { systemSurroundings } from './surroundings.ts'
+import { translate, translatedCommands, variablesOf } from './translation.ts'
 
 /** Runs `troop` with these words in this process, and sets the exit code. */
 type RunTroop = (words: readonly string[]) => Promise<void>
@@ -37,19 +38,11 @@ async function run(invocation: Invocation, runTroop: RunTroop, printer: Printer)
     const { requireHealthy } = await import('./health.ts')
     output.plain(`Kong is healthy at ${await requireHealthy()}`)
   } else {
-    const { words, warning, delayMs } = await translate(invocation, surroundings)
+    const { words, warning, delayMs } = await translate(invocation, systemSurroundings)
     if (warning) printer.line('warn', warning)
     if (delayMs) await systemClock.sleep(delayMs)
     await runTroop(words)
   }
-}
-
-const surroundings: Surroundings = {
-  isDaemon: async () => (process.env.KONG_NGINX_MAIN_DAEMON ?? process.env.KONG_NGINX_DAEMON) !== 'off',
-  isRunning: async () => (await import('./health.ts')).isRunning(),
-  get canAsk() {
-    return process.stdin.isTTY === true
-  },
 }
 
 function usage(): string {
