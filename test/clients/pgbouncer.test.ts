@@ -66,6 +66,14 @@ describe('a connection through PgBouncer', () => {
     expect(names).to.deep.equal(['one', 'Two', 'public', 'one', 'Two'])
   })
 
+  it("keeps out of a schema with Kong's tables", async () => {
+    await open({ default_pool_size: 1 })
+    await test.query('create schema kong; create table kong.schema_meta (last_executed text)')
+    const beside = openDatabase(test, { port: pooler.address.port, schema: 'kong' })
+    const { rows } = await sql`show search_path`.execute(beside.primary).finally(() => beside.stop())
+    expect(rows).to.deep.equal([{ search_path: '"troop_beside_kong"' }])
+  })
+
   it('lets the server cancel a slow statement, and goes on after errors', async () => {
     await open({ default_pool_size: 1 })
     const stateOf = (work: Promise<unknown>) => work.catch((error) => error.sqlState)
