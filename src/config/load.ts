@@ -5,6 +5,7 @@ import { homeDir } from '../base/os/home.ts'
 import { decodeText } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationMissing, ConfigurationUnparsable } from './errors.ts'
 import { ignoreVariables, kongVariables, translateVariables } from './kong-env/kong-env.ts'
+import { readKongSources } from './kong-env/sources.ts'
 import {
   type ParsedSource,
   parseEnvironment,
@@ -52,7 +53,9 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
   const fromFile = path === undefined ? nothing : parseFile(await read(path), path)
   const own = [fromFile, parseEnvironment(env)]
   const { kong_env: readsKong, working_dir: workingDir } = merge(own, { home, cwd }).values
-  const variables = kongVariables(env)
+  const { variables, faults } = readsKong
+    ? await readKongSources(env, cwd)
+    : { variables: kongVariables(env), faults: [] }
   const ofKong = readsKong
     ? translateVariables(variables, { own: own.flatMap(({ given }) => given), workingDir, env })
     : ignoreVariables(variables)
@@ -60,7 +63,7 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
   const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
   return {
     ...merged,
-    faults: [...merged.faults, ...(await unreadableFiles(merged, hidden))],
+    faults: [...faults, ...merged.faults, ...(await unreadableFiles(merged, hidden))],
     warnings: ofKong.warnings,
     fromKong: ofKong.given.map(({ name }) => name),
   }

@@ -58,6 +58,9 @@ export const postgresRows: Record<string, Row> = {
     database,
   ),
   DECLARATIVE_CONFIG: withoutPostgres(setting('apply', 'As in Kong, it is not read beside a database.')),
+  DECLARATIVE_CONFIG_STRING: withoutPostgres(
+    translated(['apply_text'], 'As in Kong, it is not read beside a database or a file.', configurationText),
+  ),
   ...Object.fromEntries(Object.entries(serverRows).map(([name, row]) => [name, withPostgres(row)])),
   ...each(
     'PG_MAX_CONCURRENT_QUERIES PG_SEMAPHORE_TIMEOUT PG_KEEPALIVE_TIMEOUT PG_POOL_SIZE PG_BACKLOG',
@@ -90,6 +93,11 @@ function database(text: string): Outcome {
   if (text === 'postgres') return { texts: { database: text } }
   if (text === 'off') return {}
   return { refusal: { reason: 'must be postgres or off', remedy: 'write one of them, in lower case' } }
+}
+
+function configurationText(text: string, { textOf, isOwn }: Context): Outcome {
+  const hasFile = textOf('DECLARATIVE_CONFIG') !== undefined || isOwn('apply')
+  return hasFile ? { unused: 'a file is given too, and comes first' } : { texts: { apply_text: text } }
 }
 
 /** A file replaces all entities, so it must never be applied to a database that Kong would have left alone. */

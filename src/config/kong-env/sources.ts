@@ -1,0 +1,72 @@
+// Collects Kong's settings from where its image reads them: kong.conf, the environment, and the files that `KONG_…_FILE` names.
+import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { codeOf } from '../../base/errors.ts'
+import { type ConfigIssue, ConfigurationMissing } from '../errors.ts'
+import { type KongVariable, kongVariables } from './kong-env.ts'
+import type { Environment } from './references.ts'
+import { rowOf } from './table.ts'
+
+export interface KongSources {
+  /** Each name occurs once. */
+  readonly variables: readonly KongVariable[]
+  readonly faults: readonly ConfigIssue[]
+}
+
+/** Kong reads the first of these that exists. */
+const defaultPaths = ['/etc/kong/kong.conf', '/etc/kong.conf']
+
+/**
+ * The environment overrides kong.conf, also with an empty value.
+ * @throws {ConfigurationMissing} if kong.conf cannot be read, unless it is a default one that does not exist
+ */
+export async function readKongSources(env: Environment, cwd: string): Promise<KongSources> {
+  const path = env.TROOP_KONG_CONF ? resolve(cwd, env.TROOP_KONG_CONF) : defaultPaths.find(existsSync)
+  const fromConf = path === undefined ? [] : parseKongConf(await readConf(path), path)
+  const given = kongVariables(env)
+  const read = await Promise.all(given.filter(namesFile).map((one) => readNamedFile(one, env, cwd)))
+  const all = [...fromConf, ...given.filter((one) => !namesFile(one)), ...read.filter((one) => 'text' in one)]
+  return {
+    variables: [...new Map(all.map((one) => [one.variable, one])).values()],
+    faults: read.filter((one) => 'reason' in one),
+  }
+}
+
+function readConf(path: string): Promise<string> {
+  return readFile(path, 'utf8').catch((error) => {
+    throw new ConfigurationMissing(path, codeOf(error) === 'ENOENT' ? undefined : error)
+  })
+}
+
+/** A line is `name = value`. `#` begins a comment anywhere, and `\#` is the character itself. Quotes belong to the value. */
+function parseKongConf(content: string, path: string): KongVariable[] {
+  return content.split('\n').flatMap((line, index) => {
+    const [, name, value = ''] = /^\s*(\w+)\s*=(.*)$/s.exec(line) ?? []
+    if (name === undefined) return []
+    const text = value.replace(/(?<!\\)#.*/s, '').replaceAll('\\#', '#')
+    return [{ variable: `KONG_${name.toUpperCase()}`, text: text.trim(), place: `${path}:${index + 1}` }]
+  })
+}
+
+/** Some settings of Kong end in `_file` themselves. */
+function namesFile({ variable, text }: KongVariable): boolean {
+  const [, name] = /^KONG_(.+)_FILE$/.exec(variable) ?? []
+  return name !== undefined && text !== '' && rowOf(name) !== undefined && !rowOf(`${name}_FILE`)
+}
+
+async function readNamedFile(
+  { variable: property, text: path }: KongVariable,
+  env: Environment,
+  cwd: string,
+): Promise<KongVariable | ConfigIssue> {
+  const variable = property.replace(/_FILE$/, '')
+  const about = { property, place: 'environment' }
+  if (env[variable]) return { ...about, reason: `${variable} is given too`, remedy: 'keep one of them' }
+  try {
+    return { variable, text: await readFile(resolve(cwd, path), 'utf8'), place: property }
+  } catch (error) {
+    const reason = codeOf(error) === 'ENOENT' ? 'there is no such file' : 'the file cannot be read'
+    return { ...about, reason, value: path }
+  }
+}
