@@ -16,7 +16,7 @@ import {
 } from './parse.ts'
 import { listSecretFiles, readSecretFiles } from './secret-files.ts'
 import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
-import { type BaseDirs, type ParseResult, parseSetting } from './value.ts'
+import { type BaseDirs, isDefaultWord, type ParseResult, parseSetting } from './value.ts'
 
 /** By default, the values of this process. */
 export interface LoadOptions {
@@ -104,10 +104,6 @@ function merge(sources: readonly ParsedSource[], bases: BaseDirs): Merged {
     }
   }
   return { values: values as Values, places, faults, notices }
-}
-
-function isDefaultWord({ defaultWord }: Setting, raw: unknown): boolean {
-  return typeof raw === 'string' && raw.trim().toLowerCase() === defaultWord
 }
 
 function faultOf(

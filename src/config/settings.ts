@@ -59,6 +59,11 @@ export type Form =
   | 'ip-or-cidr'
   | 'host'
   | 'header'
+  | 'response-header'
+  | 'upstream-header'
+  | 'port-map'
+  | 'name-server'
+  | 'ciphers'
   | 'origin'
   | 'key'
   | 'token'
@@ -199,6 +204,36 @@ export const settings = {
     defaultText: 'the key of that certificate',
     reload: true,
     help: 'Private key (PEM, without a passphrase) of `ssl_cert_path`.',
+  },
+  ssl_min_version: {
+    type: 'text',
+    default: '1.2',
+    choices: ['1.2', '1.3'],
+    help: 'Oldest version of TLS that the listeners accept.',
+  },
+  ssl_ciphers: {
+    type: 'text',
+    form: 'ciphers',
+    defaultText: "Node's list",
+    help: 'Ciphers that the listeners accept for TLS 1.2, in the syntax of OpenSSL: `ECDHE+AESGCM:ECDHE+CHACHA20`.',
+  },
+  headers: {
+    type: 'list',
+    default: ['server_tokens', 'latency_tokens', 'x-kong-request-id'],
+    items: 'response-header',
+    help: 'Headers that the gateway adds to [the responses of routes](proxying.md#what-does-the-client-get), or `off`. The default is `server_tokens, latency_tokens, X-Kong-Request-Id`.',
+  },
+  headers_upstream: {
+    type: 'list',
+    default: ['x-kong-request-id'],
+    items: 'upstream-header',
+    help: 'With `off`, services do not get `X-Kong-Request-Id`, which is the default.',
+  },
+  port_maps: {
+    type: 'list',
+    default: [],
+    items: 'port-map',
+    help: 'Ports that clients use in place of the ports of the listeners, such as `80:8000, 443:8443` for a container. Services get them in `X-Forwarded-Port`.',
   },
   trusted_ips: {
     type: 'list',
@@ -373,6 +408,14 @@ export const settings = {
     help: 'Concurrent requests per HTTP/2 connection. Each may buffer up to 2 MB.',
   },
 
+  'proxy.body_max': {
+    type: 'number',
+    default: 0,
+    unit: 'bytes',
+    minimum: 0,
+    reload: true,
+    help: 'Largest body of a request. Larger ones get 413. With `0` there is no limit.',
+  },
   'proxy.held_body_max': {
     type: 'number',
     default: 8 * 1024 * 1024,
@@ -597,6 +640,17 @@ export const settings = {
     defaultText: '`~/.troop/postgres`; for root `/var/lib/troop/postgres`',
     help: 'Data directory of the embedded server, which runs if no `postgres` connection setting is given. Nodes with the same directory share one server; they must run on one machine, in one PID namespace.',
   },
+  'dns.servers': {
+    type: 'list',
+    default: [],
+    items: 'name-server',
+    help: 'Name servers for [the names of upstreams](proxying.md#how-are-upstream-names-resolved), as `address` or `address:port`. Without any, the servers of `/etc/resolv.conf` are asked.',
+  },
+  'dns.hosts_file': {
+    type: 'file',
+    defaultText: '`/etc/hosts`',
+    help: 'File in which the names of upstreams are looked up first.',
+  },
   'log.keep_days': {
     type: 'number',
     default: 90,
@@ -746,8 +800,8 @@ export const settings = {
   },
 
   send_anonymous_reports: ofKong('Troop sends no reports'),
-  dns_resolver: ofKong("names are resolved by the system's hosts file and name servers"),
-  dns_resolvers_available: ofKong("names are resolved by the system's hosts file and name servers"),
+  dns_resolver: ofKong("names are resolved by the system's name servers, or by dns.servers"),
+  dns_resolvers_available: ofKong("names are resolved by the system's name servers, or by dns.servers"),
   cassandra: ofKong('the datastore is Postgres'),
   nginx: ofKong('Troop does not use nginx'),
 } as const satisfies Record<string, Setting>

@@ -1,6 +1,7 @@
 // Parses the value of one setting. All unambiguous spellings are accepted; an error has an example.
 import { isIP, isIPv4 } from 'node:net'
 import { isAbsolute, join, resolve } from 'node:path'
+import { createSecureContext } from 'node:tls'
 import { type Address, parseAddress, parseHost } from '../base/address.ts'
 import { faultOfRange } from '../base/address-list.ts'
 import { parseDuration } from '../base/duration.ts'
@@ -46,6 +47,10 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
     case 'ignored':
       return { value: undefined }
   }
+}
+
+export function isDefaultWord({ defaultWord }: Setting, raw: unknown): boolean {
+  return typeof raw === 'string' && raw.trim().toLowerCase() === defaultWord
 }
 
 const notText = { reason: 'must be a string', remedy: 'write text, in quotes if it has special characters' }
@@ -247,6 +252,31 @@ const forms: Readonly<
     parse: (text) => (/^[\x21-\x7e]+$/.test(text) ? text : undefined),
     reason: () => 'must be visible ASCII characters without blanks',
   },
+  'response-header': wordForm([
+    ...[
+      'off',
+      'server_tokens',
+      'latency_tokens',
+      'Server',
+      'Via',
+      'X-Kong-Request-Id',
+      'X-Kong-Upstream-Status',
+    ],
+    ...['Proxy', 'Upstream', 'Response', 'Admin'].map((part) => `X-Kong-${part}-Latency`),
+  ]),
+  'upstream-header': wordForm(['off', 'X-Kong-Request-Id']),
+  'port-map': {
+    parse: (text) => (/^\d+:\d+$/.test(text) && text.split(':').map(Number).every(isPort) ? text : undefined),
+    reason: (text) => `${text} is not a public port and the port of a listener, such as 443:8443`,
+  },
+  'name-server': {
+    parse: parseNameServer,
+    reason: (text) => `${text} is not an IP address, with or without a port`,
+  },
+  ciphers: {
+    parse: (text) => (namesCiphers(text) ? text : undefined),
+    reason: (text) => `${text} names no cipher that OpenSSL has`,
+  },
   'postgres-url': urlForm(requirePrimaryUrl),
   'replica-url': urlForm(parseReplicaUrl),
   schema: {
@@ -254,6 +284,34 @@ const forms: Readonly<
     parse: (text) => (/^(?!pg_)[\w-]{1,57}$/.test(text) ? text : undefined),
     reason: () => 'must be at most 57 letters, digits, _ and -, and not begin with pg_',
   },
+}
+
+/** The value is one of `words`, in lower case. */
+function wordForm(words: readonly string[]): (typeof forms)[Form] {
+  return {
+    parse: (text) => words.map((word) => word.toLowerCase()).find((word) => word === text.toLowerCase()),
+    reason: (text) => `${text} is not one of ${words.join(', ')}`,
+  }
+}
+
+function isPort(port: number): boolean {
+  return port >= 1 && port <= 65_535
+}
+
+function parseNameServer(text: string): string | undefined {
+  const alone = text.replace(/^\[(.*)\]$/, '$1')
+  if (isIP(alone) !== 0) return alone
+  const address = parseAddress(text)
+  return address && isIP(address.host) !== 0 && isPort(address.port) ? text : undefined
+}
+
+function namesCiphers(ciphers: string): boolean {
+  try {
+    createSecureContext({ ciphers })
+    return ciphers !== ''
+  } catch {
+    return false
+  }
 }
 
 /** @param check  throws a SyntaxError with the reason */

@@ -42,7 +42,6 @@ import type { Retention } from '../event-log/log-pruner.ts'
 import { readTransactions } from '../event-log/transactions.ts'
 import { CacheView } from '../kong08/admin/cache-view.ts'
 import type { KeyPair, Plugin } from '../plugin-api/plugin.ts'
-import { HostResolver } from '../proxy/outbound/host-resolver.ts'
 import { problemsMax } from '../reports/row-problem.ts'
 import { PostgresRowSearch } from '../store/row-search.ts'
 import { readSuspects } from '../store/suspect-rows.ts'
@@ -82,6 +81,7 @@ import { DrainDelay } from './host/drain-delay.ts'
 import { LookupsChanged, NodeWaits, PluginMissing, StartInterrupted } from './host/errors.ts'
 import { flagVariables } from './host/flag-variables.ts'
 import { identify, rename } from './host/identity.ts'
+import { createResolver } from './host/network-options.ts'
 import { NodeFiles } from './host/node-files.ts'
 import { nodeIdOf } from './host/node-id.ts'
 import {
@@ -381,7 +381,7 @@ class Node implements RunningNode {
       services: this.#services,
     })
     this.#upstreams = new HealthMonitor({
-      resolver: new HostResolver({ clock }),
+      resolver: createResolver(config, clock),
       tlsFor: probeTls(() => this.#proxySetup.upstreamTls),
       workers: config.workers,
       clock,

@@ -21,6 +21,7 @@ import { ReadConsistency } from './pipeline/read-consistency.ts'
 import { RequestResolver, type RequestResolverDeps } from './pipeline/request-resolver.ts'
 import { UpstreamFailureLog } from './pipeline/upstream-failure-log.ts'
 import { type ExplainedRequest, explainRequest, type Resolving } from './request-explainer.ts'
+import { gatewayHeaders, type HeaderOptions } from './routing/gateway-headers.ts'
 import { RouteRouting } from './routing/route-routing.ts'
 import type { RouteTables } from './routing/route-tables.ts'
 import { SniCertificates } from './sni-certificates.ts'
@@ -54,6 +55,9 @@ export interface ProxyOptions {
   readonly minPositionWaitMs: number
   /** Bounds a request or response body that is buffered for a plugin. Default 8 MiB. */
   readonly heldBytesMax?: number | undefined
+  /** Requests with a larger body get 413. Default: no limit. */
+  readonly bodyBytesMax?: number | undefined
+  readonly headers?: HeaderOptions | undefined
   /** Requests get 503 once it has passed. Undefined: the state of this node may have any age. */
   readonly freshness?: Deadline | undefined
   /** Version of Troop, for `Server` and `Via`. */
@@ -116,7 +120,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       tables: options.routes,
       expectsRoutes: options.expectsRoutes,
       chains: routeChains,
-      product,
+      headers: gatewayHeaders(product, options.headers),
       peerTrust,
       random: host.random,
       kong08: options.kong08(chains, product),
@@ -127,6 +131,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       readConsistency,
       clientAddress,
       heldBytesMax,
+      bodyBytesMax: options.bodyBytesMax,
       peerTrust,
       ...output,
     })

@@ -21,6 +21,7 @@ import type { ClientLimits } from '../proxy/inbound/limits.ts'
 import type { TlsOptions } from '../proxy/inbound/tls-server.ts'
 import { HttpOutbound, type HttpOutboundOptions } from '../proxy/outbound/http-outbound.ts'
 import { createProxy, type Gateway } from '../proxy/proxy.ts'
+import type { HeaderOptions } from '../proxy/routing/gateway-headers.ts'
 import { RouteTables } from '../proxy/routing/route-tables.ts'
 import { counterCount } from '../proxy/stats/proxy-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
@@ -40,6 +41,8 @@ export interface DataPlaneOptions {
   readonly minPositionWaitMs?: number | undefined
   /** Default: as the proxy. */
   readonly heldBytesMax?: number | undefined
+  readonly bodyBytesMax?: number | undefined
+  readonly headers?: HeaderOptions | undefined
   readonly outbound?: Omit<HttpOutboundOptions, 'clock'> | undefined
   readonly limits?: Partial<ClientLimits> | undefined
   readonly graceMs?: number | undefined
@@ -110,6 +113,8 @@ export class DataPlane {
       trustedIps: options.trustedIps ?? [],
       minPositionWaitMs: options.minPositionWaitMs ?? 1000,
       heldBytesMax,
+      bodyBytesMax: options.bodyBytesMax,
+      headers: options.headers,
       version,
       counters: this.counters,
       logger,

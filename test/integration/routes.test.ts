@@ -16,7 +16,7 @@ import {
   sitesCertificate,
   sitesCertificateKey,
 } from '../support/certificate.ts'
-import { TestGateway } from '../support/gateway.ts'
+import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { ask, connectTls, exchange, type RawRequest, type RawResponse } from '../support/raw-http.ts'
 import { routeId } from '../support/routing.ts'
 
@@ -124,6 +124,48 @@ describe('requests through routes and services', () => {
     expect(response.headers).deep.include({ via: '1.1 troop/1.2.3' })
     expect(response.headers['x-kong-upstream-latency']).match(/^\d+$/)
     expect(response.headers['x-kong-proxy-latency']).match(/^\d+$/)
+  })
+
+  describe('with settings of its own', () => {
+    let own: TestGateway
+    afterEach(() => own.stop())
+
+    async function start(options: TestGatewayOptions): Promise<void> {
+      own = await new TestGateway(options).start()
+      const { id } = own.add('services', { host: '127.0.0.1', port: upstream.port })
+      own.add('routes', { paths: ['/r'], service: id as string })
+    }
+
+    it('adds only the listed headers to the responses of services and to its own', async () => {
+      await start({ headers: { headers: ['x-kong-upstream-status', 'x-kong-response-latency'] } })
+      const ownNames = async (path: string) =>
+        Object.entries((await ask(own.port, path)).headers)
+          .filter(([name, value]) => name.startsWith('x-kong-') || String(value).includes('troop/'))
+          .map(([name]) => name)
+      expect(await ownNames('/r')).deep.equal(['x-kong-upstream-status'])
+      expect(await ownNames('/none')).deep.equal(['x-kong-response-latency'])
+    })
+
+    it('tells services the public port of the listener', async () => {
+      // The port of the listener is not known before the start, so every port has a map.
+      await start({ headers: { portMaps: Array.from({ length: 65_535 }, (_, i) => `80:${i + 1}`) } })
+      expect(JSON.parse((await ask(own.port, '/r')).body).headers).include({ 'x-forwarded-port': '80' })
+    })
+
+    it('refuses a body above the limit, with and without a length', async () => {
+      await start({ bodyBytesMax: 4 })
+      const statuses: number[] = []
+      for (const body of ['1234', '12345', ['12', '34'], ['123', '45']])
+        statuses.push((await ask(own.port, '/r', { method: 'POST', body })).status)
+      expect(statuses).deep.equal([200, 413, 200, 413])
+    })
+
+    it('refuses a version of TLS below the minimum', async () => {
+      await start({ tls: { policy: { minVersion: 'TLSv1.3' } } })
+      const error = await connectTls(own.tlsPort, { maxVersion: 'TLSv1.2' }).catch((error) => error)
+      expect(error).property('code', 'ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION')
+      expect((await ask(own.tlsPort, '/r', { tls: {} })).status).equal(200)
+    })
   })
 
   it('tells services of clients that take trailers, and drops names that could be read as others', async () => {

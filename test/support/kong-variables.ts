@@ -13,7 +13,8 @@ export function kongVariablesPage(page: string): string {
     settings: table('Variable | Setting', ofKind('setting')),
     guards: table('Variable | Reason and remedy', ofKind('guard')),
     unneeded: table('Variable | Reason', ofKind('unneeded')),
-    directives: table('Directive | Effect', Object.entries({ ...proxyDirectives, ...commonDirectives })),
+    directives: table('Directive | Setting', Object.entries(proxyDirectives)),
+    'other directives': table('Directive | Effect', Object.entries(commonDirectives)),
   }
   return Object.entries(blocks).reduce((filled, [name, text]) => fillBlock(filled, name, text), page)
 }

@@ -3,6 +3,7 @@ import { joinWithAnd } from '../../base/list.ts'
 import type { ConfigIssue } from '../errors.ts'
 import { isServiceLink, type ParsedSource, type RawSetting } from '../parse.ts'
 import { environmentName, type Setting, type SettingName, settings } from '../settings.ts'
+import { isDefaultWord } from '../value.ts'
 import { proxyBlocks } from './nginx-rows.ts'
 import { serverVariables } from './postgres-rows.ts'
 import { type Environment, isReference, resolveReference } from './references.ts'
@@ -114,7 +115,8 @@ function contextOf(known: readonly Known[], { own, workingDir }: Surroundings): 
   const texts = new Map(known.map(({ name, text }) => [name, text]))
   const textOf = (name: string) => texts.get(name) || undefined
   const ownNames = new Set(own.map(({ name }) => heldBy(name)))
-  const database = textOf('DATABASE')
+  const isOff = own.some(({ name, raw }) => name === 'database' && isDefaultWord(settings[name], raw))
+  const database = isOff ? 'off' : textOf('DATABASE')
   return {
     textOf,
     isOwn: (name) => ownNames.has(name),

@@ -12,12 +12,13 @@ import {
   unneeded,
   wordsOf,
 } from './row.ts'
-import { ciphers, protocols } from './tls-rows.ts'
+import { fixedProtocols, protocols } from './tls-rows.ts'
 
 export const tuning = unneeded('it tunes nginx, which Troop does not use')
 
 /** The directives that become settings, if they stand in a block that holds for the proxy. */
 export const proxyDirectives: Record<string, Row> = {
+  CLIENT_MAX_BODY_SIZE: setting('proxy.body_max'),
   LARGE_CLIENT_HEADER_BUFFERS: translated(
     ['proxy.head_line_max', 'proxy.request_line_max', 'proxy.head_max'],
     'The size of a buffer bounds a line, and all buffers together bound the head.',
@@ -30,14 +31,27 @@ export const proxyDirectives: Record<string, Row> = {
   HTTP2_MAX_CONCURRENT_STREAMS: setting('proxy.http2_streams_max'),
   REAL_IP_HEADER: setting('real_ip_header'),
   REAL_IP_RECURSIVE: flag('real_ip_recursive'),
+  SSL_PROTOCOLS: protocols,
+  SSL_CIPHERS: setting('ssl_ciphers'),
   PROXY_SSL_VERIFY: flag('proxy.upstream_verify', 'Unlike in Kong, the default is `on`.'),
   PROXY_SSL_TRUSTED_CERTIFICATE: setting('proxy.upstream_certificate_authority'),
 }
 
-/** The directives that mean the same in every block. */
+/** The directives that become no setting. */
 export const commonDirectives: Record<string, Row> = {
-  ...each('SSL_PROTOCOLS PROXY_SSL_PROTOCOLS LUA_SSL_PROTOCOLS', protocols),
-  ...each('SSL_CIPHERS PROXY_SSL_CIPHERS', ciphers),
+  ...each('SSL_PROTOCOLS PROXY_SSL_PROTOCOLS LUA_SSL_PROTOCOLS', fixedProtocols),
+  ...each(
+    'SSL_CIPHERS PROXY_SSL_CIPHERS',
+    guard(
+      'Troop cannot limit the ciphers for these connections alone',
+      'use ssl_ciphers for all listeners, or enforce it at the other end, and remove the variable',
+    ),
+  ),
+  UNDERSCORES_IN_HEADERS: guard(
+    'Troop passes headers with underscores on',
+    'remove such headers with request-transformer, and remove the variable',
+    oneOf('on'),
+  ),
   SSL_VERIFY_CLIENT: guard(
     'Troop does not ask clients for certificates',
     'check them at a load balancer that is the only way to Troop, and remove the variable',
@@ -45,7 +59,7 @@ export const commonDirectives: Record<string, Row> = {
   ),
   ...each(
     `CHARSET CLIENT_BODY_BUFFER_SIZE CLIENT_HEADER_BUFFER_SIZE SENDFILE TCP_NODELAY TCP_NOPUSH RESET_TIMEDOUT_CONNECTION
-     KEEPALIVE KEEPALIVE_REQUESTS KEEPALIVE_TIME RESOLVER RESOLVER_TIMEOUT SERVER_TOKENS UNDERSCORES_IN_HEADERS
+     KEEPALIVE KEEPALIVE_REQUESTS KEEPALIVE_TIME RESOLVER RESOLVER_TIMEOUT SERVER_TOKENS
      LOG_FORMAT ACCESS_LOG ERROR_LOG MAP PROXY_BUFFERING PROXY_REQUEST_BUFFERING PROXY_BUFFERS PROXY_HTTP_VERSION
      PROXY_CONNECT_TIMEOUT PROXY_READ_TIMEOUT PROXY_SEND_TIMEOUT PROXY_SOCKET_KEEPALIVE PROXY_MAX_TEMP_FILE_SIZE
      PROXY_IGNORE_CLIENT_ABORT PROXY_SSL_VERIFY_DEPTH PROXY_SSL_SERVER_NAME SSL_PREFER_SERVER_CIPHERS SSL_DHPARAM
@@ -80,8 +94,9 @@ export function directiveRow(name: string): Row | undefined {
   const isOfProxy = proxyBlocks.includes(block)
   if (!isOfProxy && !['ADMIN', 'STATUS', 'UPSTREAM'].includes(block)) return undefined
   const ofProxy = proxyDirectives[directive]
-  if (ofProxy) return isOfProxy ? ofProxy : proxyOnly
-  return commonDirectives[directive] ?? (tuningPattern.test(directive) ? tuning : unknownDirective)
+  if (ofProxy && isOfProxy) return ofProxy
+  const other = tuningPattern.test(directive) ? tuning : unknownDirective
+  return commonDirectives[directive] ?? (ofProxy ? proxyOnly : other)
 }
 
 /** Kong writes `4 16k`. */

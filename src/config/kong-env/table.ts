@@ -20,7 +20,7 @@ import {
   unneeded,
   wordsOf,
 } from './row.ts'
-import { tlsRows } from './tls-rows.ts'
+import { intermediateCiphers, tlsRows } from './tls-rows.ts'
 
 const listenerRows: Record<string, Row> = {
   PROXY_LISTEN: listeners('proxy_listen', 'proxy_listen_ssl', ''),
@@ -40,6 +40,11 @@ const listenerRows: Record<string, Row> = {
   ),
   REAL_IP_HEADER: setting('real_ip_header'),
   REAL_IP_RECURSIVE: flag('real_ip_recursive'),
+  PORT_MAPS: setting('port_maps'),
+  HEADERS: { ...setting('headers', 'An empty value means `off`.'), readsEmpty: true },
+  HEADERS_UPSTREAM: { ...setting('headers_upstream'), readsEmpty: true },
+  ...each('DNS_RESOLVER RESOLVER_ADDRESS', setting('dns.servers')),
+  ...each('DNS_HOSTSFILE RESOLVER_HOSTS_FILE', setting('dns.hosts_file')),
   ...each(
     'ADMIN_GUI_URL ADMIN_GUI_API_URL',
     translated(['admin_api_origins'], 'Pages of these origins may call the Admin API.', origins),
@@ -189,6 +194,7 @@ export function kongDefaults(context: Context): SettingTexts {
     ...postgresDefaults(context),
     ...(!namesAdmin && { admin_listen: '127.0.0.1:8001', admin_ssl_listen: '127.0.0.1:8444' }),
     admin_api_listen: 'off',
+    ssl_ciphers: intermediateCiphers,
     'proxy.access_log': '/dev/stdout',
     admin_access_log: '/dev/stdout',
   }

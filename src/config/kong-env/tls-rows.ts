@@ -7,7 +7,6 @@ import {
   guard,
   isOn,
   type Outcome,
-  oneOf,
   type Refusal,
   type Row,
   switchedOff,
@@ -16,14 +15,18 @@ import {
   wordsOf,
 } from './row.ts'
 
-const inFront = 'end TLS at a load balancer that enforces it, or remove the variable'
+/** Kong's default accepts only ciphers with forward secrecy and authenticated encryption. */
+export const intermediateCiphers = 'ECDHE+AESGCM:ECDHE+CHACHA20'
 
-export const protocols = guard('Troop always speaks TLS 1.2 and 1.3', inFront, {
-  help: 'it lists `TLSv1.2`',
-  test: (text) => wordsOf(text).includes('TLSv1.2'),
-})
+/** For the listeners. */
+export const protocols = translated(['ssl_min_version'], 'Troop has no version before TLS 1.2.', minVersion)
 
-export const ciphers = guard("Troop offers Node's default ciphers", inFront)
+/** For the connections whose versions no setting decides. */
+export const fixedProtocols = guard(
+  'Troop cannot limit the versions of TLS for these connections alone',
+  'use ssl_min_version for all listeners, or enforce it at the other end, and remove the variable',
+  { help: 'it lists `TLSv1.2`', test: (text) => wordsOf(text).includes('TLSv1.2') },
+)
 
 export const tlsRows: Record<string, Row> = {
   SSL_CERT: pemFile('ssl_cert_path', 'It must be a path. Of several, the first is used.'),
@@ -35,9 +38,18 @@ export const tlsRows: Record<string, Row> = {
     "It may name one file beside `system`. Upstreams are always checked against the system's authorities too.",
     authorities,
   ),
-  ...each('SSL_PROTOCOLS LUA_SSL_PROTOCOLS', protocols),
-  SSL_CIPHERS: ciphers,
-  SSL_CIPHER_SUITE: guard("Troop offers Node's default ciphers", inFront, oneOf('intermediate', 'old')),
+  SSL_CIPHER_SUITE: translated(
+    ['ssl_min_version', 'ssl_ciphers'],
+    'The default is `intermediate`, as in Kong. `fips` is refused.',
+    cipherSuite,
+  ),
+  SSL_CIPHERS: translated(['ssl_ciphers'], 'As in Kong, it needs the suite `custom`.', (text, { textOf }) =>
+    textOf('SSL_CIPHER_SUITE') === 'custom'
+      ? { texts: { ssl_ciphers: text } }
+      : { unused: 'as in Kong, it is read only with KONG_SSL_CIPHER_SUITE=custom' },
+  ),
+  SSL_PROTOCOLS: protocols,
+  LUA_SSL_PROTOCOLS: fixedProtocols,
   CLIENT_SSL: guard(
     'Troop has no client certificate for all upstreams',
     'give the services a client_certificate, and remove the variable',
@@ -55,6 +67,22 @@ export const tlsRows: Record<string, Row> = {
   ),
 }
 
+/** A list with TLS 1.2 gives no value, so that it does not undo the suite `modern`. */
+function minVersion(text: string): Outcome {
+  const versions = wordsOf(text)
+  if (versions.includes('TLSv1.2')) return {}
+  if (versions.includes('TLSv1.3')) return { texts: { ssl_min_version: '1.3' } }
+  return { refusal: { reason: 'has no version that Troop speaks', remedy: 'add TLSv1.2 or TLSv1.3' } }
+}
+
+function cipherSuite(text: string): Outcome {
+  if (text === 'intermediate' || text === 'custom') return {}
+  if (text === 'modern') return { texts: { ssl_min_version: '1.3' } }
+  if (text === 'old') return { texts: { ssl_ciphers: 'HIGH:!aNULL' } }
+  const remedy = 'write modern, intermediate, old or custom'
+  return { refusal: { reason: 'is no suite that Troop has', remedy } }
+}
+
 const notAPath: Refusal = {
   reason: 'holds a certificate or key itself, and Troop reads these only from files',
   remedy: 'mount it as a file, and give its path',
@@ -62,7 +90,7 @@ const notAPath: Refusal = {
 
 /** Kong also takes the content of a file, plain or in base64. A private key must not be quoted as a missing path. */
 function isContent(text: string): boolean {
-  return text.includes('-----') || /[A-Za-z0-9+/]{64}/.test(text.replace(/^\/.*\.\w+$/, ''))
+  return text.includes('-----') || /^(?!\/)[A-Za-z0-9+/]{64}/.test(text)
 }
 
 function pemFile(name: SettingName, help = ''): Row {

@@ -15,6 +15,7 @@ import { gatewayTables } from '../../model/stored.ts'
 import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
 import { maskedConfig } from '../../proxy/masked-config.ts'
 import { mask } from '../../tables/masks.ts'
+import { tlsPolicyOf } from '../host/network-options.ts'
 import { nodeIdOf } from '../host/node-id.ts'
 import { entitiesOf, pluginTypes, routePlugins } from '../host/plugins.ts'
 import { AdminServer, type AdminSetup } from './admin-server.ts'
@@ -107,7 +108,7 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
           streams,
           nodeId: nodeIdOf(name),
         })
-  return { ...all, createApp }
+  return { ...all, tlsPolicy: tlsPolicyOf(config), createApp }
 }
 
 /** Returns the options of Kong 3's Admin API that follow from the loaded plugins. The test bench uses them, too. */

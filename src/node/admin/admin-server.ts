@@ -12,7 +12,7 @@ import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
-import { createTlsServer, setCertificate } from '../../proxy/inbound/tls-server.ts'
+import { createTlsServer, setCertificate, type TlsPolicy } from '../../proxy/inbound/tls-server.ts'
 import { AdminClients, type AdminLimits, adminLimits } from './admin-clients.ts'
 
 /** Grace period of open requests at a stop. A write takes a few milliseconds. */
@@ -24,6 +24,7 @@ const checkEveryMs = 5000
 /** An Admin API without its event streams, which survive a reload. */
 export interface AdminSetup extends Pick<GuardOptions, 'tokens' | 'origins' | 'logger'> {
   readonly clock: Clock
+  readonly tlsPolicy?: TlsPolicy
   readonly createApp: (streams: EventStreams) => Koa
 }
 
@@ -69,7 +70,7 @@ export class AdminServer {
   /** Applies to the next request, and `pair` to the next handshake. */
   reload(setup: AdminSetup, pair?: KeyPair): void {
     this.#app = this.#createApp(setup)
-    if (pair) for (const server of this.#tlsServers) setCertificate(server, pair)
+    if (pair) for (const server of this.#tlsServers) setCertificate(server, pair, setup.tlsPolicy)
     this.#pair = pair ?? this.#pair
     // Streams end, so that their clients have to authenticate again.
     if (!isDeepStrictEqual(accessRules(setup), accessRules(this.#setup))) this.#streams.endAll()
@@ -90,7 +91,11 @@ export class AdminServer {
   }
 
   #createTlsServer(options: ServerOptions): TlsServer {
-    const server = createTlsServer(options, { pair: this.#pair as KeyPair, http2: false }, this.#clock)
+    const server = createTlsServer(
+      options,
+      { pair: this.#pair as KeyPair, policy: this.#setup.tlsPolicy, http2: false },
+      this.#clock,
+    )
     const logger = this.#logger.scope('tls')
     // Not a warning, since port scans would fill the log.
     server.on('tlsClientError', (error, socket) => {

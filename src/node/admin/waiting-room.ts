@@ -10,6 +10,7 @@ import type { KeyPair } from '../../plugin-api/plugin.ts'
 import type { Delay } from '../agent/startup.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { withObstacle } from '../host/errors.ts'
+import { tlsPolicyOf } from '../host/network-options.ts'
 import { adminListeners } from './admin-apis.ts'
 import { AdminServer } from './admin-server.ts'
 
@@ -89,6 +90,7 @@ export class WaitingRoom {
       origins: [],
       logger,
       clock: services.clock,
+      tlsPolicy: tlsPolicyOf(config),
       createApp: () => this.#createApp(),
     }
     for (const address of adminListeners(config)) {

@@ -21,12 +21,13 @@ import { refusalPage } from '../../proxy/http/errors.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
 import type { TlsOptions } from '../../proxy/inbound/tls-server.ts'
-import { HostResolver } from '../../proxy/outbound/host-resolver.ts'
+import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
 import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts'
 import { PluginActivityTracker } from '../../proxy/pipeline/plugin-activity-tracker.ts'
 import { createProxy, type Gateway } from '../../proxy/proxy.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
+import { responseHeaders } from '../../proxy/routing/gateway-headers.ts'
 import { RouteTables } from '../../proxy/routing/route-tables.ts'
 import { RecentRefusals } from '../../proxy/stats/recent-refusals.ts'
 import {
@@ -38,6 +39,7 @@ import {
 import { BusiestCounts } from '../../proxy/stats/traffic-counts.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { LocalCounters } from '../counters/local-counters.ts'
+import { createResolver, tlsPolicyOf } from '../host/network-options.ts'
 import { routePlugins, shippedParts } from '../host/plugins.ts'
 import { createAgentClient } from './agent-client.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
@@ -61,7 +63,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #catalog: WorkerCatalog
   readonly #inboundOptions: HttpInboundOptions
   readonly #inbounds: HttpInbound[] = []
-  readonly #hosts = new HostResolver({ clock: systemClock })
+  readonly #hosts: HostResolver
   readonly #balancing: Balancing
   readonly #pluginActivity: PluginActivityTracker
   #upstreamTls = new UpstreamTlsContext()
@@ -75,6 +77,7 @@ class ProxyWorker implements WorkerMethods {
     const agent = createAgentClient(port, this)
     const logger = workerLogger((line) => agent.log(line), config.log_level)
     this.#logger = logger
+    this.#hosts = createResolver(config, systemClock)
     this.#routes = new RouteTables(logger.scope('proxy'))
     this.#counters = new Float64Array(stats.proxy)
     this.#balancing = new Balancing({
@@ -111,7 +114,7 @@ class ProxyWorker implements WorkerMethods {
       refusalPage: (reason) => (this.#gateway?.refusalPage ?? refusalPage)(reason),
       clock: systemClock,
       logger,
-      product: `troop/${version}`,
+      product: responseHeaders(config.headers).server ? `troop/${version}` : undefined,
       counters: this.#counters,
       limits: clientLimits(config),
       fastLane: config['proxy.fast_lane'],
@@ -178,6 +181,7 @@ class ProxyWorker implements WorkerMethods {
   #tlsOptions(): TlsOptions {
     return {
       pair: this.#pair,
+      policy: tlsPolicyOf(this.#setup.proxy.config),
       contextFor: (serverName) => this.#gateway?.contextFor(serverName),
       ticketKeys: Buffer.from(this.#setup.ticketKeys),
       needsHellos: () => this.#gateway?.needsHellos() ?? false,
@@ -233,6 +237,12 @@ class ProxyWorker implements WorkerMethods {
       freshness,
       minPositionWaitMs: config['proxy.min_position_wait'],
       heldBytesMax,
+      bodyBytesMax: config['proxy.body_max'] || undefined,
+      headers: {
+        headers: config.headers,
+        upstreamHeaders: config.headers_upstream,
+        portMaps: config.port_maps,
+      },
       version: this.#setup.version,
       counters: this.#counters,
       subjects: this.#subjects,

@@ -2,11 +2,12 @@
 import { Headers } from './headers.ts'
 import type { GatewayResponse } from './request.ts'
 
+/** @param product  for `Server`; undefined leaves that header out */
 export function encodeResponse(
   { body, headers: given = {} }: GatewayResponse,
-  product: string,
+  product: string | undefined,
 ): { body: Buffer; headers: Headers } {
-  const headers = Headers.from(['Server', product])
+  const headers = Headers.from(product === undefined ? [] : ['Server', product])
   const isJson = typeof body === 'object' && !(body instanceof Uint8Array)
   const content = isJson ? `${JSON.stringify(body)}\n` : ((body ?? '') as string | Uint8Array)
   if (isJson) headers.set('Content-Type', 'application/json; charset=utf-8')

@@ -44,7 +44,7 @@ export interface HttpInboundOptions {
   readonly clock: Clock
   readonly logger: Logger
   /** `troop/<version>`, for responses to invalid requests. */
-  readonly product: string
+  readonly product: string | undefined
   /** Returns the response to an invalid request. Default: that of errors.ts. */
   readonly refusalPage?: RefusalPage
   /** Memory of ProxyCounters. */
@@ -166,7 +166,7 @@ export class HttpInbound implements Inbound {
 
   /** Replaces the certificate from the next handshake on, if `tls` is set. @throws {Error} as `contextOf` */
   present(pair: KeyPair): void {
-    if (this.#tlsServer) setCertificate(this.#tlsServer, pair)
+    if (this.#tlsServer) setCertificate(this.#tlsServer, pair, this.#options.tls?.policy)
   }
 
   /** Idle connections stay open, since a request may be on its way on any of them. */

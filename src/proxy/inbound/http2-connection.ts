@@ -29,7 +29,7 @@ export interface Http2Deps {
   readonly counters: ProxyCounters
   readonly handler: RequestHandler
   /** `troop/<version>` */
-  readonly product: string
+  readonly product: string | undefined
   readonly refusalPage: RefusalPage
   /** Number of open requests of all connections, and of those with a body. */
   readonly open: { requests: number; uploads: number }

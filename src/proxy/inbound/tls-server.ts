@@ -19,8 +19,13 @@ export type ContextFor = (
   serverName: string,
 ) => ServerContext | undefined | Promise<ServerContext | undefined>
 
+/** The limits of a listener. They hold for every server name. */
+export type TlsPolicy = Pick<SecureContextOptions, 'minVersion' | 'ciphers'>
+
 export interface TlsOptions {
   readonly pair: KeyPair
+  /** Default: TLS 1.2 and 1.3, with Node's ciphers. */
+  readonly policy?: TlsPolicy | undefined
   /** Default: `pair` for all names. Not called for clients without a server name. */
   readonly contextFor?: ContextFor
   /** True while the first bytes of clients have to be read (client-hello.ts). Default: never. */
@@ -36,12 +41,21 @@ export interface TlsOptions {
 /** The port is not open yet. */
 export function createTlsServer(
   http: https.ServerOptions,
-  { pair, contextFor, needsHellos, ticketKeys, handshakeTimeoutMs = 10_000, http2 = true }: TlsOptions,
+  {
+    pair,
+    policy,
+    contextFor,
+    needsHellos,
+    ticketKeys,
+    handshakeTimeoutMs = 10_000,
+    http2 = true,
+  }: TlsOptions,
   clock: Clock,
 ): Server {
   const server = https.createServer({
     ...http,
     ...contextOptions(pair),
+    ...policy,
     // A client whose protocols include none of these is refused. Node's own list lacks HTTP/1.0.
     ALPNProtocols: [...(http2 ? ['h2'] : []), 'http/1.1', 'http/1.0'],
     ...(ticketKeys && { ticketKeys }),
@@ -55,8 +69,8 @@ export function createTlsServer(
 }
 
 /** Applies from the next handshake on; sessions and connections continue. */
-export function setCertificate(server: Server, pair: KeyPair): void {
-  server.setSecureContext(contextOptions(pair))
+export function setCertificate(server: Server, pair: KeyPair, policy: TlsPolicy | undefined): void {
+  server.setSecureContext({ ...contextOptions(pair), ...policy })
 }
 
 /** @throws {Error} if key and certificate don't match, or TLS refuses them */

@@ -367,7 +367,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     if (status < 400) return
     this.#deps.refusals.record({
       incoming: this.#incoming,
-      id: headers.get('x-kong-request-id'),
+      id: headers.get('x-kong-request-id') ?? this.#request?.id,
       route: this.#request?.route,
       consumer: this.#request?.consumer,
       attempt: this.#exchange?.attempts.at(-1),

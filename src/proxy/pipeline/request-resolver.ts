@@ -31,6 +31,9 @@ import type { ReadConsistency } from './read-consistency.ts'
  */
 const attemptsMax = 5
 
+/** It closes the connection, on which the rest of the body is still unread. */
+const tooLarge = new Refusal(413, 'Payload too large', { Connection: 'close' })
+
 export interface Resolution {
   /** Null without a match. */
   readonly match: Match | null
@@ -51,6 +54,8 @@ export interface RequestResolverDeps extends OpenOptions {
   readonly routing: Routing
   readonly readConsistency: ReadConsistency
   readonly clientAddress: ClientAddress
+  /** Undefined without a limit. */
+  readonly bodyBytesMax?: number | undefined
   readonly logger: Logger
   readonly logThrottle: LogThrottle
 }
@@ -123,7 +128,7 @@ export class RequestResolver {
   #runAccessPhase(input: ResolverInput, match: Match, view: View): Resolution | Promise<Resolution> {
     const client = this.#deps.clientAddress(input.incoming, input.headers)
     const request = match.open(input, client, this.#deps)
-    const { answer } = match
+    const answer = match.answer ?? this.#limitBody(match, request)
     if (answer)
       return andThen(match.plugins(view), ({ steps }) => ({ match, request, steps, response: answer }))
     const phase = new AccessPhase(view, match, request)
@@ -143,6 +148,15 @@ export class RequestResolver {
     } catch (error) {
       return onError(error)
     }
+  }
+
+  /** Returns the refusal for a body that is declared too large. Other bodies are counted while they pass. */
+  #limitBody({ dialect }: Match, request: ProxyRequest): GatewayResponse | undefined {
+    const { bodyBytesMax: bytesMax } = this.#deps
+    if (bytesMax === undefined) return undefined
+    request.bodyLimit = { bytesMax, answer: tooLarge.answer }
+    const bytes = Number(request.incoming.headers.get('content-length') ?? 0)
+    return bytes > bytesMax ? dialect.refusal(tooLarge, request) : undefined
   }
 
   #errorResponse(error: unknown, match?: Match, request?: ProxyRequest, plugin?: string): GatewayResponse {

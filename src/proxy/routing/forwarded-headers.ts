@@ -4,6 +4,7 @@ import { headerFlags, headerNameOf } from '../http/field-names.ts'
 import { type HeaderField, makeHeaderField, makeNamedField } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import type { ProxyRequest } from '../pipeline/proxy-request.ts'
+import type { GatewayHeaders } from './gateway-headers.ts'
 import { splitHost } from './request-attributes.ts'
 
 /**
@@ -11,7 +12,7 @@ import { splitHost } from './request-attributes.ts'
  * may send.
  * @throws {TypeError} for an invalid host
  */
-export function forwardedHeaders(request: ProxyRequest, product: string): Headers {
+export function forwardedHeaders(request: ProxyRequest, own: GatewayHeaders): Headers {
   const { incoming, target, headers, host, clientAddress, scheme, id, prefix } = request
   const fields: HeaderField[] = [makeNamedField(names.host, host)]
   let forwardedFor = ''
@@ -42,15 +43,17 @@ export function forwardedHeaders(request: ProxyRequest, product: string): Header
     const sentHost = target?.authority ?? incoming.headers.get('host') ?? ''
     fields.push(makeNamedField(names.forwardedHost, splitHost(sentHost).name.toLowerCase()))
   }
-  if ((seen & headerFlags.forwardedPort) === 0)
-    fields.push(makeNamedField(names.forwardedPort, String(incoming.localPort)))
+  if ((seen & headerFlags.forwardedPort) === 0) {
+    const port = own.publicPorts.get(incoming.localPort) ?? incoming.localPort
+    fields.push(makeNamedField(names.forwardedPort, String(port)))
+  }
   if ((seen & headerFlags.forwardedPath) === 0)
     fields.push(makeNamedField(names.forwardedPath, target?.path ?? '/'))
   if ((seen & headerFlags.forwardedPrefix) === 0 && prefix !== undefined)
     fields.push(makeNamedField(names.forwardedPrefix, prefix))
   const version = incoming.httpVersion === '1.1' ? '1.1' : incoming.httpVersion[0]
-  fields.push(makeNamedField(names.via, `${via}${version} ${product}`))
-  if (id !== undefined) fields.push(makeNamedField(names.requestId, id))
+  fields.push(makeNamedField(names.via, `${via}${version} ${own.product}`))
+  if (id !== undefined && own.sendsIdUpstream) fields.push(makeNamedField(names.requestId, id))
   return new Headers(fields)
 }
 

@@ -10,6 +10,7 @@ import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import type { Dialect, ResponseContext } from '../pipeline/match.ts'
 import { errorMessage, grpcStatus, isGrpcRequest, plainMessage } from './error-message.ts'
 import { forwardedHeaders, listsTrailers } from './forwarded-headers.ts'
+import type { GatewayHeaders } from './gateway-headers.ts'
 import type { RequestIds } from './request-ids.ts'
 import { routeLogRecord } from './route-log-record.ts'
 
@@ -38,8 +39,8 @@ const refusals: Readonly<Record<number | string, readonly [status: number, messa
   505: [505],
 }
 
-/** @param product  `troop/<version>`, for `Server` and `Via` */
-export function routeDialect(product: string, ids: RequestIds): Dialect {
+export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect {
+  const { product, sends } = gateway
   const server = makeHeaderField('Server', product)
   const http1Via = makeHeaderField('Via', `1.1 ${product}`)
   const http2Via = makeHeaderField('Via', `2 ${product}`)
@@ -50,30 +51,32 @@ export function routeDialect(product: string, ids: RequestIds): Dialect {
     if ((seen & headerFlags.kong) !== 0) for (const name of own) headers.remove(name)
     if ((seen & headerFlags.trailer) !== 0 && !listsTrailers(incoming.headers.get('te') ?? ''))
       headers.remove('Trailer')
-    if ((seen & headerFlags.server) === 0) headers.add(server)
+    if (sends.server && (seen & headerFlags.server) === 0) headers.add(server)
     const via = upstream?.isGrpc ? http2Via : http1Via
-    if ((seen & headerFlags.via) === 0) headers.add(via)
-    else headers.set('Via', [...headers.all('via'), via.value].join(', '))
+    if (sends.via && (seen & headerFlags.via) === 0) headers.add(via)
+    else if (sends.via) headers.set('Via', [...headers.all('via'), via.value].join(', '))
     addCharset(headers, status)
-    headers.add(makeNamedField(names.upstreamLatency, wholeMs(upstreamMs)))
-    headers.add(makeNamedField(names.proxyLatency, wholeMs(proxyMs)))
-    headers.add(makeNamedField(names.requestId, request?.id ?? ids.next()))
+    if (sends.upstreamStatus) headers.set('X-Kong-Upstream-Status', String(status))
+    if (sends.upstreamLatency) headers.add(makeNamedField(names.upstreamLatency, wholeMs(upstreamMs)))
+    if (sends.proxyLatency) headers.add(makeNamedField(names.proxyLatency, wholeMs(proxyMs)))
+    if (sends.requestId) headers.add(makeNamedField(names.requestId, request?.id ?? ids.next()))
   }
   return {
     subject: 'route',
-    upstreamHeaders: (request) => forwardedHeaders(request, product),
+    upstreamHeaders: (request) => forwardedHeaders(request, gateway),
     addResponseHeaders,
     encode(response, context) {
       const { content, fields } = contentOf(response, context.incoming)
-      const headers = Headers.from(['Server', product])
+      const headers = new Headers(sends.server ? [server] : [])
       for (const [name, value] of Object.entries(fields)) headers.set(name, value)
       const id = headers.get('x-kong-request-id') ?? context.request?.id ?? ids.next()
       // 502 and 504 count as responses of the upstream.
       if (context.upstream) addResponseHeaders(headers, context, response.status)
-      else headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs))
+      else if (sends.responseLatency) headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs))
       addCharset(headers, response.status)
       // The same as in the body.
-      headers.set('X-Kong-Request-Id', id)
+      if (sends.requestId) headers.set('X-Kong-Request-Id', id)
+      else headers.remove('X-Kong-Request-Id')
       return { body: Buffer.from(content), headers }
     },
     refusalPage(reason) {
@@ -87,7 +90,11 @@ export function routeDialect(product: string, ids: RequestIds): Dialect {
       return {
         status,
         body,
-        headers: { ...headers, 'X-Kong-Response-Latency': '0', 'X-Kong-Request-Id': id },
+        headers: {
+          ...headers,
+          ...(sends.responseLatency && { 'X-Kong-Response-Latency': '0' }),
+          ...(sends.requestId && { 'X-Kong-Request-Id': id }),
+        },
       }
     },
     targetRefused: (incoming) => badRequest(incoming, ids.next()),

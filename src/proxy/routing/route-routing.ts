@@ -19,6 +19,7 @@ import type {
 } from '../pipeline/match.ts'
 import { isPlainPath, isReadAs, staysBelow } from '../pipeline/path-readings.ts'
 import type { PluginChains } from '../pipeline/plugin-chains.ts'
+import type { GatewayHeaders } from './gateway-headers.ts'
 import { MatchedRoute } from './matched-route.ts'
 import { protocolAnswer } from './protocol-answer.ts'
 import { hostAttributes, type RequestAttributes } from './request-attributes.ts'
@@ -37,8 +38,7 @@ export interface RouteRoutingOptions {
   /** Matched first. */
   readonly kong08: Kong08Routing
   readonly chains: PluginChains
-  /** `troop/<version>`, for `Server` and `Via`. */
-  readonly product: string
+  readonly headers: GatewayHeaders
   readonly peerTrust: PeerTrust
   readonly random: Random
   /** True if a gateway without routes and APIs answers as one with routes does. Default false. */
@@ -52,11 +52,11 @@ export class RouteRouting implements Routing {
   readonly #ids: RequestIds
 
   constructor(options: RouteRoutingOptions) {
-    const { tables, chains, product, random } = options
+    const { tables, chains, headers, random } = options
     this.#options = options
     this.#plans = new RoutePlans(tables, chains)
     this.#ids = new RequestIds(random)
-    this.#dialect = routeDialect(product, this.#ids)
+    this.#dialect = routeDialect(headers, this.#ids)
   }
 
   get revision(): number {

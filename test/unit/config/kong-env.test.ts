@@ -125,6 +125,11 @@ describe("Kong's variables", () => {
       expect(await noticesOf(env)).to.deep.equal(['KONG_LOG_LEVEL: log_level is given too, and comes first'])
     })
 
+    it('give way to a database that is off', async () => {
+      const config = await configOf({ KONG_DATABASE: 'postgres', KONG_PG_HOST: 'db', TROOP_DATABASE: 'off' })
+      expect(config.database).to.equal(undefined)
+    })
+
     it('give way to a secret from a file', async () => {
       const config = await configOf({ KONG_PG_PASSWORD: 'old', TROOP_POSTGRES_PASSWORD_FILE: file })
       expect(config['postgres.password']).to.equal('content')
@@ -209,6 +214,37 @@ describe("Kong's variables", () => {
     })
   })
 
+  it('limit the versions and ciphers of TLS', async () => {
+    const modern = { KONG_SSL_CIPHER_SUITE: 'modern', KONG_SSL_PROTOCOLS: 'TLSv1.2 TLSv1.3' }
+    expect(await configOf(modern)).to.include({ ssl_min_version: '1.3' })
+    expect(await configOf({ KONG_NGINX_PROXY_SSL_PROTOCOLS: 'TLSv1.3' })).to.include({
+      ssl_min_version: '1.3',
+    })
+    const custom = { KONG_SSL_CIPHER_SUITE: 'custom', KONG_SSL_CIPHERS: 'ECDHE+CHACHA20' }
+    expect(await configOf(custom)).to.include({ ssl_min_version: '1.2', ssl_ciphers: 'ECDHE+CHACHA20' })
+  })
+
+  it('read lists of headers, ports and name servers, and refuse their faults', async () => {
+    const config = await configOf({
+      KONG_HEADERS: 'Via, X-Kong-Upstream-Status',
+      KONG_PORT_MAPS: '80:8000, 443:8443',
+      KONG_DNS_RESOLVER: '10.0.0.2:8600, [::1], 10.0.0.3',
+    })
+    expect(config).to.deep.include({
+      headers: ['via', 'x-kong-upstream-status'],
+      port_maps: ['80:8000', '443:8443'],
+      'dns.servers': ['10.0.0.2:8600', '::1', '10.0.0.3'],
+    })
+    const wrong = {
+      KONG_HEADERS: 'X-Other',
+      KONG_PORT_MAPS: '80:70000',
+      KONG_DNS_RESOLVER: 'consul:8600',
+      KONG_NGINX_HTTP_SSL_CIPHERS: 'NOTHING',
+    }
+    const places = (await faultsOf(wrong)).map((fault) => /KONG_\w+/.exec(fault)?.[0])
+    expect(places).to.have.members(Object.keys(wrong))
+  })
+
   it('drop blanks, skip empty values, and take only on and true for on', async () => {
     const { config, warnings } = await load({
       KONG_PG_HOST: ' db ',
@@ -256,8 +292,9 @@ describe("Kong's variables", () => {
       KONG_ENFORCE_RBAC: 'on',
       KONG_ADMIN_GUI_AUTH: 'basic-auth',
       KONG_CLIENT_SSL: 'on',
-      KONG_SSL_PROTOCOLS: 'TLSv1.3',
-      KONG_SSL_CIPHER_SUITE: 'modern',
+      KONG_LUA_SSL_PROTOCOLS: 'TLSv1.3',
+      KONG_SSL_CIPHER_SUITE: 'fips',
+      KONG_NGINX_ADMIN_SSL_CIPHERS: 'HIGH',
       KONG_PG_SSL_CERT: '/client.crt',
       KONG_VAULTS: 'off',
       KONG_NGINX_PROXY_SSL_VERIFY_CLIENT: 'on',

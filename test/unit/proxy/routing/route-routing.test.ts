@@ -9,6 +9,7 @@ import { PathAmbiguous } from '../../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { RoutedRequest } from '../../../../src/proxy/pipeline/match.ts'
 import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
+import { gatewayHeaders } from '../../../../src/proxy/routing/gateway-headers.ts'
 import { RouteRouting } from '../../../../src/proxy/routing/route-routing.ts'
 import { RouteTables } from '../../../../src/proxy/routing/route-tables.ts'
 import { routeId } from '../../../support/routing.ts'
@@ -125,7 +126,8 @@ function routingOfBoth(expectsRoutes = false) {
   const chains = new PluginChains([], undefined as never)
   const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
-    ...{ tables, kong08, chains, product: 'troop/1', peerTrust: undefined, random: systemRandom },
+    ...{ tables, kong08, chains, peerTrust: undefined, random: systemRandom },
+    headers: gatewayHeaders('troop/1'),
     expectsRoutes,
   })
   return { router, tables, routing }

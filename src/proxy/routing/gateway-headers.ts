@@ -1,0 +1,60 @@
+// Decides which of its own headers the gateway sends for routes, and which port it names in them.
+
+export interface GatewayHeaders {
+  /** `troop/<version>`, for `Server` and `Via`. */
+  readonly product: string
+  /** The headers that responses get. */
+  readonly sends: ResponseHeaders
+  /** True if services get `X-Kong-Request-Id`. */
+  readonly sendsIdUpstream: boolean
+  /** The port that clients use, by the port of a listener. */
+  readonly publicPorts: ReadonlyMap<number, number>
+}
+
+interface ResponseHeaders {
+  readonly server: boolean
+  readonly via: boolean
+  readonly proxyLatency: boolean
+  readonly upstreamLatency: boolean
+  readonly responseLatency: boolean
+  readonly upstreamStatus: boolean
+  readonly requestId: boolean
+}
+
+/** The values have Kong's syntax, in lower case. The defaults are Kong's. */
+export interface HeaderOptions {
+  readonly headers?: readonly string[]
+  readonly upstreamHeaders?: readonly string[]
+  /** Each element is a public port and the port of a listener, as in `443:8443`. */
+  readonly portMaps?: readonly string[]
+}
+
+const requestId = 'x-kong-request-id'
+
+export function gatewayHeaders(product: string, options: HeaderOptions = {}): GatewayHeaders {
+  const { headers = ['server_tokens', 'latency_tokens', requestId], upstreamHeaders = [requestId] } = options
+  const pairs = (options.portMaps ?? []).map((map) => map.split(':').map(Number) as [number, number])
+  return {
+    product,
+    sends: responseHeaders(headers),
+    sendsIdUpstream: lists(upstreamHeaders, requestId),
+    publicPorts: new Map(pairs.map(([publicPort, port]) => [port, publicPort])),
+  }
+}
+
+export function responseHeaders(list: readonly string[]): ResponseHeaders {
+  return {
+    server: lists(list, 'server', 'server_tokens'),
+    via: lists(list, 'via', 'server_tokens'),
+    proxyLatency: lists(list, 'x-kong-proxy-latency', 'latency_tokens'),
+    upstreamLatency: lists(list, 'x-kong-upstream-latency', 'latency_tokens'),
+    responseLatency: lists(list, 'x-kong-response-latency', 'latency_tokens'),
+    upstreamStatus: lists(list, 'x-kong-upstream-status'),
+    requestId: lists(list, requestId),
+  }
+}
+
+/** As in Kong, `off` counts only in the first place. */
+function lists(list: readonly string[], ...names: string[]): boolean {
+  return list[0] !== 'off' && names.some((name) => list.includes(name))
+}
