@@ -18,6 +18,7 @@ import { TroopError } from '../base/errors.ts'
 import type { JsonObject } from '../base/json.ts'
 import { nameListeners } from '../base/listener.ts'
 import { type LogFile, openLog } from '../base/logger.ts'
+import { releaseStartGarbage } from '../base/os/start-garbage.ts'
 import { packageVersion } from '../base/os/version.ts'
 import { systemRandom } from '../base/random.ts'
 import type { ClusterOptions } from '../cluster/cluster.ts'
@@ -140,6 +141,7 @@ export interface RunningNode {
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const node = new Node(options)
   await node.start()
+  releaseStartGarbage(systemClock)
   return node
 }
 

@@ -7,6 +7,7 @@ import { Histogram } from '../../base/histogram.ts'
 import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { currentThread } from '../../base/os/process.ts'
+import { releaseStartGarbage } from '../../base/os/start-garbage.ts'
 import { systemRandom } from '../../base/random.ts'
 import { SharedCache } from '../../base/shared-cache.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
@@ -127,6 +128,7 @@ class ProxyWorker implements WorkerMethods {
   async prepare(): Promise<string | undefined> {
     this.#gateway = await this.#makeGateway(this.#setup.proxy)
     await this.#catalog.ready
+    releaseStartGarbage(systemClock)
     return currentThread()
   }
 

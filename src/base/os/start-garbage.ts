@@ -1,0 +1,47 @@
+// Loading modules leaves 15 to 35 MB of garbage in a thread, and V8 keeps those pages for as long as little else is
+// allocated. So a thread collects it once, when it has nothing else to do.
+import { getHeapStatistics } from 'node:v8'
+import type { Clock } from '../clock.ts'
+
+/** A thread is judged by its work in this time, so a process with a shorter life never pays for the collection. */
+export const quietMs = 10_000
+/** An idle thread works 1 to 2 % of the time. A busier one would fill the pages again at once. */
+const busyShareMax = 0.05
+/** The thread stands still for about 2 ms per MB that it keeps. */
+const heapBytesMax = 96 * 2 ** 20
+
+export interface ThreadHeap {
+  cpuMs(): number
+  usedBytes(): number
+  /** Collects all garbage, and returns the free pages to the system. */
+  shrink(): Promise<void>
+}
+
+/** Shrinks the heap of this thread after the first quiet time. Keeps no process alive. */
+export function releaseStartGarbage(clock: Clock, heap: ThreadHeap = ownHeap(clock)): void {
+  const beforeMs = heap.cpuMs()
+  clock.after(quietMs, () => {
+    if (heap.usedBytes() > heapBytesMax) return
+    if (heap.cpuMs() - beforeMs > quietMs * busyShareMax) releaseStartGarbage(clock, heap)
+    // A Node without the inspector only keeps the memory.
+    else heap.shrink().catch(() => undefined)
+  })
+}
+
+export function ownHeap(clock: Clock): ThreadHeap {
+  return {
+    cpuMs() {
+      const { user, system } = process.threadCpuUsage()
+      return (user + system) / 1000
+    },
+    usedBytes: () => getHeapStatistics().used_heap_size,
+    async shrink() {
+      // A session within the thread opens no port.
+      const session = new (process.getBuiltinModule('node:inspector/promises').Session)()
+      session.connect()
+      await session.post('HeapProfiler.collectGarbage')
+      // The session must outlive the call in which V8 delivers the answer.
+      clock.after(0, () => session.disconnect())
+    },
+  }
+}
