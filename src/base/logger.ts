@@ -1,7 +1,8 @@
 // Log output: one JSON object per line, with a constant sentence and fields. error: needs action. warn: recovered by
 // itself. info: start, stop, membership. debug: each event.
-import { pino } from 'pino'
+import type { pino } from 'pino'
 import { LineSink } from './line-sink.ts'
+import { loadPino } from './packages.ts'
 
 export type LogFields = Readonly<Record<string, unknown>>
 
@@ -32,6 +33,7 @@ export interface LogFile {
  */
 export function openLog(target: string | 1, level: LogLevel = 'info'): LogFile {
   const sink = new LineSink(target, (dropped) => logger.error('log lines were dropped', { dropped }))
+  const { pino } = loadPino()
   const root = pino(
     {
       level,

@@ -1,5 +1,6 @@
 // Finds the settings in a file or in the environment. Pure functions; value.ts parses the values.
-import { isAlias, isMap, isScalar, isSeq, LineCounter, type Pair, parseDocument, type YAMLMap } from 'yaml'
+import type { LineCounter, Pair, YAMLMap } from 'yaml'
+import { loadYaml } from '../base/packages.ts'
 import { nearest } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationUnparsable } from './errors.ts'
 import { environmentName, type SettingName, settings, settingsList } from './settings.ts'
@@ -34,6 +35,7 @@ export interface ParsedSource {
  * @throws {ConfigurationUnparsable} if the text is not a YAML map
  */
 export function parseFile(text: string, path: string): ParsedSource {
+  const { isAlias, isMap, LineCounter, parseDocument } = loadYaml()
   const lines = new LineCounter()
   const document = parseDocument(withPlainBlanks(text), { lineCounter: lines })
   const error = document.errors[0]
@@ -73,7 +75,7 @@ export function parseFile(text: string, path: string): ParsedSource {
 
 /** YAML takes a word after `#` for a comment, after `&` for an anchor, and after `!` for a tag. */
 function isMissing(node: unknown): boolean {
-  return !node || (isScalar(node) && (node.value === null || node.tag?.startsWith('!') === true))
+  return !node || (loadYaml().isScalar(node) && (node.value === null || node.tag?.startsWith('!') === true))
 }
 
 /** Normalizes white space outside of quotes: copied text has no-break spaces, and some editors indent with tabs. */
@@ -87,6 +89,7 @@ function withPlainBlanks(text: string): string {
 
 /** Keeps numbers as typed if the setting is text: YAML would drop the leading zero of a password. */
 function typed(node: unknown, name: SettingName): unknown {
+  const { isScalar, isSeq } = loadYaml()
   const { type } = settings[name]
   if (type === 'number' || type === 'boolean' || type === 'duration') return plain(node)
   if (isSeq(node)) return node.items.map((item) => typed(item, name))
@@ -131,11 +134,11 @@ export function shown(raw: unknown): string {
 }
 
 function keyOf(pair: Pair): string {
-  return String(isScalar(pair.key) ? pair.key.value : pair.key).trim()
+  return String(loadYaml().isScalar(pair.key) ? pair.key.value : pair.key).trim()
 }
 
 function lineOf(pair: Pair, lines: LineCounter): number {
-  const start = isScalar(pair.key) ? pair.key.range?.[0] : undefined
+  const start = loadYaml().isScalar(pair.key) ? pair.key.range?.[0] : undefined
   return lines.linePos(start ?? 0).line
 }
 

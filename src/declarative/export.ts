@@ -1,7 +1,8 @@
 // Writes the stored rows as a file that Kong, decK and Troop read. Fields with their default are left out, and ids of what
 // has a name, so the same configuration gives the same bytes.
-import { Document, visit } from 'yaml'
+
 import type { Json, JsonObject, Row } from '../base/json.ts'
+import { loadYaml } from '../base/packages.ts'
 import { findPlaceholderSecrets } from '../model/placeholder-secrets.ts'
 import type { Entity } from '../model/schema.ts'
 import { configuredKinds } from '../model/stored.ts'
@@ -117,6 +118,7 @@ const placeholderStart = '${{'
 
 /** @param marked  texts that get the tag `!!str`, which says that they are meant as they stand */
 function yamlOf(file: JsonObject, marked: ReadonlySet<unknown>): string {
+  const { Document, visit } = loadYaml()
   // Readers of YAML 1.1 take `on` and `1:30` for other things than texts.
   const document = new Document(file, { version: '1.1', aliasDuplicateObjects: false })
   visit(document, {

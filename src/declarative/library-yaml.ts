@@ -1,5 +1,6 @@
 // Reads the YAML that plain-yaml.ts leaves to the library, and says why a text is not YAML.
-import { Composer, type CST, isAlias, isMap, isScalar, isSeq, Parser, Scalar } from 'yaml'
+import type { CST, Scalar } from 'yaml'
+import { loadYaml } from '../base/packages.ts'
 import { FileInvalid } from './errors.ts'
 import { placeOf, type TextFile } from './places.ts'
 import { type Pair, type SyntaxNode, scalarAt, typeTags } from './syntax.ts'
@@ -34,6 +35,7 @@ const harmless = /^Comments must be separated/
  * @throws {FileInvalid}
  */
 export function parseLibraryYaml(text: string, file: TextFile): SyntaxNode[] {
+  const { Composer, isScalar, Parser } = loadYaml()
   const fail = (offset: number, message: string, hint?: string): never => {
     throw new FileInvalid(message, placeOf({ file, offset }), hint)
   }
@@ -71,6 +73,7 @@ function innerTokens(token: CST.Token): CST.Token[] {
 
 /** Converts a node of the library. A missing one is an empty scalar, as in `? key` without a value. */
 function convert(node: unknown, text: string): SyntaxNode {
+  const { isAlias, isMap, isScalar, isSeq } = loadYaml()
   if (!isAlias(node) && !isMap(node) && !isSeq(node) && !isScalar(node)) return scalarAt(0, '', true)
   const offset = node.range?.[0] ?? 0
   if (isAlias(node)) return { kind: 'alias', offset, name: node.source }
@@ -79,7 +82,7 @@ function convert(node: unknown, text: string): SyntaxNode {
   if (isSeq(node))
     return { kind: 'list', offset, anchor, tag, items: node.items.map((item) => convert(item, text)) }
   if (isScalar(node)) {
-    const isPlain = tag === undefined ? node.type === Scalar.PLAIN : typeTags.includes(tag)
+    const isPlain = tag === undefined ? node.type === 'PLAIN' : typeTags.includes(tag)
     return { kind: 'scalar', offset, anchor, tag, text: contentOf(node, tag, text), isPlain }
   }
   const pairs = node.items.map(({ key, value }): Pair => [convert(key, text), convert(value, text)])
@@ -92,7 +95,7 @@ function contentOf(
   text: string,
 ): string {
   if (tag === '!!binary') return String(value)
-  const isBlock = type === Scalar.BLOCK_LITERAL || type === Scalar.BLOCK_FOLDED
+  const isBlock = type === 'BLOCK_LITERAL' || type === 'BLOCK_FOLDED'
   // The library adds a line end to a block that ends the file without one.
   const lacksLineEnd =
     isBlock && range?.[1] === text.length && text.slice(text.lastIndexOf('\n')).trim() !== ''

@@ -1,10 +1,10 @@
 // Remembers where the members of maps and lists were written, so that the syntax tree can go.
-import type { LineCounter } from 'yaml'
 import { isObject, type Json, type JsonObject, setMember } from '../base/json.ts'
+import type { LineIndex } from './line-index.ts'
 
 export interface TextFile {
   readonly name: string
-  readonly lines: LineCounter
+  readonly lines: LineIndex
 }
 
 export interface Place {
@@ -87,6 +87,5 @@ export function isSame(one: Member, other: Member | undefined): boolean {
 }
 
 export function placeOf({ file, offset }: Pick<Member, 'file' | 'offset'>): Place {
-  const { line, col: column } = file.lines.linePos(offset)
-  return { file: file.name, line, column }
+  return { file: file.name, ...file.lines.find(offset) }
 }

@@ -1,10 +1,11 @@
 // Reads the text of a file, YAML or JSON, into values with their places. The YAML library's own conversion loses places,
 // and refuses harmless files: those with a key or an anchor that is used often.
-import { LineCounter } from 'yaml'
+
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { decodeText } from '../base/text.ts'
 import { FileInvalid, NotFilled, ValueDoubtful } from './errors.ts'
 import { parseLibraryYaml, quoteStars } from './library-yaml.ts'
+import { LineIndex } from './line-index.ts'
 import type { Placeholders } from './placeholders.ts'
 import { isSame, listOf, type Member, mapOf, merge, placeOf, type TextFile } from './places.ts'
 import { parsePlainYaml } from './plain-yaml.ts'
@@ -42,8 +43,9 @@ export function readValues({ name, bytes }: InputFile, placeholders: Placeholder
   if (bytes.length > bytesMax) throw new FileInvalid(`${name} is larger than 16 MB`, { file: name })
   const text = decodeText(bytes)
   if (text === undefined) throw new FileInvalid(`${name} is neither UTF-8 nor UTF-16`, { file: name })
-  const file: TextFile = { name, lines: new LineCounter() }
-  const [root = scalarAt(0, '', true), second] = parse(placeholders.mark(text.replace(/\r\n?/g, '\n')), file)
+  const marked = placeholders.mark(text.replace(/\r\n?/g, '\n'))
+  const file: TextFile = { name, lines: new LineIndex(marked) }
+  const [root = scalarAt(0, '', true), second] = parse(marked, file)
   if (second) report.add({ file, offset: second.offset }, 'a second document begins here, and one is read')
   return new ValueReader(file, placeholders, report).read(root)
 }
@@ -54,8 +56,6 @@ function parse(text: string, file: TextFile): SyntaxNode[] {
   const maps = text.match(/^ *- [^:\n]+:(?: |$)|[[,]\s*\{/gm) ?? []
   if (maps.length > 3 * entitiesMax)
     throw new FileInvalid(`${file.name} has more than ${entitiesMax} entities`, { file: file.name })
-  file.lines.addNewLine(0)
-  for (const { index } of text.matchAll(/\n/g)) file.lines.addNewLine(index + 1)
   const plain = parsePlainYaml(text)
   return plain ? [plain] : parseLibraryYaml(text, file)
 }

@@ -1,8 +1,9 @@
 // Compiles the regular expressions of routes, for the router and for the check of a write alike. They run in linear time, since
 // clients choose the text.
 import QuickLRU from 'quick-lru'
-import { RE2JS } from 're2js'
+import type { RE2JS } from 're2js'
 import { describeError } from '../base/errors.ts'
+import { loadRe2 } from '../base/packages.ts'
 import { findOtherMeaning, withUnicodeClasses } from './regex-dialect.ts'
 
 /** A program, or the reason why there is none. */
@@ -28,14 +29,16 @@ export function regexProgram(regex: string, text: string): RE2JS | undefined {
   if (!/[^ -~]/.test(text)) return compiled
   let program = unicodePrograms.get(regex)
   if (!program) {
-    program = RE2JS.compile(withUnicodeClasses(regex), flags)
+    program = programOf(withUnicodeClasses(regex))
     unicodePrograms.set(regex, program)
   }
   return program
 }
 
 /** `.` matches a line end too. Otherwise `/admin/%0A` would get past the plugins of `~/admin/.+`. */
-const flags = RE2JS.DOTALL
+function programOf(regex: string, engine = loadRe2().RE2JS): RE2JS {
+  return engine.compile(regex, engine.DOTALL)
+}
 
 function compileOnce(regex: string): Compiled {
   let compiled = asciiPrograms.get(regex)
@@ -47,8 +50,10 @@ function compileOnce(regex: string): Compiled {
 }
 
 function compile(regex: string): Compiled {
+  // A failure to load the engine must not be cached as a fault of the expression.
+  const engine = loadRe2().RE2JS
   try {
-    return RE2JS.compile(regex, flags)
+    return programOf(regex, engine)
   } catch (error) {
     const reason = describeError(error).replace(/^error parsing regexp: /, '')
     if (!reason.startsWith('invalid repeat count')) return reason.replace(/: `\(\?s\).*`$/s, '')

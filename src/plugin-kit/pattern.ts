@@ -1,7 +1,7 @@
 // Regular expressions in the syntax of RE2 (https://github.com/google/re2/wiki/Syntax): the time to match is linear in
 // the length of the text, where JavaScript's own engine can take exponential time.
-import { createRequire } from 'node:module'
 import type { RE2JS } from 're2js'
+import { loadRe2 } from '../base/packages.ts'
 
 const patternCharsMax = 500
 
@@ -10,8 +10,6 @@ const programSizeMax = 4000
 
 /** Reports whether the pattern occurs anywhere in a text. */
 export type Pattern = (text: string) => boolean
-
-const require = createRequire(import.meta.url)
 
 /** Turns a pattern of another dialect into RE2's. */
 type Translate = (source: string) => string
@@ -26,8 +24,7 @@ export function compilePattern(source: string, translate?: Translate): Pattern {
 export function compileProgram(source: string, translate?: Translate): RE2JS {
   if (source.length > patternCharsMax) throw new SyntaxError(`longer than ${patternCharsMax} characters`)
   const text = translate?.(source) ?? source
-  // Loaded with the first pattern: it takes 20 ms and 1 MB of each thread.
-  const { RE2JS } = require('re2js') as typeof import('re2js')
+  const { RE2JS } = loadRe2()
   // RE2 refuses a backslash before a character outside ASCII; PCRE ignores it.
   const program = RE2JS.compile(text.replace(/\\(.)/gs, (pair, char) => (char > '\x7f' ? char : pair)))
   if (program.programSize() > programSizeMax) throw new SyntaxError('repeats too much')

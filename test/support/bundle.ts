@@ -74,6 +74,8 @@ function keepPlaces(outdir: string): Plugin {
         if (path.includes(`${sep}node_modules${sep}`)) return undefined
         const place = join(outdir, relative(root, path)).replace(/\.ts$/, '.js')
         const contents = (await readFile(path, 'utf8'))
+          // The bundle includes the packages that the global `require` names.
+          .replace('const require = createRequire(import.meta.url)', '')
           .replaceAll('import.meta.url', JSON.stringify(pathToFileURL(place)))
           .replaceAll('import.meta.filename', JSON.stringify(place))
         return { contents, loader: 'ts' }

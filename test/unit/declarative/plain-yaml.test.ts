@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { LineCounter } from 'yaml'
 import { parseLibraryYaml } from '../../../src/declarative/library-yaml.ts'
+import { LineIndex } from '../../../src/declarative/line-index.ts'
 import { parsePlainYaml } from '../../../src/declarative/plain-yaml.ts'
 
 const texts = [
@@ -67,7 +67,7 @@ const edit = fc.record({
 })
 
 function readByLibrary(text: string): unknown {
-  const documents = parseLibraryYaml(text, { name: 'kong.yml', lines: new LineCounter() })
+  const documents = parseLibraryYaml(text, { name: 'kong.yml', lines: new LineIndex(text) })
   expect(documents).to.have.length(1)
   return treeOf(documents[0])
 }
