@@ -1,6 +1,5 @@
 // Loads the configuration of a node: one frozen value from file, environment and defaults.
 import { access } from 'node:fs/promises'
-import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Address, formatAddress, isLoopback } from '../base/address.ts'
@@ -20,6 +19,7 @@ import { type Loaded, type LoadOptions, load } from './load.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
 import { readSecretFiles } from './secret-files.ts'
 import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
+import { defaultWorkers } from './worker-count.ts'
 
 /** Defaults of the server's settings. They don't apply to the embedded server. */
 const serverDefaults = {
@@ -197,7 +197,7 @@ const derivedNames = ['proxy.connections_max', 'admin_listen', 'admin_api_listen
 /** Adds the defaults that depend on the machine or on other settings. */
 function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Config {
   const { values } = loaded
-  const workers = values.workers ?? availableParallelism()
+  const workers = values.workers ?? defaultWorkers(values.workers_without_cpu_limit)
   const room = roomForConnections(filesMax, workers, values['postgres.pool_size'])
   const defaults: Partial<Values> = {
     workers,

@@ -106,10 +106,17 @@ export const settings = {
   workers: {
     type: 'number',
     defaultWord: 'auto',
-    defaultText: 'one per core',
+    defaultText: "one per core, within a container's CPU limit",
     minimum: 1,
     maximum: 256,
     help: 'Threads that serve traffic. Each uses up to one core and has its own cache. On macOS and Windows always one.',
+  },
+  workers_without_cpu_limit: {
+    type: 'number',
+    defaultText: 'no bound; 4 in the image',
+    minimum: 1,
+    maximum: 256,
+    help: 'Upper bound of the default of `workers` where no CPU limit is set. It saves memory in a container on a large machine.',
   },
   worker_timeout: {
     type: 'duration',
@@ -637,7 +644,8 @@ export const settings = {
   },
   'postgres.embedded_dir': {
     type: 'path',
-    defaultText: '`~/.troop/postgres`; for root `/var/lib/troop/postgres`',
+    defaultText:
+      '`~/.troop/postgres`; for root `/var/lib/troop/postgres`; with `kong_env`, `postgres` in `working_dir`',
     help: 'Data directory of the embedded server, which runs if no `postgres` connection setting is given. Nodes with the same directory share one server; they must run on one machine, in one PID namespace.',
   },
   'dns.servers': {

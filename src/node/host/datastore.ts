@@ -1,5 +1,6 @@
 // Connects to the configured datastore, or starts the embedded one, and migrates its schema.
 
+import { join } from 'node:path'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -64,7 +65,7 @@ export async function openDatastore(
   }
   const inSchema = common.schema === undefined ? '' : ` schema=${common.schema}`
   if (config.database === undefined) {
-    const dir = config['postgres.embedded_dir'] ?? (await defaultEmbeddedDir())
+    const dir = config['postgres.embedded_dir'] ?? (await embeddedDirOf(config))
     const server = resources.use('embedded postgres', new EmbeddedPostgres({ dir, clock, random, logger }))
     const address = await server.start(signal)
     return {
@@ -81,6 +82,11 @@ export async function openDatastore(
     ...passwordsOf(config),
   }
   return { options, description: describeServer(options) + inSchema }
+}
+
+/** Kong writes only to its prefix, so that folder may be the only writable one. */
+async function embeddedDirOf({ kong_env, working_dir }: Config): Promise<string> {
+  return kong_env ? join(working_dir, 'postgres') : defaultEmbeddedDir()
 }
 
 /** The options that a running node can take over. The embedded server has its own password. */
