@@ -1,8 +1,9 @@
 // Selects the account for the embedded server. Postgres refuses to run as root, so root needs an unprivileged account
 // that can access the server's files.
-import { readFile, realpath, stat } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { NoEmbeddedPostgres } from '../errors.ts'
 
@@ -22,6 +23,11 @@ export interface Permissions {
 /** In order of preference: a dedicated account, then one that owns no files. */
 const names = ['postgres', '_postgres', 'nobody']
 
+/** Debian's places for amd64 and arm64, and Red Hat's. */
+const nssWrappers = ['/usr/lib/x86_64-linux-gnu', '/usr/lib/aarch64-linux-gnu', '/usr/lib64'].map((dir) =>
+  join(dir, 'libnss_wrapper.so'),
+)
+
 /**
  * Returns the server's account, or undefined for the current one.
  * @throws {NoEmbeddedPostgres} if run as root and none of the accounts exists
@@ -36,15 +42,33 @@ export async function serverAccount(): Promise<Account | undefined> {
   )
 }
 
-/** initdb requires a user name. @throws {NoEmbeddedPostgres} if the current user has none */
-export function requireOwnName(): void {
+/**
+ * Returns the variables that initdb needs to find a name for the current user. If /etc/passwd lacks the user, as is
+ * common in containers, they make nss_wrapper(1) supply an entry from files that are written to `dir`.
+ * @throws {NoEmbeddedPostgres} if the user has no name and the library is not installed
+ */
+export async function userNameVariables(dir: string, libraries = nssWrappers): Promise<NodeJS.ProcessEnv> {
+  if (hasOwnName()) return {}
+  const [uid, gid] = [process.getuid?.(), process.getgid?.()]
+  const library = libraries.find((path) => existsSync(path))
+  if (!library) {
+    throw new NoEmbeddedPostgres(
+      `user ${uid} cannot create the embedded Postgres: it has no entry in /etc/passwd`,
+      'set postgres.host to use a Postgres server of your own, add the entry, or install libnss-wrapper',
+    )
+  }
+  const [passwd, group] = [join(dir, 'passwd'), join(dir, 'group')]
+  await writeFile(passwd, `troop:x:${uid}:${gid}::/:/bin/false\n`)
+  await writeFile(group, `troop:x:${gid}:\n`)
+  return { LD_PRELOAD: library, NSS_WRAPPER_PASSWD: passwd, NSS_WRAPPER_GROUP: group }
+}
+
+function hasOwnName(): boolean {
   try {
     userInfo()
+    return true
   } catch {
-    throw new NoEmbeddedPostgres(
-      `user ${process.getuid?.()} cannot create the embedded Postgres: it has no entry in /etc/passwd`,
-      'set postgres.host to use a Postgres server of your own, or add the entry',
-    )
+    return false
   }
 }
 

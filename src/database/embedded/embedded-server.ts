@@ -22,7 +22,7 @@ import { canBind } from '../../base/os/port.ts'
 import { sendSignal } from '../../base/os/process.ts'
 import type { Random } from '../../base/random.ts'
 import { EmbeddedPostgresFailed, NoEmbeddedPostgres, WaitInterrupted } from '../errors.ts'
-import { type Account, findBlockedDir, requireOwnName, serverAccount } from './embedded-account.ts'
+import { type Account, findBlockedDir, serverAccount, userNameVariables } from './embedded-account.ts'
 import { type Binaries, binariesFor, program } from './embedded-binaries.ts'
 import { pidFileIn, readPostmaster, removeStalePid } from './postmaster.ts'
 
@@ -124,7 +124,6 @@ export class EmbeddedServer {
     await this.#checkOwner()
     const found = await readText(join(this.data, 'PG_VERSION'))
     if (found !== undefined) return this.#checkVersion(found.trim())
-    if (!this.#account) requireOwnName()
     await this.#removeHalfMade()
     const incomplete = join(this.dir, `initialising-${this.#options.random.hex(4)}`)
     await mkdir(incomplete, { mode: 0o700 })
@@ -137,6 +136,7 @@ export class EmbeddedServer {
   }
 
   async #makeData(incomplete: string, signal: AbortSignal | undefined): Promise<void> {
+    const variables = this.#account ? {} : await userNameVariables(incomplete)
     await this.#giveAway(incomplete)
     // initdb reads the password as the server's account, which cannot read this node's files.
     const passwordFile = join(incomplete, 'password')
@@ -157,7 +157,7 @@ export class EmbeddedServer {
       'scram-sha-256',
       ...(this.#options.durable === false ? ['--no-sync'] : []),
     ]
-    await this.#run('initdb', initialiseLimitMs, args, signal)
+    await this.#run('initdb', initialiseLimitMs, args, signal, variables)
     await rename(join(incomplete, 'data'), this.data)
   }
 
@@ -381,12 +381,13 @@ export class EmbeddedServer {
     limitMs: number,
     args: readonly string[],
     signal?: AbortSignal,
+    variables: NodeJS.ProcessEnv = {},
   ): Promise<void> {
     if (signal?.aborted) throw this.#interrupted()
     const path = program(this.#binaries, name)
     const child = spawn(path, args, {
       cwd: this.dir,
-      env: cleanEnvironment(process.env),
+      env: { ...cleanEnvironment(process.env), ...variables },
       stdio: ['ignore', 'pipe', 'pipe'],
       timeout: limitMs,
       killSignal: 'SIGKILL',

@@ -1,7 +1,11 @@
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { expect } from 'chai'
-import { findAccount, mayEnter, requireOwnName } from '../../../../src/database/embedded/embedded-account.ts'
+import {
+  findAccount,
+  mayEnter,
+  userNameVariables,
+} from '../../../../src/database/embedded/embedded-account.ts'
 
 describe('the account of the embedded server', () => {
   const passwd = [
@@ -26,17 +30,16 @@ describe('the account of the embedded server', () => {
     expect(findAccount(`${passwd[0]}\n`)).to.equal(undefined)
   })
 
-  it('needs an entry in /etc/passwd, and the error names the remedy', () => {
+  it('needs an entry in /etc/passwd without nss_wrapper, and the error names the remedy', async () => {
     const { userInfo } = os
     os.userInfo = () => {
       throw new Error('uv_os_get_passwd returned ENOENT')
     }
     syncBuiltinESMExports()
     try {
-      expect(requireOwnName)
-        .to.throw('no entry in /etc/passwd')
-        .with.property('hint')
-        .that.match(/postgres\.host/)
+      const error = await userNameVariables(os.tmpdir(), []).catch((thrown) => thrown)
+      expect(error.message).to.include('no entry in /etc/passwd')
+      expect(error.hint).to.match(/postgres\.host.*libnss-wrapper/)
     } finally {
       os.userInfo = userInfo
       syncBuiltinESMExports()
