@@ -87,10 +87,12 @@ describe('the repository', () => {
     expect(found.sort()).to.deep.equal(
       [
         '.ci',
+        '.dockerignore',
         '.editorconfig',
         '.gitignore',
         '.mocharc.json',
         'CHANGELOG.md',
+        'Dockerfile',
         'LICENSE',
         'README.md',
         'biome.json',
