@@ -12,6 +12,8 @@ import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
+import { trustRule } from '../../proxy/http/client-address.ts'
+import { ProxyProtocol } from '../../proxy/inbound/proxy-protocol.ts'
 import { createTlsServer, setCertificate, type TlsPolicy } from '../../proxy/inbound/tls-server.ts'
 import { AdminClients, type AdminLimits, adminLimits } from './admin-clients.ts'
 
@@ -25,12 +27,15 @@ const checkEveryMs = 5000
 export interface AdminSetup extends Pick<GuardOptions, 'tokens' | 'origins' | 'logger'> {
   readonly clock: Clock
   readonly tlsPolicy?: TlsPolicy
+  /** Load balancers whose PROXY headers are believed. Default: no load balancer. */
+  readonly trustedIps?: readonly string[]
   readonly createApp: (streams: EventStreams) => Koa
 }
 
 export class AdminServer {
   readonly #servers: Server[] = []
   readonly #tlsServers: TlsServer[] = []
+  readonly #proxyProtocols: ProxyProtocol[] = []
   readonly #limits: AdminLimits
   readonly #clock: Clock
   readonly #logger: Logger
@@ -58,6 +63,7 @@ export class AdminServer {
     const server = listener.ssl ? this.#createTlsServer(options) : http.createServer(options)
     const handle: RequestListener = (request, response) => this.#app(request, response)
     this.#clients.watch(server, listener.ssl ? 'secureConnection' : 'connection', handle)
+    if (listener.proxyProtocol) this.#expectProxyHeaders(server)
     this.#servers.push(server)
     return listen(server, bindOptions(listener), this.#logger)
   }
@@ -82,12 +88,25 @@ export class AdminServer {
     const servers = this.#servers
     const closed = servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve())))
     for (const server of servers) server.closeIdleConnections()
+    for (const protocol of this.#proxyProtocols) protocol.stop()
     const cut = this.#clock.after(graceMs, () => {
       for (const server of servers) server.closeAllConnections()
     })
     await Promise.all(closed)
     cut.cancel()
     this.#clients.stop()
+  }
+
+  #expectProxyHeaders(server: Server): void {
+    const protocol = new ProxyProtocol(server, {
+      isTrusted: (peer) => trustRule(this.#setup.trustedIps ?? [])(peer),
+      // The guard would take the clients of a load balancer on this machine for local ones.
+      unknownClient: { host: '0.0.0.0', port: 0 },
+      timeoutMs: this.#limits.headMs,
+      clock: this.#clock,
+      logger: this.#logger,
+    })
+    this.#proxyProtocols.push(protocol)
   }
 
   #createTlsServer(options: ServerOptions): TlsServer {

@@ -88,6 +88,7 @@ export class WaitingRoom {
     const setup = {
       tokens: [],
       origins: [],
+      trustedIps: config.trusted_ips,
       logger,
       clock: services.clock,
       tlsPolicy: tlsPolicyOf(config),

@@ -10,6 +10,8 @@ import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
 export interface ProxyProtocolOptions {
   /** True for the address of a load balancer whose headers are believed. */
   readonly isTrusted: (peer: string) => boolean
+  /** The peer of a connection whose header names no client, or is not believed. Default: the real peer. */
+  readonly unknownClient?: Address
   /** Time for the whole header. */
   readonly timeoutMs: number
   readonly clock: Clock
@@ -46,7 +48,7 @@ export class ProxyProtocol {
   readonly #logThrottle: LogThrottle
   /** Connections whose header is not complete. */
   readonly #waiting = new Set<Socket>()
-  /** Connections whose peer is the client that a header has named. */
+  /** Connections whose peer is no longer the load balancer. */
   readonly #named = new WeakSet<Handle>()
 
   /** @param server  has all its listeners for `connection`, which get each socket after its header */
@@ -59,7 +61,8 @@ export class ProxyProtocol {
       const header = await this.#readHeader(socket)
       // A health check resets its connection right after the header, and the socket has no address then.
       if (!header || socket.remoteAddress === undefined) return void socket.destroy()
-      if (header.client) this.#adopt(socket, header.client)
+      const client = this.#clientOf(socket, header) ?? options.unknownClient
+      if (client) this.#replacePeer(socket, client)
       for (const listener of listeners) listener.call(server, socket)
     })
   }
@@ -110,11 +113,13 @@ export class ProxyProtocol {
     return promise
   }
 
-  #adopt(socket: Socket, { host, port }: Address): void {
-    if (!this.#options.isTrusted(socket.remoteAddress ?? '')) {
-      this.#log('untrusted', socket)
-      return
-    }
+  #clientOf(socket: Socket, { client }: ProxyHeader): Address | undefined {
+    if (!client || this.#options.isTrusted(socket.remoteAddress as string)) return client
+    this.#log('untrusted', socket)
+    return undefined
+  }
+
+  #replacePeer(socket: Socket, { host, port }: Address): void {
     const internals = socket as unknown as SocketInternals
     const handle = internals._handle as Handle
     handle.getpeername = (result) => {
