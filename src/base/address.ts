@@ -47,6 +47,15 @@ export function isEverywhere(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
+/**
+ * Returns the address at which other machines reach a listener.
+ * @param own  the address of this machine in the cluster, which a listener on `0.0.0.0` has only if it is IPv4
+ */
+export function reachableAddress({ host, port }: Address, own: string): Address {
+  const hasOwn = host === '::' || (host === '0.0.0.0' && !isIPv6(own))
+  return { host: hasOwn ? own : host, port }
+}
+
 /** True if only this machine can reach a listener on `host`. */
 export function isLoopback(host: string): boolean {
   // A host name may also begin with `127.`.

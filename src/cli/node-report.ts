@@ -1,5 +1,5 @@
 // Describes the node of this machine on a terminal.
-import { formatAddress, parseAddress } from '../base/address.ts'
+import { formatAddress, parseAddress, reachableAddress } from '../base/address.ts'
 import type { NodeStatus } from '../control/control.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
@@ -72,8 +72,7 @@ function listenerDetails(view: NodeView): Detail[] {
       .flatMap(([scheme, setting]) => {
         const address = parseAddress(listeners[setting] ?? '')
         if (!address) return []
-        const isAny = ['0.0.0.0', '::'].includes(address.host)
-        return `${scheme}://${formatAddress(isAny && own ? { ...address, host: own } : address)}`
+        return `${scheme}://${formatAddress(own ? reachableAddress(address, own) : address)}`
       })
       .join('  ')
   return [

@@ -11,8 +11,8 @@ import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import {
   adminSettings,
   listenersOf,
+  listenerWarnings,
   sharedPorts,
-  untrustedBalancers,
   withDefaultListeners,
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
@@ -97,7 +97,7 @@ export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfi
     path,
     places: loaded.places,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
-    warnings: [...loaded.warnings, ...shortOfFiles(config, filesMax), ...untrustedBalancers(config)],
+    warnings: [...loaded.warnings, ...shortOfFiles(config, filesMax), ...listenerWarnings(config)],
   }
 }
 

@@ -1,4 +1,5 @@
 // The listeners of a node: the defaults that depend on other listeners, and the ports that two settings share.
+import { isIPv4, isIPv6 } from 'node:net'
 import { formatAddress } from '../base/address.ts'
 import { type Listener, overlap } from '../base/listener.ts'
 import type { ConfigIssue } from './errors.ts'
@@ -24,10 +25,18 @@ export function listenersOf<Name extends SettingName>(
 
 /** Returns the values in which the listeners that are not set have their defaults. */
 export function withDefaultListeners({ values, places }: Loaded): Values {
-  const { proxy_listen: proxy } = values
+  const { proxy_listen: proxy, cluster_listen: cluster } = values
   const isComplete = proxy.length === 0 || proxy.some(({ ssl }) => ssl)
-  const isReplaced = isComplete && !places.has('proxy_listen_ssl')
-  return withAdminListeners(isReplaced ? { ...values, proxy_listen_ssl: [] } : values)
+  return withAdminListeners({
+    ...values,
+    ...(isComplete && !places.has('proxy_listen_ssl') && { proxy_listen_ssl: [] }),
+    ...(advertisesIpv6(values) &&
+      !places.has('cluster_listen') && { cluster_listen: { ...cluster, host: '::' } }),
+  })
+}
+
+function advertisesIpv6(values: Values): boolean {
+  return isIPv6(values['cluster.advertise']?.host ?? '')
 }
 
 /** The Admin API that is not named gives way: to other listeners, or to the other API on its port. */
@@ -56,8 +65,20 @@ export function sharedPorts(values: Values): ConfigIssue[] {
   )
 }
 
-/** Warns of listeners whose PROXY headers would all be ignored. */
-export function untrustedBalancers(values: Values): ConfigIssue[] {
+/** Warns of listeners that work, but probably not as intended. */
+export function listenerWarnings(values: Values): ConfigIssue[] {
+  return [...untrustedBalancers(values), ...otherFamily(values)]
+}
+
+/** This is no fault, because a translator between the families may stand in front of the node. */
+function otherFamily(values: Values): ConfigIssue[] {
+  const { host, port } = values.cluster_listen
+  if (!advertisesIpv6(values) || !isIPv4(host)) return []
+  const reason = 'takes only IPv4, but other nodes connect to the IPv6 address in cluster.advertise'
+  return [{ property: 'cluster_listen', reason, remedy: `write it as [::]:${port}` }]
+}
+
+function untrustedBalancers(values: Values): ConfigIssue[] {
   if (values.trusted_ips.length > 0) return []
   return openListeners(values)
     .filter(([, { proxyProtocol }]) => proxyProtocol)

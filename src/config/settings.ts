@@ -679,7 +679,7 @@ export const settings = {
   cluster_listen: {
     type: 'ip-address',
     default: '0.0.0.0:7946',
-    help: 'Address for other nodes.',
+    help: 'Address for other nodes. `[::]:7946` takes IPv6 and IPv4, and is the default if `cluster.advertise` is an IPv6 address.',
   },
   cluster_listen_rpc: {
     type: 'ip-address',
@@ -694,7 +694,7 @@ export const settings = {
   'cluster.advertise': {
     type: 'ip-address',
     defaultText: 'host of `cluster_listen`, else the first IPv4 address that is not loopback',
-    help: 'Address at which other nodes reach this one.',
+    help: 'Address at which other nodes reach this one, such as `10.1.2.3:7946` or `[fd00::3]:7946` ([IPv6](listeners.md#ipv6)).',
   },
   'cluster.encrypt': {
     type: 'list',

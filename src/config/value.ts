@@ -2,7 +2,7 @@
 import { isIP, isIPv4 } from 'node:net'
 import { isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
-import { type Address, parseAddress, parseHost } from '../base/address.ts'
+import { type Address, canonicalHost, parseAddress, parseHost } from '../base/address.ts'
 import { faultOfRange } from '../base/address-list.ts'
 import { parseDuration } from '../base/duration.ts'
 import { splitList } from '../base/list.ts'
@@ -169,15 +169,16 @@ function parseIpAddress(raw: unknown, usual: string | undefined): ParseResult {
   if (address && isIP(address.host) !== 0) return { value: address }
   return {
     reason: `${raw} is not a valid "ip:port" value`,
-    remedy: `write it as ${usual ?? '10.1.2.3:7946'}`,
+    remedy: `write it as ${/:.*:/.test(raw) ? '[fd00::3]:7946' : (usual ?? '10.1.2.3:7946')}`,
   }
 }
 
 /** A port alone gets the default's host; `:8000` and `*:8000` mean all addresses. */
 function parseHostPort(raw: string, usual: string | undefined): Address | undefined {
   const [, all, port] = /^(\*?:)?(\d+)$/.exec(raw.trim()) ?? []
-  if (port === undefined || usual === undefined) return parseAddress(raw)
-  return parseAddress(`${all === undefined ? parseAddress(usual)?.host : '0.0.0.0'}:${port}`)
+  const host = all === undefined ? parseAddress(usual ?? '')?.host : '0.0.0.0'
+  const address = parseAddress(port === undefined || usual === undefined ? raw : `${host}:${port}`)
+  return address && { host: canonicalHost(address.host), port: address.port }
 }
 
 function parsePath(raw: unknown, { home, cwd }: BaseDirs): ParseResult {

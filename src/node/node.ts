@@ -548,7 +548,7 @@ class Node implements RunningNode {
       problems: () => this.#problems.problems.slice(0, problemsMax),
       addresses: () => ({
         adminUrl: pageUrl(this.#listeners, cluster.address),
-        proxyPort: this.#workers.ports.plain,
+        proxyPort: this.#workers.portFor('http') ?? 0,
       }),
     })
     this.#resources.use('activity', this.#activity).start()

@@ -5,6 +5,7 @@ import { copyState } from './copy-state.ts'
 export const nodeLoad = z.object({
   /** Null without an Admin API that other machines can reach. */
   adminUrl: z.string().nullable(),
+  /** 0 if the node takes no plain HTTP. */
   proxyPort: z.int(),
   openRequests: z.int(),
   /** Counts of the last 5 minutes. */

@@ -2,11 +2,15 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { expect } from 'chai'
+import Koa from 'koa'
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { type Config, loadConfig } from '../../src/config/config.ts'
-import { AdminApis, adminAddresses } from '../../src/node/admin/admin-apis.ts'
+import { AdminApis, adminAddresses, pageUrl } from '../../src/node/admin/admin-apis.ts'
+import { AdminServer } from '../../src/node/admin/admin-server.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
+import { textHeader } from '../support/proxy-headers.ts'
+import { exchange } from '../support/raw-http.ts'
 
 describe('Admin APIs of a node', () => {
   const anyPort = { host: '127.0.0.1', port: 0 }
@@ -58,6 +62,34 @@ describe('Admin APIs of a node', () => {
     const { config } = await loadConfig({ path: '/dev/null', env: {} })
     expect(adminAddresses(config)).to.have.keys('admin_api_listen')
     expect(adminAddresses({ ...config, ...named })).to.have.keys('admin_api_listen', 'admin_listen')
+  })
+
+  it('give other machines the first address of the page that they can reach', () => {
+    const listeners = {
+      admin_listen: '0.0.0.0:8002',
+      admin_listen_2: '[::]:8002',
+      admin_ssl_listen: '[::1]:8444',
+    }
+    expect(pageUrl(listeners, '10.0.0.1:7946')).to.equal('http://10.0.0.1:8002')
+    expect(pageUrl(listeners, '[fd00::1]:7946')).to.equal('http://[fd00::1]:8002')
+    expect(pageUrl({ admin_listen: '0.0.0.0:8002' }, '[fd00::1]:7946')).to.equal(null)
+  })
+
+  it('never take a client behind the PROXY protocol for one on this machine', async () => {
+    const createApp = () =>
+      new Koa().use((ctx) => void Object.assign(ctx, { body: ctx.req.socket.remoteAddress }))
+    const peerFor = async (trustedIps: string[], header: string) => {
+      const server = resources.use(
+        'admin',
+        new AdminServer({ ...standaloneAdminOptions, trustedIps, createApp }),
+      )
+      const { port } = await server.start({ ...anyPort, proxyProtocol: true })
+      return (await exchange(port, `${header}GET / HTTP/1.0\r\n\r\n`)).split('\r\n').at(-1)
+    }
+    const named = String(textHeader('203.0.113.7'))
+    expect(await peerFor(['127.0.0.1'], named)).to.equal('203.0.113.7')
+    expect(await peerFor([], named)).to.equal('0.0.0.0')
+    expect(await peerFor(['127.0.0.1'], 'PROXY UNKNOWN\r\n')).to.equal('0.0.0.0')
   })
 
   it('serve one model each, and the older one names the other', async () => {

@@ -105,6 +105,11 @@ export class NodeProcess {
     return node
   }
 
+  /** Addresses that the node has reported, by setting. */
+  get listeners(): Readonly<Record<string, string>> {
+    return this.#listeners
+  }
+
   get proxy(): string {
     return `http://${this.#listeners.proxy_listen}`
   }
@@ -181,7 +186,9 @@ export class NodeProcess {
       child.once('close', (code) => reject(new Error(`the node ended with ${code}:\n${this.#output}`)))
     })
     await started
-    for (const [, setting, address] of this.#output.matchAll(/(\w+?)\.*((?:\d+\.){3}\d+:\d+)$/gm)) {
+    for (const [, setting, address] of this.#output.matchAll(
+      /(\w+?)\.*((?:(?:\d+\.){3}\d+|\[[\da-f:]+\]):\d+)$/gm,
+    )) {
       this.#listeners[setting as string] = address as string
     }
   }

@@ -1,7 +1,7 @@
 // The address by which other nodes reach this one.
-import { isIPv4 } from 'node:net'
+import { isIPv4, isIPv6 } from 'node:net'
 import type { NetworkInterfaceInfo } from 'node:os'
-import type { Address } from '../../base/address.ts'
+import { type Address, isEverywhere } from '../../base/address.ts'
 
 export interface Advertised {
   readonly address: Address
@@ -13,7 +13,7 @@ export interface Advertised {
 
 /**
  * `cluster.advertise` if it is set; else the host of `cluster_listen`; else, when that is every interface, the first
- * IPv4 address of this machine that is neither loopback nor link-local (RFC 3927).
+ * IPv4 address of this machine that is neither loopback nor link-local. A listener on `::` may also use such an IPv6 address.
  *
  * @param interfaces  of `os.networkInterfaces()`, in the system's order
  */
@@ -24,13 +24,19 @@ export function advertisedAddress(
 ): Advertised {
   if (advertise) return { address: advertise, localOnly: false }
   const { host, port } = listen
-  if (host !== '0.0.0.0') return { address: listen, localOnly: false }
+  if (!isEverywhere(host)) return { address: listen, localOnly: false }
   const outward = Object.entries(interfaces).flatMap(([name, addresses = []]) =>
-    addresses
-      .filter(({ address, internal }) => !internal && isIPv4(address))
-      .map((found) => ({ ...found, name })),
+    addresses.filter(({ internal }) => !internal).map((found) => ({ ...found, name })),
   )
-  const routable = outward.find(({ address }) => !address.startsWith('169.254.'))
-  const found = routable ?? outward[0] ?? { address: '127.0.0.1', name: 'loopback' }
+  const ipv4 = outward.filter(({ address }) => isIPv4(address))
+  const ipv6 = host === '::' ? outward.filter(({ address }) => isIPv6(address)) : []
+  const routable = [...ipv4, ...ipv6].find(({ address }) => !isLinkLocal(address))
+  // A link-local IPv6 address needs a zone, which has no meaning on another machine.
+  const found = routable ?? ipv4[0] ?? { address: '127.0.0.1', name: 'loopback' }
   return { address: { host: found.address, port }, interface: found.name, localOnly: routable === undefined }
+}
+
+/** RFC 3927 and RFC 4291, 2.5.6. */
+function isLinkLocal(address: string): boolean {
+  return /^(?:169\.254\.|fe[89ab][\da-f]:)/.test(address)
 }

@@ -1,5 +1,6 @@
 // Limits the number and duration of unauthenticated connections.
 import type { Socket } from 'node:net'
+import { canonicalHost, formatAddress } from '../../base/address.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 
 /**
@@ -67,5 +68,5 @@ export class PendingHandshakes {
 
 /** Identifies a connection before and after the TLS handshake, which wraps the socket. */
 export function addressOf(socket: Socket): string {
-  return `${socket.remoteAddress}:${socket.remotePort}`
+  return formatAddress({ host: canonicalHost(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 })
 }

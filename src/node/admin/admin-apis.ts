@@ -2,7 +2,14 @@
 
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../admin/kong3/admin.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
-import { type Address, formatAddress, isEverywhere, isLoopback, parseAddress } from '../../base/address.ts'
+import {
+  type Address,
+  formatAddress,
+  isEverywhere,
+  isLoopback,
+  parseAddress,
+  reachableAddress,
+} from '../../base/address.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { codeOf } from '../../base/errors.ts'
 import { isObject, type Json } from '../../base/json.ts'
@@ -108,7 +115,7 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
           streams,
           nodeId: nodeIdOf(name),
         })
-  return { ...all, tlsPolicy: tlsPolicyOf(config), createApp }
+  return { ...all, tlsPolicy: tlsPolicyOf(config), trustedIps: config.trusted_ips, createApp }
 }
 
 /** Returns the options of Kong 3's Admin API that follow from the loaded plugins. The test bench uses them, too. */
@@ -148,9 +155,12 @@ export function pageUrl(listeners: Readonly<Record<string, string>>, advertised:
     ['https', 'admin_ssl_listen'],
     ['http', 'admin_listen'],
   ] as const) {
-    const { host, port } = parseAddress(listeners[setting] ?? '') ?? {}
-    if (host === undefined || port === undefined || (isLoopback(host) && !isLoopback(own))) continue
-    return `${scheme}://${formatAddress({ host: isEverywhere(host) ? own : host, port })}`
+    const named = Object.entries(listeners).filter(([name]) => name.startsWith(setting))
+    const address = named
+      .flatMap(([, text]) => parseAddress(text) ?? [])
+      .map((bound) => reachableAddress(bound, own))
+      .find(({ host }) => !isEverywhere(host) && (!isLoopback(host) || isLoopback(own)))
+    if (address) return `${scheme}://${formatAddress(address)}`
   }
   return null
 }

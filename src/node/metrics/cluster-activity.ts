@@ -73,7 +73,7 @@ export class ClusterActivity implements ActivityView {
         requests: load?.requests ?? null,
         errors: load?.errors ?? null,
         admin_url: load?.adminUrl ?? null,
-        proxy_port: load?.proxyPort ?? null,
+        proxy_port: load?.proxyPort || null,
         confirmed_at: this.#timeAgo(freshnessMs),
         copy: copy?.state ?? null,
         copy_error: copy?.reason ?? null,

@@ -4,7 +4,7 @@ import type { HealthMonitor } from '../../balancing/health-monitor.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { withTimeout } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
-import type { Listener } from '../../base/listener.ts'
+import { type Listener, nameListeners } from '../../base/listener.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { SharedCounters, sumArrays } from '../../base/shared-counters.ts'
@@ -157,10 +157,9 @@ export class WorkerPool {
     return this.#listeners
   }
 
-  /** The first port for each protocol, or its usual port if no listener takes it. */
-  get ports(): ExplainedRequest['ports'] {
-    const portOf = (isTls: boolean) => this.#listeners.find(({ ssl = false }) => ssl === isTls)?.port
-    return { plain: portOf(false) ?? 80, tls: portOf(true) ?? 443 }
+  /** Returns the first port for HTTPS or for HTTP; undefined if no listener takes that protocol. */
+  portFor(scheme: 'http' | 'https'): number | undefined {
+    return new Map(nameListeners(this.#listeners, ['http', 'https'])).get(scheme)?.port
   }
 
   get running(): number {
@@ -234,7 +233,8 @@ export class WorkerPool {
   async explain(question: Omit<ExplainedRequest, 'ports'>): Promise<RequestExplanation> {
     const thread = this.#threads().find(({ isListening }) => isListening)
     if (!thread) throw new WorkerFailed('no worker thread serves requests')
-    return thread.explain({ ...question, ports: this.ports })
+    const ports = { plain: this.portFor('http') ?? 80, tls: this.portFor('https') ?? 443 }
+    return thread.explain({ ...question, ports })
   }
 
   /** Tells each client, with its next response, to use another connection. */

@@ -32,6 +32,20 @@ describe('the advertised address', () => {
     })
   })
 
+  it('is an IPv6 address only for a listener on :: and a machine without a routable IPv4 address', () => {
+    const both = { host: '::', port: 7946 }
+    const eth0 = [at('fe80::1'), at('169.254.3.1'), at('fd00::7')]
+    expect(advertisedAddress(undefined, both, { eth0 })).to.deep.equal({
+      address: { host: 'fd00::7', port: 7946 },
+      interface: 'eth0',
+      localOnly: false,
+    })
+    expect(advertisedAddress(undefined, both, { eth0, eth1: [at('10.0.0.1')] }).address.host).to.equal(
+      '10.0.0.1',
+    )
+    expect(advertisedAddress(undefined, everywhere, { eth0 }).localOnly).to.equal(true)
+  })
+
   it('is link-local or loopback if there is no other, and says so', () => {
     const lo = [at('127.0.0.1', true)]
     const linked = advertisedAddress(undefined, everywhere, { lo, usb0: [at('169.254.3.1')] })
