@@ -37,8 +37,10 @@ export class Status extends TroopCommand {
       const reason = `process ${found.pid} runs and does not serve: ${found.reason}`
       this.printer.line('error', reason, ['troop restart'])
     } else {
-      const { logFile } = workingDirAt(config.working_dir)
-      this.printLines(statusReport(await viewNode(node as NodeClient), path, logFile))
+      const logFile = config.log_output ?? workingDirAt(config.working_dir).logFile
+      this.printLines(
+        statusReport(await viewNode(node as NodeClient), path, logFile === 'off' ? undefined : logFile),
+      )
     }
     if (!flags.json && found.state === 'running') this.#printProblems(found.status)
   }

@@ -1,79 +1,165 @@
-// Writes lines to a file synchronously. On a full disk it buffers them, so that logging neither fails nor blocks.
-import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs'
-import { dirname } from 'node:path'
+// The queue of lines for one destination. A process has one sink for each destination, so lines are never torn into each
+// other. Writing never throws, and never waits for a reader.
+import type { Clock, Timer } from './clock.ts'
 import { codeOf } from './errors.ts'
 
-/** Buffered bytes while the disk is full, about ten thousand lines. Further lines are dropped and counted. */
-const waitingBytesMax = 4 * 1024 * 1024
+/** A file or a stream. */
+export interface Destination {
+  /**
+   * Writes the beginning of the chunks, and returns the number of its bytes.
+   * @throws the system's error; `EAGAIN` if the reader lags
+   */
+  write(chunks: readonly Buffer[]): number | Promise<number>
+  /** Makes later writes go to the file that has the name now, after a rotation. */
+  reopen?(): void
+  close?(): Promise<void>
+}
 
-/** Retries for a slow reader of standard output at exit: one second in total. */
-const lastTries = { count: 100, waitMs: 10 }
+/** A writer of lines. Each has a limit of its own, so that a busy access log does not displace the node's own lines. */
+export interface LineSource {
+  /** Bytes that may wait. Further lines are dropped. */
+  readonly waitingBytesMax: number
+  /** True if lines wait while writes fail, as on a full disk. Otherwise they wait only for a slow reader. */
+  readonly outlastsErrors: boolean
+  /** @param error  undefined if too many lines were waiting */
+  onDropped(lines: number, error?: unknown): void
+}
+
+interface Chunk {
+  bytes: Buffer
+  readonly source: LineSource
+}
+
+/** The pause before another try doubles while nothing is written. A pipe takes 64 KiB after each pause. */
+const pause = { initialMs: 1, maxMs: 250 }
+
+/** Interval at which `flush` tries again. */
+const flushEveryMs = 10
+
+/** A longer list would cost more to copy for each write than it saves in system calls. */
+const chunksAtOnce = 64
+
+export const newline = 0x0a
+
+/** The source of the rest of a line whose beginning is written. Without that rest, the next line would be spoilt, too. */
+const begunLine: LineSource = { waitingBytesMax: 0, outlastsErrors: true, onDropped() {} }
 
 export class LineSink {
-  readonly #target: string | 1
-  readonly #onRoom: (dropped: number) => void
-  #fd: number
-  #waiting: Buffer[] = []
-  #waitingBytes = 0
-  #dropped = 0
+  readonly destination: Destination
+  readonly #clock: Clock
+  #chunks: Chunk[] = []
+  readonly #waitingBytes = new Map<LineSource, number>()
+  #isWriting = false
+  #isWithinLine = false
+  #isFailing = false
+  #pauseMs = pause.initialMs
+  #retry: Timer | undefined
 
-  /**
-   * @param target  path to append to, or 1 for standard output
-   * @param onRoom  called with the number of dropped lines once writing works again
-   * @throws the system's error if the file can't be opened
-   */
-  constructor(target: string | 1, onRoom: (dropped: number) => void) {
-    this.#target = target
-    this.#onRoom = onRoom
-    if (target !== 1) mkdirSync(dirname(target), { recursive: true })
-    this.#fd = target === 1 ? 1 : openSync(target, 'a')
+  constructor(destination: Destination, clock: Clock) {
+    this.destination = destination
+    this.#clock = clock
   }
 
-  /** Never throws. Buffered lines are retried with the next one. */
-  write(line: string): void {
-    this.#drain()
-    const bytes = Buffer.from(line)
-    if (this.#waitingBytes + bytes.length > waitingBytesMax) {
-      this.#dropped++
+  get isEmpty(): boolean {
+    return this.#chunks.length === 0
+  }
+
+  /** @param bytes  whole lines, which the caller must not change afterwards */
+  write(bytes: Buffer, source: LineSource): void {
+    if ((this.#waitingBytes.get(source) ?? 0) + bytes.length > source.waitingBytesMax) {
+      source.onDropped(countLines(bytes))
       return
     }
-    this.#waiting.push(bytes)
-    this.#waitingBytes += bytes.length
-    this.#drain()
-    if (this.#dropped === 0 || this.#waiting.length > 0) return
-    const dropped = this.#dropped
-    this.#dropped = 0
-    this.#onRoom(dropped)
+    this.#count(source, bytes.length)
+    this.#chunks.push({ bytes, source })
+    if (!this.#retry) void this.#drain()
   }
 
-  /** Opens the file again after a rotation. @throws the system's error, and keeps the old file */
+  /** @throws the error of the destination */
   reopen(): void {
-    if (this.#target === 1) return
-    const old = this.#fd
-    this.#fd = openSync(this.#target, 'a')
-    closeSync(old)
+    this.destination.reopen?.()
+    void this.#drain()
   }
 
-  /** Writes as many buffered lines as possible. */
-  flush(): void {
-    const idle = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
-    for (let tries = 0; this.#drain() === 'EAGAIN' && tries < lastTries.count; tries++) {
-      Atomics.wait(idle, 0, 0, lastTries.waitMs)
+  /** Resolves when all lines are written or writes fail, and after `limitMs` at the latest. */
+  async flush(limitMs: number): Promise<void> {
+    for (let waitedMs = 0; waitedMs < limitMs; waitedMs += flushEveryMs) {
+      void this.#drain()
+      if (this.isEmpty || (this.#isFailing && !this.#isWriting)) return
+      await this.#clock.sleep(flushEveryMs)
     }
   }
 
-  /** Returns the error code if lines remain, else undefined. */
-  #drain(): string | undefined {
+  /** Drops the waiting lines, except for sources that outlast errors. */
+  discard(error: unknown): void {
+    const [first] = this.#chunks
+    const dropped = this.#chunks.filter(({ source }) => !source.outlastsErrors)
+    this.#chunks = this.#chunks.filter(({ source }) => source.outlastsErrors)
+    if (first && first === dropped[0] && this.#isWithinLine) this.#keepRestOfLine(first)
+    const bySource = Map.groupBy(dropped, ({ source }) => source)
+    for (const [source, chunks] of bySource) {
+      this.#waitingBytes.delete(source)
+      const lines = chunks.reduce((sum, { bytes }) => sum + countLines(bytes), 0)
+      source.onDropped(lines, error)
+    }
+  }
+
+  #keepRestOfLine(chunk: Chunk): void {
+    const end = chunk.bytes.indexOf(newline) + 1
+    this.#chunks.unshift({ bytes: chunk.bytes.subarray(0, end), source: begunLine })
+    this.#count(begunLine, end)
+    chunk.bytes = chunk.bytes.subarray(end)
+  }
+
+  /** Never rejects. It is synchronous if the destination is, so that a line is written even if the process ends next. */
+  async #drain(): Promise<void> {
+    if (this.#isWriting) return
+    this.#isWriting = true
+    this.#retry?.cancel()
+    this.#retry = undefined
     try {
-      for (let next = this.#waiting[0]; next; next = this.#waiting[0]) {
-        const written = writeSync(this.#fd, next)
-        this.#waitingBytes -= written
-        if (written < next.length) this.#waiting[0] = next.subarray(written)
-        else this.#waiting.shift()
+      while (!this.isEmpty) {
+        const chunks = this.#chunks.slice(0, chunksAtOnce).map(({ bytes }) => bytes)
+        const written = this.destination.write(chunks)
+        this.#advance(typeof written === 'number' ? written : await written)
       }
-      return undefined
     } catch (error) {
-      return codeOf(error) ?? 'unknown'
+      this.#isFailing = codeOf(error) !== 'EAGAIN'
+      if (this.#isFailing) this.discard(error)
+      if (!this.isEmpty) this.#retryLater()
+    }
+    this.#isWriting = false
+  }
+
+  #advance(written: number): void {
+    this.#isFailing = false
+    this.#pauseMs = pause.initialMs
+    let left = written
+    for (let first = this.#chunks[0]; first; first = this.#chunks[0]) {
+      const taken = Math.min(left, first.bytes.length)
+      if (taken > 0) this.#isWithinLine = first.bytes[taken - 1] !== newline
+      this.#count(first.source, -taken)
+      left -= taken
+      first.bytes = first.bytes.subarray(taken)
+      if (first.bytes.length > 0) return
+      this.#chunks.shift()
     }
   }
+
+  #retryLater(): void {
+    this.#retry = this.#clock.after(this.#pauseMs, () => void this.#drain())
+    this.#pauseMs = Math.min(2 * this.#pauseMs, pause.maxMs)
+  }
+
+  #count(source: LineSource, bytes: number): void {
+    const sum = (this.#waitingBytes.get(source) ?? 0) + bytes
+    if (sum > 0) this.#waitingBytes.set(source, sum)
+    else this.#waitingBytes.delete(source)
+  }
+}
+
+export function countLines(bytes: Uint8Array): number {
+  let lines = 0
+  for (let at = bytes.indexOf(newline); at >= 0; at = bytes.indexOf(newline, at + 1)) lines++
+  return lines
 }

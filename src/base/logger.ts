@@ -1,8 +1,11 @@
 // Log output: one JSON object per line, with a constant sentence and fields. error: needs action. warn: recovered by
 // itself. info: start, stop, membership. debug: each event.
 import type { pino } from 'pino'
-import { LineSink } from './line-sink.ts'
+import { BlockingFile } from './blocking-file.ts'
+import { systemClock } from './clock.ts'
+import { LineSink, type LineSource } from './line-sink.ts'
 import { loadPino } from './packages.ts'
+import { resolveOutputName, StandardStream } from './standard-stream.ts'
 
 export type LogFields = Readonly<Record<string, unknown>>
 
@@ -17,22 +20,51 @@ export interface Logger {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
-/** `reopen` starts a new file after a rotation. */
 export interface LogFile {
   readonly logger: Logger
+  /** The name of the destination (standard-stream.ts). Other lines for it have to go through `sink`, too. */
+  readonly name: string
+  readonly sink: LineSink
+  /** Begins a new file after a rotation. */
   reopen(): void
   /** Writes buffered lines. */
-  flush(): void
+  flush(): Promise<void>
 }
 
+/** Buffered bytes while the disk is full, about ten thousand lines. Further lines are dropped and counted. */
+const waitingBytesMax = 4 * 1024 * 1024
+
+/** Time that `flush` gives a slow reader. */
+const flushWithinMs = 1000
+
 /**
- * Logs to a file or to standard output. Lines are buffered while the disk is full, and dropped ones are counted in the
+ * Logs to a file or to a standard stream. Lines are buffered while the disk is full, and dropped ones are counted in the
  * log.
- * @param target  path to append to, or 1 for standard output
- * @param level   lowest level that is logged
+ * @param path   a file to append to, `/dev/stdout` or `/dev/stderr`
+ * @param level  lowest level that is logged
+ * @throws the system's error if the file can't be opened
  */
-export function openLog(target: string | 1, level: LogLevel = 'info'): LogFile {
-  const sink = new LineSink(target, (dropped) => logger.error('log lines were dropped', { dropped }))
+export function openLog(path: string, level: LogLevel = 'info'): LogFile {
+  const name = resolveOutputName(path)
+  const sink = new LineSink(StandardStream.at(name) ?? new BlockingFile(name), systemClock)
+  let dropped = 0
+  const source: LineSource = {
+    waitingBytesMax,
+    outlastsErrors: true,
+    onDropped(lines) {
+      dropped += lines
+    },
+  }
+  const reportDropped = () => {
+    if (dropped === 0 || !sink.isEmpty) return
+    const fields = { dropped }
+    dropped = 0
+    logger.error('log lines were dropped', fields)
+  }
+  const write = (line: string) => {
+    sink.write(Buffer.from(line), source)
+    reportDropped()
+  }
   const { pino } = loadPino()
   const root = pino(
     {
@@ -42,11 +74,13 @@ export function openLog(target: string | 1, level: LogLevel = 'info'): LogFile {
       // Errors of workers arrive as plain objects.
       serializers: { err: (error) => (error instanceof Error ? pino.stdSerializers.err(error) : error) },
     },
-    sink,
+    { write },
   )
   const logger = fromPino(root)
   return {
     logger,
+    name,
+    sink,
     reopen: () => {
       try {
         sink.reopen()
@@ -54,7 +88,7 @@ export function openLog(target: string | 1, level: LogLevel = 'info'): LogFile {
         logger.error('log file could not be reopened, still using the old one', { error })
       }
     },
-    flush: () => sink.flush(),
+    flush: () => sink.flush(flushWithinMs).then(reportDropped),
   }
 }
 

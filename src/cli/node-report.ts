@@ -20,7 +20,11 @@ export function startedLines(view: NodeView, path: string | undefined): string[]
 }
 
 /** @param path  of the configuration file */
-export function statusReport(view: NodeView, path: string | undefined, logFile: string): string[] {
+export function statusReport(
+  view: NodeView,
+  path: string | undefined,
+  logFile: string | undefined,
+): string[] {
   const { version, pid, uptimeMs, workers, datastore, datastoreAnswers, position, copy } = view.status
   const source = copy?.resumedMs === undefined ? '' : ' from its local copy'
   return [

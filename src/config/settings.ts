@@ -175,7 +175,7 @@ export const settings = {
   'proxy.access_log': {
     type: 'output',
     default: 'off',
-    help: 'Where a line for each request to the proxy goes: the path of a file, `/dev/stdout`, `/dev/stderr` or `off`.',
+    help: 'Where a [line for each request](access-log.md) to the proxy goes: the path of a file, `/dev/stdout`, `/dev/stderr` or `off`.',
   },
   admin_access_log: {
     type: 'output',

@@ -17,7 +17,6 @@ import { Deadline, deadlineBuffer } from '../base/deadline.ts'
 import { TroopError } from '../base/errors.ts'
 import type { JsonObject } from '../base/json.ts'
 import { nameListeners } from '../base/listener.ts'
-import { type LogFile, openLog } from '../base/logger.ts'
 import { releaseStartGarbage } from '../base/os/start-garbage.ts'
 import { packageVersion } from '../base/os/version.ts'
 import { systemRandom } from '../base/random.ts'
@@ -85,6 +84,7 @@ import { identify, rename } from './host/identity.ts'
 import { createResolver } from './host/network-options.ts'
 import { NodeFiles } from './host/node-files.ts'
 import { nodeIdOf } from './host/node-id.ts'
+import { NodeLogs } from './host/node-logs.ts'
 import {
   entitiesOf,
   findMissingPlugins,
@@ -200,7 +200,7 @@ class Node implements RunningNode {
     },
   }))
   // Set by `start`, in this order.
-  #log!: LogFile
+  #logs!: NodeLogs
   #nodeFiles!: NodeFiles
   #services!: SystemServices
   #datastore!: Datastore
@@ -262,7 +262,7 @@ class Node implements RunningNode {
       }
     } catch (error) {
       await this.#resources.release().catch((cause) => {
-        this.#log?.logger.error('some resources could not be released', { error: cause })
+        this.#logs?.logger.error('some resources could not be released', { error: cause })
       })
       throw error
     }
@@ -292,9 +292,9 @@ class Node implements RunningNode {
     this.#nodeFiles = await NodeFiles.acquire(this.#dir, systemRandom)
     this.#resources.defer('pid file', () => this.#nodeFiles.release())
     await this.#nodeFiles.takeOver()
-    this.#log = openLog(foreground ? 1 : this.#dir.logFile, config.log_level)
-    this.#resources.defer('log', () => this.#log.flush())
-    this.#services = { clock: systemClock, random: systemRandom, logger: this.#log.logger }
+    this.#logs = new NodeLogs(config, foreground ? '/dev/stdout' : this.#dir.logFile)
+    await this.#resources.use('logs', this.#logs).start()
+    this.#services = { clock: systemClock, random: systemRandom, logger: this.#logs.logger }
     this.#handleSignals()
     await requireFreePorts({
       proxy_listen: config.proxy_listen,
@@ -504,6 +504,7 @@ class Node implements RunningNode {
       stallLimitMs: config.worker_timeout,
       apisMax: config['metrics.apis_max'],
       rowWriter: this.#rowWriter(),
+      writeLines: this.#logs.write,
       setup: {
         cacheBytes: (cacheBytesOf(config) * (1 - agentCacheShare)) / count,
         nodeId: this.#nodeId,
@@ -563,6 +564,7 @@ class Node implements RunningNode {
       version: this.#version,
       upstreams: this.#upstreams,
       problems: this.#problems,
+      logs: this.#logs,
       plugins: () => this.#plugins,
       cacheBytesMax: cacheBytesOf(this.#config),
       startedAtMs: this.#startedAtMs,
@@ -628,7 +630,7 @@ class Node implements RunningNode {
       reload: () => {
         if (this.#ready) this.#reload().catch((error) => logger.error('reload refused', { error }))
       },
-      reopenLog: () => this.#log.reopen(),
+      reopenLog: () => this.#logs.reopen(),
       failed: (error) => this.#fail(error),
     })
     this.#resources.defer('signals', release)
@@ -789,6 +791,7 @@ class Node implements RunningNode {
       tokens: [token ?? [], config.admin_api_tokens].flat(),
       origins: config.admin_api_origins,
       insecure: config.admin_api_insecure,
+      accessLog: this.#logs.adminAccessLog,
       logger: logger.scope('admin'),
       clock,
       random,

@@ -4,6 +4,7 @@ import type { Migration } from 'kysely/migration'
 import type { Period, PerPeriod } from '../base/calendar.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
+import type { WriteLines } from '../base/line-buffer.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { SharedCache } from '../base/shared-cache.ts'
@@ -83,6 +84,8 @@ export interface PluginHost {
   readonly authorities?: string | undefined
   /** The setting `proxy.log_receiver_verify`. */
   readonly verifiesLogReceivers?: boolean
+  /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */
+  readonly writeLines?: WriteLines
 }
 
 export interface SeriesWriter {

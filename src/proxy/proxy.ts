@@ -7,6 +7,7 @@ import { type Logger, silentLogger } from '../base/logger.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Plugin, PluginHost } from '../plugin-api/plugin.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
+import type { AccessLog } from './access-log/access-log.ts'
 import { heldBytesMaxDefault } from './http/buffered-body.ts'
 import { clientAddressRule, peerTrustRule, type RealIp } from './http/client-address.ts'
 import type { RefusalPage } from './http/errors.ts'
@@ -72,6 +73,8 @@ export interface ProxyOptions {
   readonly refusals?: RecentRefusals
   /** Default: plugin activity is not published. */
   readonly pluginActivity?: PluginActivityTracker | undefined
+  /** Default: requests are not logged. */
+  readonly accessLog?: AccessLog | undefined
   readonly logger: Logger
   readonly clock: Clock
 }
@@ -154,6 +157,8 @@ export function createProxy(options: ProxyOptions): Gateway {
     logger,
     logThrottle,
     upstreamFailures: new UpstreamFailureLog(clock, logger),
+    accessLog: options.accessLog,
+    clientAddress,
     onFinish: () => openRequests.done(),
   }
   return {

@@ -15,6 +15,7 @@ import {
   type PluginHost,
   type Writer,
 } from '../plugin-api/plugin.ts'
+import { AccessLog, type AccessLogOptions } from '../proxy/access-log/access-log.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'
 import type { ClientLimits } from '../proxy/inbound/limits.ts'
@@ -56,6 +57,8 @@ export interface DataPlaneOptions {
   readonly writer?: Writer | undefined
   /** Decides which servers plugins trust. */
   readonly trust?: Pick<PluginHost, 'authorities' | 'verifiesLogReceivers'> | undefined
+  /** Default: requests are not logged. */
+  readonly accessLog?: Pick<AccessLogOptions, 'format' | 'lines'> | undefined
   /** Adds a TLS listener. */
   readonly tls?: TlsOptions | undefined
 }
@@ -86,7 +89,10 @@ export class DataPlane {
     const { logger, clock = systemClock, pluginClock = systemClock } = options
     const { heldBytesMax } = options
     this.routes = new RouteTables(logger)
-    this.catalog = new ScriptedCatalog(this.router, this.routes.projections)
+    const hasUnseenPlugins = () => !this.router.isEmpty
+    const accessLog = options.accessLog && new AccessLog({ ...options.accessLog, clock, hasUnseenPlugins })
+    const { projections } = this.routes
+    this.catalog = new ScriptedCatalog(this.router, accessLog?.secrets.follow(projections) ?? projections)
     const plugins = [...options.plugins, this.#recorder()]
     this.outbound = new HttpOutbound({
       clock,
@@ -117,6 +123,7 @@ export class DataPlane {
       headers: options.headers,
       version,
       counters: this.counters,
+      accessLog,
       logger,
       clock,
     })
@@ -124,6 +131,7 @@ export class DataPlane {
     const inboundOptions = {
       refusalPage: this.gateway.refusalPage,
       handler,
+      accessLog,
       clock,
       logger,
       product: `troop/${version}`,

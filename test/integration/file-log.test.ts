@@ -13,10 +13,8 @@ import { noWriter } from '../../src/testing/data-plane.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { testCounters } from '../support/counters.ts'
 import { collect, TestGateway } from '../support/gateway.ts'
-import { until } from '../support/log.ts'
 import { forEachModel, ModelSetup, route } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
-import { runProgram } from '../support/run-program.ts'
 
 describe('file-log', () => {
   let directory: string
@@ -68,20 +66,13 @@ describe('file-log', () => {
   describe('file-log writer', () => {
     /** Monotonic time is set by the test, so that a second passes when it says so. */
     let now = 0
-    /** Replaces the pauses in which lines are gathered. */
-    let gather: (() => Promise<void>) | undefined
     let lines: { sentence: string; fields: LogFields }[]
     let phases: Phases
 
     beforeEach(() => {
       lines = []
       now = 0
-      gather = undefined
-      const clock = {
-        ...systemClock,
-        monotonic: () => now,
-        sleep: (ms: number) => gather?.() ?? systemClock.sleep(ms),
-      }
+      const clock = { ...systemClock, monotonic: () => now }
       phases = fileLog.open({
         ...{ logger: collect(lines), clock, random: systemRandom },
         ...{ counters: testCounters(), writer: noWriter },
@@ -97,37 +88,10 @@ describe('file-log', () => {
         await new Promise((resolve) => setTimeout(resolve, 5))
     }
 
-    it('writes to the output of a process under systemd, which is a socket', async () => {
-      const program = `
-        import { FileSender } from './src/plugins/file-log/file-sender.ts'
-        import { systemClock } from './src/base/clock.ts'
-        await new FileSender({ path: '/dev/stdout', clock: systemClock }).send(['one', 'two'])
-        process.stdout.write(String(fs.fstatSync(1).isSocket()))`
-      const stdout = await runProgram(process.execPath, '--input-type=module', '--eval', program)
-      expect(stdout).equal('one\ntwo\ntrue')
-    })
-
     it('writes queued records in order before it stops', async () => {
       for (let n = 0; n < 1000; n++) log(n)
       await phases.stop?.()
       expect(await numbers()).deep.equal(Array.from({ length: 1000 }, (_, n) => n))
-    })
-
-    it('writes records in batches, and the first one at once', async () => {
-      const gathered = Promise.withResolvers<void>()
-      let writes = 0
-      gather = () => {
-        writes++
-        return gathered.promise
-      }
-      log(0)
-      await until(() => writes === 1)
-      expect(await numbers()).deep.equal([0])
-      for (let n = 1; n < 200; n++) log(n)
-      gathered.resolve()
-      await phases.stop?.()
-      expect((await numbers()).length).equal(200)
-      expect(writes).equal(2)
     })
 
     it('appends to an existing file, and keeps several files apart', async () => {

@@ -34,10 +34,10 @@ describe('log output of a node', () => {
   it('buffers lines while the disk is full, and writes them later', async () => {
     const log = openLog(path)
     for (const n of [1, 2, 3]) log.logger.info('told', { n })
-    log.flush()
+    await log.flush()
     await makeRoom(log)
     log.logger.info('told', { n: 4 })
-    log.flush()
+    await log.flush()
     expect((await lines()).map(({ n }) => n)).to.deep.equal([1, 2, 3, 4])
   })
 
@@ -59,7 +59,7 @@ describe('log output of a node', () => {
     await rm(directory, { recursive: true })
     log.reopen()
     log.logger.info('told', { n: 2 })
-    log.flush()
+    await log.flush()
     expect(existsSync(path)).to.equal(false)
   })
 })

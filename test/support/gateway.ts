@@ -41,6 +41,7 @@ export interface TestGatewayOptions extends Pick<DataPlaneOptions, 'bodyBytesMax
   readonly writer?: Writer
   /** Decides which servers plugins trust. */
   readonly trust?: DataPlaneOptions['trust']
+  readonly accessLog?: DataPlaneOptions['accessLog']
   /** Options of the TLS listener. Default: the certificate of the tests. */
   readonly tls?: Partial<TlsOptions>
 }

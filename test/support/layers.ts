@@ -123,7 +123,7 @@ const subfolders: Readonly<Record<string, readonly string[]>> = {
   base: [loose, 'os'],
   database: [loose, 'embedded'],
   'plugin-kit': [loose, 'auth', 'editing', 'limits', 'logging'],
-  proxy: ['http', 'stats', 'inbound', 'outbound', 'pipeline', 'routing', loose],
+  proxy: ['http', 'access-log', 'stats', 'inbound', 'outbound', 'pipeline', 'routing', loose],
   admin: ['server', 'kong3'],
   node: ['host', 'counters', 'agent', 'workers', 'problems', 'metrics', 'admin', 'declarative', loose],
 }

@@ -1,9 +1,8 @@
 // file-log for APIs.
 import type { Json } from '../../base/json.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { faultOfPath } from '../../plugins/file-log/file-log.ts'
-import { FileSender } from '../../plugins/file-log/file-sender.ts'
+import { writeRecords } from '../../plugins/file-log/record-lines.ts'
 
 export const fileLog = definePlugin({
   name: 'file-log',
@@ -17,12 +16,7 @@ export const fileLog = definePlugin({
       help: 'path of the file; a relative one starts in the directory in which each node was started',
     },
   },
-  open: (host) =>
-    sendRecords(
-      host,
-      ({ path }) => ({ path }),
-      (options) => new FileSender(options),
-    ),
+  open: (host) => writeRecords(host, (record) => JSON.stringify(record)),
 })
 
 function warnOfPath(path: Json): string | undefined {

@@ -32,6 +32,7 @@ export interface AdminApisOptions
   extends Omit<Kong08AdminOptions, 'streams' | 'listens'>,
     Omit<GatewayAdminOptions, keyof Kong08AdminOptions | 'nodeId' | 'redaction'> {
   readonly config: Config
+  readonly accessLog?: AdminSetup['accessLog']
   /** Of this node in the cluster. */
   readonly name: string
   /** For HTTPS; undefined without it. */

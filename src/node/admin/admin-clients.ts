@@ -7,6 +7,7 @@ import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { LogThrottle } from '../../base/log-throttle.ts'
 import type { Logger } from '../../base/logger.ts'
 import { DataRateMonitor, type MinDataRate } from '../../proxy/inbound/data-rate-monitor.ts'
+import type { AdminAccessLog } from './admin-access-log.ts'
 
 export interface AdminLimits {
   /** How long clients may keep an idle connection, as told in `Keep-Alive`. */
@@ -61,13 +62,15 @@ export class AdminClients {
   readonly #clock: Clock
   readonly #logger: Logger
   readonly #limits: AdminLimits
+  readonly #accessLog: AdminAccessLog | undefined
   readonly #logThrottle: LogThrottle
   readonly #limiter: ConcurrencyLimiter
   /** Sorted by age. */
   readonly #clients = new Map<Socket, Client>()
   #sweep: Timer | undefined
 
-  constructor(clock: Clock, logger: Logger, limits: AdminLimits) {
+  constructor(clock: Clock, logger: Logger, limits: AdminLimits, accessLog?: AdminAccessLog) {
+    this.#accessLog = accessLog
     this.#clock = clock
     this.#logger = logger
     this.#limits = limits
@@ -125,7 +128,7 @@ export class AdminClients {
    * Closes a connection after an invalid request. The response to the previous one is completed first: some clients
    * send an empty last chunk after a request without a body.
    */
-  #rejectInvalid({ code }: NodeJS.ErrnoException, socket: Socket): void {
+  #rejectInvalid(error: NodeJS.ErrnoException, socket: Socket): void {
     const client = this.#clients.get(socket)
     if (client?.ending) return
     const { request, response } = client?.latest ?? {}
@@ -135,7 +138,10 @@ export class AdminClients {
       response.once('close', () => socket.destroySoon())
       return
     }
-    if (socket.writable && !response?.headersSent) socket.write(refusalFor(code))
+    const refusal = refusalFor(error.code)
+    // An open request gets a line of its own.
+    if (socket.writable && !client?.requests) this.#accessLog?.refused(socket, error, refusal)
+    if (socket.writable && !response?.headersSent) socket.write(refusal)
     socket.destroy()
   }
 

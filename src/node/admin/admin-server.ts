@@ -12,9 +12,11 @@ import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
+import type { AccessLog } from '../../proxy/access-log/access-log.ts'
 import { trustRule } from '../../proxy/http/client-address.ts'
 import { ProxyProtocol } from '../../proxy/inbound/proxy-protocol.ts'
 import { createTlsServer, setCertificate, type TlsPolicy } from '../../proxy/inbound/tls-server.ts'
+import { AdminAccessLog } from './admin-access-log.ts'
 import { AdminClients, type AdminLimits, adminLimits } from './admin-clients.ts'
 
 /** Grace period of open requests at a stop. A write takes a few milliseconds. */
@@ -29,6 +31,8 @@ export interface AdminSetup extends Pick<GuardOptions, 'tokens' | 'origins' | 'l
   readonly tlsPolicy?: TlsPolicy
   /** Load balancers whose PROXY headers are believed. Default: no load balancer. */
   readonly trustedIps?: readonly string[]
+  /** A reload does not replace it. Default: requests are not logged. */
+  readonly accessLog?: AccessLog | undefined
   readonly createApp: (streams: EventStreams) => Koa
 }
 
@@ -41,6 +45,7 @@ export class AdminServer {
   readonly #logger: Logger
   readonly #streams: EventStreams
   readonly #clients: AdminClients
+  readonly #accessLog: AdminAccessLog | undefined
   #setup: AdminSetup
   #pair: KeyPair | undefined
   #app: RequestListener
@@ -50,11 +55,12 @@ export class AdminServer {
     this.#clock = setup.clock
     this.#logger = setup.logger
     this.#streams = new EventStreams(setup)
+    this.#accessLog = setup.accessLog && new AdminAccessLog(setup.accessLog, setup.clock)
     this.#setup = setup
     this.#app = this.#createApp(setup)
     this.#pair = pair
     this.#limits = { ...adminLimits, ...limits }
-    this.#clients = new AdminClients(setup.clock, setup.logger, this.#limits)
+    this.#clients = new AdminClients(setup.clock, setup.logger, this.#limits, this.#accessLog)
   }
 
   /** Opens one more port, and returns the bound address. A listener with `ssl` needs a pair. */
@@ -126,7 +132,9 @@ export class AdminServer {
   }
 
   #createApp(setup: AdminSetup): RequestListener {
-    return setup.createApp(this.#streams).callback()
+    const app = setup.createApp(this.#streams)
+    if (this.#accessLog) app.middleware.unshift(this.#accessLog.middleware)
+    return app.callback()
   }
 }
 

@@ -348,6 +348,11 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Workers replaced because they blocked for longer than `worker_timeout`.',
         ({ workers }) => workers.hangs,
       ),
+      counter(
+        'log_lines_dropped_total',
+        'Lines of the access logs and of file-log that a slow reader or a failing file did not take.',
+        ({ droppedLines }) => droppedLines,
+      ),
       histogram(
         ['thread'],
         'event_loop_delay_seconds',

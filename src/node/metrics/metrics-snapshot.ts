@@ -29,6 +29,8 @@ export interface MetricsSnapshot {
   /** Stored rows that this node can't run. */
   readonly closedRows: number
   readonly certificates: readonly CertificateEnd[]
+  /** Of the access logs and of file-log. */
+  readonly droppedLines: number
   /** Counted by plugins. */
   readonly series: Pick<SeriesTable, 'read' | 'summed'>
   readonly workers: {

@@ -23,6 +23,7 @@ export interface MetricsDeps {
   readonly agent: Agent
   readonly database: Database
   readonly workers: WorkerPool
+  readonly logs: { readonly dropped: number }
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
@@ -81,6 +82,7 @@ export class Metrics {
       closedRows: problems.problems.filter(({ closes }) => closes).length,
       certificates: problems.certificates.slice(0, certificatesMax),
       series: this.#series,
+      droppedLines: this.#deps.logs.dropped,
       cacheBytesMax,
       workers: { ...workers.state, deaths: workers.deaths, hangs: workers.hangs },
       caches: { node: catalog.counters, workers: workers.cacheCounters() },

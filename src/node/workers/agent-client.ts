@@ -1,5 +1,6 @@
-// The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the log.
+// The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the logs.
 
+import type { LogTarget, WriteLines } from '../../base/line-buffer.ts'
 import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/thread-rpc.ts'
 import type { Writer } from '../../plugin-api/plugin.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
@@ -9,10 +10,13 @@ import type { WorkerLogLine } from './worker-protocol.ts'
 
 export interface AgentMethods extends RowWriter {
   readonly count: CountBatch
+  readonly writeLines: WriteLines
   log(line: WorkerLogLine): void
 }
 
 export interface AgentClient {
+  /** Resolves once the agent has taken the lines. */
+  readonly sendLines: (target: LogTarget, bytes: Uint8Array) => Promise<void>
   readonly count: CountBatch
   readonly writer: Writer
   /** @throws if a field can't be cloned */
@@ -25,6 +29,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
   return {
     count: (requests) => agent.call('count', requests),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
+    sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),
   }
 }

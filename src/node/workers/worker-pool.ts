@@ -4,6 +4,7 @@ import type { HealthMonitor } from '../../balancing/health-monitor.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { withTimeout } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
+import type { WriteLines } from '../../base/line-buffer.ts'
 import { type Listener, nameListeners } from '../../base/listener.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
@@ -41,6 +42,8 @@ export interface WorkerPoolOptions {
   readonly balancing: Pick<HealthMonitor, 'connect' | 'disconnect'>
   readonly countBatch: CountBatch
   readonly rowWriter: RowWriter
+  /** Takes the lines of the access log and of file-log. */
+  readonly writeLines: WriteLines
   /** Number of APIs with their own metrics, and of routes, and of services. */
   readonly apisMax: number
   /** Time that a worker may block before it is replaced; 0 for no limit. */
@@ -271,7 +274,7 @@ export class WorkerPool {
   }
 
   #spawn(slot: WorkerSlot): WorkerThread {
-    const { catalog, balancing, countBatch, rowWriter, setup, services } = this.#options
+    const { catalog, balancing, countBatch, rowWriter, writeLines, setup, services } = this.#options
     const { clock, logger } = services
     const { number, stats } = slot
     const thread = new WorkerThread({
@@ -288,6 +291,7 @@ export class WorkerPool {
       },
       countBatch,
       rowWriter,
+      writeLines,
       clock,
       logger,
     })

@@ -4,6 +4,7 @@ import type { HeapInfo } from 'node:v8'
 import { Worker } from 'node:worker_threads'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
+import type { WriteLines } from '../../base/line-buffer.ts'
 import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { threadTimes } from '../../base/os/process.ts'
@@ -32,6 +33,7 @@ export interface WorkerThreadOptions {
   readonly setup: Omit<WorkerSetup, 'catalog' | 'pluginActivity'>
   readonly countBatch: CountBatch
   readonly rowWriter: RowWriter
+  readonly writeLines: WriteLines
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -64,7 +66,7 @@ export class WorkerThread implements WatchedThread {
   #name: string | undefined
   #isListening = false
 
-  constructor({ catalog, setup, countBatch, rowWriter, clock, logger }: WorkerThreadOptions) {
+  constructor({ catalog, setup, countBatch, rowWriter, writeLines, clock, logger }: WorkerThreadOptions) {
     this.#clock = clock
     const { agent, worker } = openLink()
     const pluginActivity = new SharedArrayBuffer(pluginActivityBytes)
@@ -81,6 +83,7 @@ export class WorkerThread implements WatchedThread {
     const methods: AgentMethods = {
       ...rowWriter,
       count: countBatch,
+      writeLines,
       log: ({ level, scope, sentence, fields }) =>
         logger.scope(scope)[level](sentence, { ...fields, thread: threadId }),
     }

@@ -4,6 +4,7 @@ import { Balancing } from '../../balancing/balancing.ts'
 import { systemClock } from '../../base/clock.ts'
 import { Deadline } from '../../base/deadline.ts'
 import { Histogram } from '../../base/histogram.ts'
+import { LineBuffer, type WriteLines } from '../../base/line-buffer.ts'
 import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { currentThread } from '../../base/os/process.ts'
@@ -18,6 +19,7 @@ import { Router } from '../../kong08/routing/router.ts'
 import type { Counters, KeyPair, Writer } from '../../plugin-api/plugin.ts'
 import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
+import { AccessLog } from '../../proxy/access-log/access-log.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
@@ -43,6 +45,7 @@ import { LocalCounters } from '../counters/local-counters.ts'
 import { createResolver, tlsPolicyOf } from '../host/network-options.ts'
 import { routePlugins, shippedParts } from '../host/plugins.ts'
 import { createAgentClient } from './agent-client.ts'
+import { lineRelay } from './line-relay.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
 import { type SeriesGrowth, SeriesTable } from './series-table.ts'
 import { workerLogger } from './worker-logger.ts'
@@ -55,6 +58,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #subjects: Readonly<Record<SubjectKind, SubjectCounters>>
   readonly #counting: Counters & { readonly cluster: ClusterCounters }
   readonly #writer: Writer
+  readonly #writeLines: WriteLines
+  readonly #accessLog: AccessLog | undefined
   readonly #series = new SeriesTable(systemClock)
   readonly #routeCounts = new BusiestCounts()
   readonly #targetCounts = new BusiestCounts<number>()
@@ -101,10 +106,13 @@ class ProxyWorker implements WorkerMethods {
       cluster: new ClusterCounters({ count: agent.count, ...common }),
     }
     this.#writer = agent.writer
+    this.#writeLines = lineRelay(agent.sendLines, common)
+    this.#accessLog = this.#openAccessLog(config)
+    const projections = { [api.name]: this.#router, ...this.#routes.projections }
     new LoopDelay(systemClock, new Histogram(loopDelayBoundsMs, new Float64Array(stats.loopDelay))).start()
     this.#catalog = new WorkerCatalog({
       end,
-      projections: { [api.name]: this.#router, ...this.#routes.projections },
+      projections: this.#accessLog?.secrets.follow(projections) ?? projections,
       clock: systemClock,
       maxBytes,
       counters: new Float64Array(stats.cache),
@@ -115,6 +123,7 @@ class ProxyWorker implements WorkerMethods {
       refusalPage: (reason) => (this.#gateway?.refusalPage ?? refusalPage)(reason),
       clock: systemClock,
       logger,
+      accessLog: this.#accessLog,
       product: responseHeaders(config.headers).server ? `troop/${version}` : undefined,
       counters: this.#counters,
       limits: clientLimits(config),
@@ -177,6 +186,7 @@ class ProxyWorker implements WorkerMethods {
   async close(cut: boolean): Promise<void> {
     await Promise.all(this.#inbounds.map((inbound) => (cut ? inbound.stop() : inbound.drain())))
     await this.#gateway?.stop()
+    this.#accessLog?.flush()
     await this.#counting.cluster.stop()
   }
 
@@ -189,6 +199,15 @@ class ProxyWorker implements WorkerMethods {
       needsHellos: () => this.#gateway?.needsHellos() ?? false,
       handshakeTimeoutMs: this.#setup.proxy.config['proxy.tls_handshake_timeout'],
     }
+  }
+
+  #openAccessLog({
+    'proxy.access_log': path,
+    access_log_format: format,
+  }: PublicConfig): AccessLog | undefined {
+    if (path === 'off') return undefined
+    const lines = new LineBuffer({ path }, this.#writeLines, systemClock)
+    return new AccessLog({ format, clock: systemClock, lines, hasUnseenPlugins: () => !this.#router.isEmpty })
   }
 
   async #makeGateway(setup: ProxySetup): Promise<Gateway> {
@@ -213,6 +232,7 @@ class ProxyWorker implements WorkerMethods {
         nodeId: () => Buffer.from(this.#setup.nodeId).toString(),
         counters: this.#counting,
         writer: this.#writer,
+        writeLines: this.#writeLines,
         series: this.#series,
         authorities: upstreamTls.authorities,
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
@@ -252,6 +272,7 @@ class ProxyWorker implements WorkerMethods {
       targetCounts: this.#targetCounts,
       refusals: this.#refusals,
       pluginActivity: this.#pluginActivity,
+      accessLog: this.#accessLog,
       logger,
       clock: systemClock,
     })

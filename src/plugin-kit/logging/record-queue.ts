@@ -24,6 +24,8 @@ const retryAtCloseMs = 1000
 /** Part of a full queue that makes room at once: removing single records from the beginning would cost too much. */
 const roomPart = 0.01
 
+export const droppedSentence = 'log records dropped: receiver does not accept them'
+
 const fullEntries = 'the queue is full: see queue.max_entries, and queue.max_batch_size to send faster'
 const fullBytes = 'the queue is full: see queue.max_bytes'
 
@@ -107,8 +109,7 @@ export class RecordQueue {
     this.#policy = policy
     this.#sender = sender
     this.#host = host
-    const sentence = 'log records dropped: receiver does not accept them'
-    this.#dropped = new FailureLog(host, sentence, (dropped) => ({ ...receiver, dropped }))
+    this.#dropped = new FailureLog(host, droppedSentence, (dropped) => ({ ...receiver, dropped }))
     this.#waiting = new Throttle(host.clock, logIntervalMs, () => {
       const fields = { ...receiver, waiting: this.#queued.length, error: this.#failure }
       if (this.#queued.length > 0) host.logger.warn('log records queued: receiver failed', fields)

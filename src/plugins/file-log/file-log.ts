@@ -6,9 +6,8 @@ import { described, flag, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
-import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
-import { FileSender } from './file-sender.ts'
+import { writeRecords } from './record-lines.ts'
 
 export const fileLog = definePlugin({
   name: 'file-log',
@@ -34,13 +33,7 @@ export const fileLog = definePlugin({
       }),
     },
   },
-  open: (host) =>
-    sendRecords(
-      host,
-      ({ path, reopen }) => ({ path, reopen }),
-      (options) => new FileSender(options),
-      recordText,
-    ),
+  open: (host) => writeRecords(host, recordText),
 })
 
 /** A relative path would depend on the directory in which each node was started. */

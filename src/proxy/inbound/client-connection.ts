@@ -1,6 +1,7 @@
 // The state of a client's HTTP/1.1 connection, with its timeouts.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import type { RequestHead } from '../access-log/request-head.ts'
 import type { RefusalReason } from '../http/errors.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Counter } from '../stats/proxy-counters.ts'
@@ -38,6 +39,8 @@ export class ClientConnection {
   ignored = 0
   /** Set once the connection takes no more requests. */
   refusal: RefusalReason | undefined
+  /** The head of the refused request, as far as the access log can tell. */
+  refusedHead: RequestHead | undefined
   /** True while the fast lane reads the connection. */
   isFast = false
   readonly #upload = new DataRateMonitor()

@@ -16,6 +16,8 @@ import type { Logger } from '../../base/logger.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
+import type { AccessLog } from '../access-log/access-log.ts'
+import { parsedHead, unparsedHead } from '../access-log/request-head.ts'
 import { ListenFailed, type RefusalPage, type RefusalReason, refusalPage } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
@@ -47,6 +49,8 @@ export interface HttpInboundOptions {
   readonly product: string | undefined
   /** Returns the response to an invalid request. Default: that of errors.ts. */
   readonly refusalPage?: RefusalPage
+  /** For the requests that never reach `handler`. */
+  readonly accessLog?: AccessLog | undefined
   /** Memory of ProxyCounters. */
   readonly counters: Float64Array
   /** Several threads listen on one port, and the system distributes connections. Default false. */
@@ -267,6 +271,7 @@ export class HttpInbound implements Inbound {
       handler: this.#handler,
       product: this.#options.product,
       refusalPage: this.#refusalPage,
+      accessLog: this.#options.accessLog,
       onRefused: (reason, peer, error) => this.#logRefusal(reason, peer, error),
     })
   }
@@ -309,7 +314,7 @@ export class HttpInbound implements Inbound {
       return
     }
     const reason = validateHead(request, this.#limits)
-    if (reason) this.#refuse(connection, reason)
+    if (reason) this.#refuseHead(connection, reason, request)
     else if (!connection.reply) this.#begin(connection, request, response)
     else if (connection.queue.push({ request, response }) > queuedMax) this.#refuse(connection, 'pipelined')
   }
@@ -362,7 +367,7 @@ export class HttpInbound implements Inbound {
     socket.on('error', () => {})
     const reason = validateHead(request, this.#limits)
     if (reason) {
-      this.#refuse(connection, reason)
+      this.#refuseHead(connection, reason, request)
       return
     }
     if (head.length > 0) socket.unshift(head)
@@ -375,7 +380,7 @@ export class HttpInbound implements Inbound {
     socket.on('error', () => {})
     // It can't wait for an earlier request, since node:http has given up the connection.
     if (!connection || connection.reply) socket.destroy()
-    else this.#refuse(connection, validateHead(request, this.#limits) ?? 'method')
+    else this.#refuseHead(connection, validateHead(request, this.#limits) ?? 'method', request)
   }
 
   #onReplyComplete(connection: ClientConnection): void {
@@ -437,6 +442,11 @@ export class HttpInbound implements Inbound {
     this.#http2Connections.add(socket)
   }
 
+  #refuseHead(connection: ClientConnection, reason: RefusalReason, request: IncomingMessage): void {
+    if (this.#options.accessLog) connection.refusedHead ??= parsedHead(request)
+    this.#refuse(connection, reason)
+  }
+
   /** Takes no more requests of a client. It gets the responses to its earlier requests, then the reason. */
   #refuse(connection: ClientConnection, reason: RefusalReason, error?: Error): void {
     if (connection.refusal) return
@@ -447,6 +457,7 @@ export class HttpInbound implements Inbound {
       return
     }
     connection.refusal = reason
+    if (this.#options.accessLog) connection.refusedHead ??= unparsedHead(error)
     this.#logRefusal(reason, socket.remoteAddress, error)
     const page = this.#refusalPage(reason)
     if (!page) socket.destroy()
@@ -470,6 +481,8 @@ export class HttpInbound implements Inbound {
     }
     this.#counters.countResponse(answer.status)
     const { headers, body } = encodeResponse(answer, this.#options.product)
+    const { refusedHead = {}, socket } = connection
+    this.#options.accessLog?.refused(refusedHead, socket.remoteAddress, answer.status, body.length)
     headers.append('Content-Length', String(body.length))
     headers.append('Connection', 'close')
     const text = headText(answer.status, undefined, headers) + body.toString('latin1')

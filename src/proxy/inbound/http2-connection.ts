@@ -10,6 +10,9 @@ import {
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import type { AccessLog } from '../access-log/access-log.ts'
+import { clientClosedRequest } from '../access-log/line-formats.ts'
+import { http2Head } from '../access-log/request-head.ts'
 import type { RefusalPage, RefusalReason } from '../http/errors.ts'
 import { FlowWindow, streamWindow } from '../http/flow-window.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
@@ -31,6 +34,7 @@ export interface Http2Deps {
   /** `troop/<version>` */
   readonly product: string | undefined
   readonly refusalPage: RefusalPage
+  readonly accessLog?: AccessLog | undefined
   /** Number of open requests of all connections, and of those with a body. */
   readonly open: { requests: number; uploads: number }
   /** False once the next request of a connection is to be its last one. */
@@ -138,10 +142,14 @@ export class Http2Connection {
     // Without a listener, an error would end the process.
     stream.on('error', () => {})
     // Clients can reset a stream at once.
-    if (stream.closed) return
+    if (stream.closed) {
+      this.#logUnserved(raw, clientClosedRequest)
+      return
+    }
     // A request can take a connection to an upstream, as over HTTP/1.1, so the same limit applies.
     if (open.requests >= limits.connectionsMax) {
       stream.close(constants.NGHTTP2_REFUSED_STREAM)
+      this.#logUnserved(raw, 503)
       return
     }
     open.requests++
@@ -154,7 +162,7 @@ export class Http2Connection {
     const reply: Http2Reply = new Http2Reply(stream, request, clock, () => this.#onReplyClose(reply))
     this.#begin(reply)
     if (typeof head === 'string') {
-      this.#refuse(reply, head)
+      this.#refuse(reply, head, raw)
       return
     }
     counters.add('requests', 1)
@@ -208,7 +216,8 @@ export class Http2Connection {
     if (isExpected && !stream.headersSent && !stream.destroyed) stream.additionalHeaders({ ':status': 100 })
   }
 
-  #refuse(reply: Http2Reply, reason: RefusalReason): void {
+  /** @param raw  the head, if that is the reason */
+  #refuse(reply: Http2Reply, reason: RefusalReason, raw: readonly string[] = []): void {
     this.#deps.onRefused(reason, this.#socket.remoteAddress)
     const page = this.#deps.refusalPage(reason)
     if (!page) reply.abort()
@@ -216,11 +225,16 @@ export class Http2Connection {
     else {
       const { headers, body } = encodeResponse(page, this.#deps.product)
       this.#deps.counters.countResponse(page.status)
+      this.#logUnserved(raw, page.status, body.length)
       headers.append('content-length', String(body.length))
       reply.writeHead(page.status, undefined, headers)
       reply.write(body)
       reply.end()
     }
+  }
+
+  #logUnserved(raw: readonly string[], status: number, bodyBytes = 0): void {
+    this.#deps.accessLog?.refused(http2Head(raw), this.#socket.remoteAddress, status, bodyBytes)
   }
 
   #enter(state: Extract<Counter, 'writing' | 'waiting'>): void {

@@ -5,16 +5,20 @@
 //   onHead      runs the plugins' `headers` phase and starts the client's response
 //   onData      passes the body on, through the plugins that change it
 //   onEnd       ends the response
-//   #finish     counts the request and runs the plugins' `log` phase, exactly once, however the request ended
+//   #finish     counts and logs the request and runs the plugins' `log` phase, exactly once, however it ended
 //
 // An error here, whether a plugin's or our own, must end this request and no other. So every callback catches what it
 // throws and gives it to `#fail`.
 import type { Duplex, Readable } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
+import type { Row } from '../../base/json.ts'
 import type { LogThrottle } from '../../base/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import type { BodyLimit, ResponseObserver } from '../../plugin-api/plugin.ts'
 import { serviceError } from '../../reports/cluster-activity.ts'
+import type { AccessLog } from '../access-log/access-log.ts'
+import { type AccessEntry, clientClosedRequest } from '../access-log/line-formats.ts'
+import type { ClientAddress } from '../http/client-address.ts'
 import {
   BodyRefused,
   http2Needed,
@@ -61,11 +65,10 @@ export interface ActiveRequestDeps {
   readonly logger: Logger
   readonly logThrottle: LogThrottle
   readonly upstreamFailures: UpstreamFailureLog
+  readonly accessLog: AccessLog | undefined
+  readonly clientAddress: ClientAddress
   readonly onFinish: () => void
 }
-
-/** The status that nginx logs for a request whose client closed the connection before the response. */
-const clientClosedRequest = 499
 
 const noBytes = new Uint8Array()
 
@@ -92,6 +95,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   #status: number | undefined
   #responseHeaders: Headers | undefined
   #upstreamStatus: number | undefined
+  /** Bytes of the response's body that the reply was given. */
+  #bodyBytes = 0
+  /** Bytes that the reply had sent when it switched to another protocol. */
+  #bytesBeforeUpgrade: number | undefined
   readonly #startedAt: number
   #sentAt: number | undefined
   /** The newest attempt began then, unless it is the first. */
@@ -247,6 +254,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       const headers = this.#receiveHead(101, upstreamHeaders)
       this.#runHeadersPhase(101, headers)
       const client = this.#reply.upgrade(protocol, headers)
+      this.#bytesBeforeUpgrade = this.#reply.bytesSent
       this.#status = 101
       this.#responseHeaders = headers
       return client
@@ -256,7 +264,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   onData(chunk: Uint8Array): boolean {
     try {
       for (const observer of this.#observers) observer.onData(chunk)
-      return (this.#bodyTransform ?? this.#reply).write(chunk)
+      return this.#bodyTransform ? this.#bodyTransform.write(chunk) : this.#sendChunk(chunk)
     } catch (error) {
       this.#fail(error)
       return true
@@ -405,7 +413,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       write: (chunk) =>
         this.#guard(() => {
           sendHeadOnce()
-          return this.#reply.write(chunk)
+          return this.#sendChunk(chunk)
         }) ?? true,
       end: (isWhole) =>
         this.#guard(() => {
@@ -437,7 +445,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     if (!isBodilessStatus(response.status) && !hasLength)
       response.headers.set('Content-Length', String(body.length))
     this.#sendHead(response, reason)
-    if (body.length > 0) this.#reply.write(body)
+    if (body.length > 0) this.#sendChunk(body)
     this.#reply.end()
   }
 
@@ -446,6 +454,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     this.#reply.writeHead(status, reason, headers)
     this.#status = status
     this.#responseHeaders = headers
+  }
+
+  #sendChunk(chunk: Uint8Array): boolean {
+    this.#bodyBytes += chunk.length
+    return this.#reply.write(chunk)
   }
 
   /** Measures the upstream's latency, and returns the headers that the client gets. */
@@ -492,6 +505,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     counters.observeLatency('request', endedAt - this.#startedAt)
     this.#countForSubjects(endedAt)
     try {
+      this.#deps.accessLog?.write(this.#accessEntry(endedAt))
       this.#runLogPhase(endedAt)
     } finally {
       onFinish()
@@ -514,6 +528,41 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     if (this.#sentAt === undefined) return
     counts.observeLatency('proxy', this.#sentAt - this.#startedAt)
     if (this.#headAt !== undefined) counts.observeLatency('upstream', this.#headAt - this.#sentAt)
+  }
+
+  #accessEntry(endedAt: number): AccessEntry {
+    const { method, target, httpVersion, headers, receivedAt } = this.#incoming
+    const request = this.#request
+    const subject = this.#match?.answer ? undefined : this.#match?.subject
+    // An empty list of plugins is certain only if the request has passed it.
+    const knowsPlugins = subject && (this.#steps.length > 0 || this.#sentAt !== undefined)
+    return {
+      endedAt: receivedAt + endedAt - this.#startedAt,
+      client: request?.clientAddress ?? this.#deps.clientAddress(this.#incoming, headers),
+      user: nameOf(request?.consumer, 'username'),
+      method,
+      target,
+      httpVersion,
+      host: headers.get('host'),
+      referer: headers.get('referer'),
+      userAgent: headers.get('user-agent'),
+      status: this.#status ?? clientClosedRequest,
+      bodyBytes: this.#bodyBytesSent,
+      durationMs: endedAt - this.#startedAt,
+      upstreamStatus: this.#upstreamStatus,
+      upstreamMs: this.#headAt === undefined ? undefined : this.#headAt - (this.#sentAt as number),
+      requestId: request?.id,
+      route: nameOf(request?.route),
+      service: nameOf(request?.service),
+      api: request?.route ? undefined : nameOf(subject),
+      plugins: knowsPlugins ? this.#steps : undefined,
+    }
+  }
+
+  get #bodyBytesSent(): number {
+    if (this.#bytesBeforeUpgrade !== undefined) return this.#reply.bytesSent - this.#bytesBeforeUpgrade
+    const isBodiless = this.#incoming.method === 'HEAD' || isBodilessStatus(this.#status ?? 0)
+    return isBodiless ? 0 : this.#bodyBytes
   }
 
   #runLogPhase(endedAt: number): void {
@@ -576,6 +625,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   get #dialect(): Dialect {
     return (this.#match ?? this.#deps.routing).dialect
   }
+}
+
+function nameOf(row: Row | null | undefined, field = 'name'): string | undefined {
+  return (row?.[field] ?? row?.id) as string | undefined
 }
 
 function hasLogPhase({ phases }: PluginStep): boolean {

@@ -2,6 +2,7 @@
 import type { JsonObject } from '../../base/json.ts'
 import { parseQuery } from '../../base/query.ts'
 import type { Headers } from '../http/headers.ts'
+import { readableText } from '../http/readable-text.ts'
 import type { Exchange } from '../outbound/outbound.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
@@ -67,14 +68,6 @@ function readable(headers: Headers): JsonObject {
 /** An assignment to `__proto__` would set the prototype. */
 function memberOf(value: string): PropertyDescriptor {
   return { value, enumerable: true, writable: true, configurable: true }
-}
-
-/** Decodes a value. Headers are bytes, one character each, and usually UTF-8 if they are not ASCII. */
-function readableText(bytes: string): string {
-  if (!/[\x80-\xff]/.test(bytes)) return bytes
-  const text = Buffer.from(bytes, 'latin1').toString('utf8')
-  // Other encodings stay as they are, byte for byte.
-  return text.includes('\uFFFD') ? bytes : text
 }
 
 /** Returns the received path with the query that plugins left. */

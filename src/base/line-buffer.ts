@@ -1,0 +1,58 @@
+// Gathers the lines of one thread. Each line is encoded at once into a buffer that is used again, so its text dies young.
+import type { Clock } from './clock.ts'
+import { newline } from './line-sink.ts'
+import { Throttle } from './throttle.ts'
+
+/** Where the lines of requests go. */
+export interface LogTarget {
+  /** A file, or a standard stream such as `/dev/stdout`. */
+  readonly path: string
+  /** Checks before each write whether the file was moved away. */
+  readonly reopen?: boolean | undefined
+}
+
+/** Takes whole lines, which it may keep. It never throws and never waits. */
+export type WriteLines = (target: LogTarget, bytes: Uint8Array) => void
+
+/** Time to gather lines between writes. Higher values cost less and lose more lines if the process is killed. */
+const gatherMs = 20
+
+/** Some hundred lines of an access log, or fifty records of file-log. */
+const bufferBytes = 64 * 1024
+
+/** UTF-8 takes at most so many bytes for a unit of UTF-16. */
+const bytesPerUnitMax = 3
+
+export class LineBuffer {
+  readonly #target: LogTarget
+  readonly #write: WriteLines
+  readonly #throttle: Throttle
+  readonly #buffer = Buffer.allocUnsafeSlow(bufferBytes)
+  #length = 0
+
+  constructor(target: LogTarget, write: WriteLines, clock: Clock) {
+    this.#target = target
+    this.#write = write
+    this.#throttle = new Throttle(clock, gatherMs, () => this.flush())
+  }
+
+  /** @param line  without a line break */
+  append(line: string): void {
+    const bytesMax = line.length * bytesPerUnitMax + 1
+    if (this.#length + bytesMax > bufferBytes) this.flush()
+    if (bytesMax > bufferBytes) {
+      this.#write(this.#target, Buffer.from(`${line}\n`))
+      return
+    }
+    this.#length += this.#buffer.write(line, this.#length)
+    this.#buffer[this.#length++] = newline
+    this.#throttle.call()
+  }
+
+  flush(): void {
+    if (this.#length === 0) return
+    const bytes = new Uint8Array(this.#buffer.subarray(0, this.#length))
+    this.#length = 0
+    this.#write(this.#target, bytes)
+  }
+}

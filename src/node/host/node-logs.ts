@@ -1,0 +1,80 @@
+// The outputs of a node: its own log, and the writer of the access logs and of file-log.
+import { access, constants, mkdir, open, stat } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { appendFlags } from '../../base/blocking-file.ts'
+import { systemClock } from '../../base/clock.ts'
+import { LineBuffer, type WriteLines } from '../../base/line-buffer.ts'
+import { type LogFile, type Logger, openLog, silentLogger } from '../../base/logger.ts'
+import { resolveOutputName, StandardStream } from '../../base/standard-stream.ts'
+import type { Config } from '../../config/config.ts'
+import { LogWriter } from '../../plugin-kit/logging/log-writer.ts'
+import { AccessLog } from '../../proxy/access-log/access-log.ts'
+
+type LogSettings = Pick<
+  Config,
+  'log_output' | 'log_level' | 'proxy.access_log' | 'admin_access_log' | 'access_log_format'
+>
+
+export class NodeLogs {
+  readonly logger: Logger
+  /** Undefined if `admin_access_log` is off. */
+  readonly adminAccessLog: AccessLog | undefined
+  /** Undefined if `log_output` is off. */
+  readonly #log: LogFile | undefined
+  readonly #writer: LogWriter
+  /** The paths of the access logs, each with the name of its destination. */
+  readonly #accessLogs: ReadonlyMap<string, string>
+
+  /**
+   * @param usualOutput  of the node's own log, without `log_output`
+   * @throws the system's error if the node's own log can't be opened
+   */
+  constructor(config: LogSettings, usualOutput: string) {
+    const { log_output: output = usualOutput, admin_access_log: path, access_log_format: format } = config
+    this.#log = output === 'off' ? undefined : openLog(output, config.log_level)
+    this.logger = this.#log?.logger ?? silentLogger
+    this.#writer = new LogWriter({ clock: systemClock, logger: this.logger.scope('node') }, this.#log)
+    const paths = [config['proxy.access_log'], path].filter((one) => one !== 'off')
+    this.#accessLogs = new Map(paths.map((one) => [one, resolveOutputName(one)]))
+    if (path === 'off') return
+    const lines = new LineBuffer({ path }, this.write, systemClock)
+    this.adminAccessLog = new AccessLog({ format, clock: systemClock, lines })
+  }
+
+  /** Lines of the access logs and of file-log that were dropped since the start. */
+  get dropped(): number {
+    return this.#writer.dropped
+  }
+
+  /** Creates the files of the access logs. The node serves without a file that can't be created. */
+  async start(): Promise<void> {
+    for (const path of this.#accessLogs.values()) {
+      if (StandardStream.at(path)) continue
+      await createFile(path).catch((error) =>
+        this.logger.scope('node').error('the access log cannot be opened', { path, error }),
+      )
+    }
+  }
+
+  readonly write: WriteLines = ({ path, reopen }, bytes) =>
+    this.#writer.write({ path: this.#accessLogs.get(path) ?? path, reopen }, bytes)
+
+  /** Begins new files after a rotation. */
+  reopen(): void {
+    this.#log?.reopen()
+    this.#writer.reopen()
+  }
+
+  async stop(): Promise<void> {
+    this.adminAccessLog?.flush()
+    await this.#writer.stop()
+    await this.#log?.flush()
+  }
+}
+
+async function createFile(path: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true })
+  // An existing path may be a named pipe, whose reader would take the close for the end.
+  if (await stat(path).catch(() => undefined)) return access(path, constants.W_OK)
+  await (await open(path, appendFlags, 0o644)).close()
+}

@@ -1,0 +1,51 @@
+// Writes a line for each request, without the secrets in its query and its referer.
+import type { Clock } from '../../base/clock.ts'
+import type { LineBuffer } from '../../base/line-buffer.ts'
+import { plainAddress } from '../http/client-address.ts'
+import { type AccessEntry, type AccessLogFormat, type LineFormat, lineFormats } from './line-formats.ts'
+import type { RequestHead } from './request-head.ts'
+import { SecretParameters } from './secret-parameters.ts'
+
+export interface AccessLogOptions {
+  readonly format: AccessLogFormat
+  readonly clock: Clock
+  readonly lines: Pick<LineBuffer, 'append' | 'flush'>
+  /**
+   * True while some plugins are known only once a request has met them, as those of Kong 0.8's APIs. Any parameter of
+   * another request, or of a referer, may then be a key.
+   */
+  readonly hasUnseenPlugins?: () => boolean
+}
+
+export class AccessLog {
+  readonly secrets = new SecretParameters()
+  readonly #format: LineFormat
+  readonly #clock: Clock
+  readonly #lines: AccessLogOptions['lines']
+  readonly #hasUnseenPlugins: () => boolean
+
+  constructor({ format, clock, lines, hasUnseenPlugins = () => false }: AccessLogOptions) {
+    this.#format = lineFormats[format]()
+    this.#clock = clock
+    this.#lines = lines
+    this.#hasUnseenPlugins = hasUnseenPlugins
+  }
+
+  write(entry: AccessEntry): void {
+    const { target, referer, plugins } = entry
+    const isInDoubt = this.#hasUnseenPlugins()
+    if (isInDoubt && plugins) for (const { config } of plugins) this.secrets.addFrom(config)
+    const maskedTarget = target && this.secrets.mask(target, isInDoubt && !plugins)
+    const maskedReferer = referer && this.secrets.mask(referer, isInDoubt)
+    this.#lines.append(this.#format(entry, maskedTarget, maskedReferer))
+  }
+
+  /** Logs a request that was refused before it could be matched. */
+  refused(head: RequestHead, peer: string | undefined, status: number, bodyBytes = 0): void {
+    this.write({ ...head, endedAt: this.#clock.now(), client: plainAddress(peer ?? ''), status, bodyBytes })
+  }
+
+  flush(): void {
+    this.#lines.flush()
+  }
+}

@@ -1,0 +1,45 @@
+// Reads what the access log says about a request from a head that the gateway has refused, or that node:http has parsed.
+import type { IncomingMessage } from 'node:http'
+import { http2Version } from '../http/request.ts'
+import type { AccessEntry } from './line-formats.ts'
+
+export type RequestHead = Pick<
+  AccessEntry,
+  'method' | 'target' | 'httpVersion' | 'host' | 'referer' | 'userAgent'
+>
+
+/** A refused head may be of any length. */
+const charsMax = 2048
+
+export function parsedHead({ method, url, httpVersion, headers }: IncomingMessage): RequestHead {
+  const { host, referer, 'user-agent': userAgent } = headers
+  return { method, httpVersion, ...shortened({ target: url, host, referer, userAgent }) }
+}
+
+/** @param raw  names and values in turn, with pseudo-header fields */
+export function http2Head(raw: readonly string[]): RequestHead {
+  const get = (name: string) => raw.find((_, i) => i % 2 === 1 && raw[i - 1] === name)
+  const texts = { method: get(':method'), target: get(':path'), host: get(':authority') }
+  return {
+    httpVersion: http2Version,
+    ...shortened({ ...texts, referer: get('referer'), userAgent: get('user-agent') }),
+  }
+}
+
+/**
+ * Returns the request line of a head that node:http could not parse, if the read with the error begins with it. Other bytes
+ * are not logged, since they may be of a header with a secret.
+ */
+export function unparsedHead(error: Error | undefined): RequestHead {
+  const { rawPacket, bytesParsed = 0 } = (error ?? {}) as { rawPacket?: Buffer; bytesParsed?: number }
+  const read = rawPacket?.toString('latin1') ?? ''
+  // A head that ends before the error is that of another request.
+  const parsed = read.slice(0, Math.min(bytesParsed, read.length - 1))
+  if (parsed.includes('\r\n\r\n')) return {}
+  const [, method, target, httpVersion] = /^([A-Za-z-]{1,32}) (.+) HTTP\/(\d\.\d)\r?\n/.exec(read) ?? []
+  return { method, httpVersion, ...shortened({ target }) }
+}
+
+function shortened(texts: RequestHead): RequestHead {
+  return Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, text?.slice(0, charsMax)]))
+}

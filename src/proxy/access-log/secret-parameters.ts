@@ -1,0 +1,94 @@
+// The names of query parameters that carry credentials, and the masking of their values.
+import { isObject } from '../../base/json.ts'
+import { decodeParameter } from '../../base/query.ts'
+import type { Projection } from '../../catalog/catalog.ts'
+import { gatewayTables } from '../../model/stored.ts'
+
+type Projections = Readonly<Record<string, Projection>>
+
+/** As in the records of the logging plugins. */
+export const redacted = 'REDACTED'
+
+const usualNames = [
+  ...['apikey', 'x-api-key', 'key', 'token', 'jwt', 'auth', 'authorization', 'auth_token', 'api_token'],
+  ...['secret', 'api_secret', 'password', 'passwd', 'pwd', 'private_token', 'sig', 'signature'],
+  // OAuth 2.0 and OpenID Connect.
+  ...['access_token', 'refresh_token', 'id_token', 'id_token_hint', 'code', 'code_verifier'],
+  ...['client_secret', 'client_assertion', 'assertion', 'provision_key'],
+  // Signed URLs of object stores.
+  ...['x-amz-signature', 'x-amz-security-token', 'x-goog-signature'],
+]
+
+/** The fields in which key-auth and jwt name their parameters. They count in the configuration of any plugin. */
+const namingFields = ['key_names', 'uri_param_names']
+
+/** Names are never forgotten: clients go on sending a key after its plugin has changed. */
+export class SecretParameters {
+  readonly #names = new Set(usualNames.map(comparable))
+  /** Also finds the parameters of a fragment, and of a URL that is the value of another parameter. */
+  readonly #parameter = /[?&;#]([^?&;#=]*)=/g
+
+  addFrom(config: unknown): void {
+    if (!isObject(config)) return
+    for (const field of namingFields) {
+      const names = config[field]
+      if (Array.isArray(names)) for (const name of names) this.#names.add(comparable(String(name)))
+    }
+  }
+
+  /** Returns the projections of a catalog, changed so that they take the names from the plugins of routes. */
+  follow(projections: Projections): Projections {
+    const { name } = gatewayTables.plugins
+    return { ...projections, [name]: this.#readAlong(projections[name] as Projection) }
+  }
+
+  #readAlong(plugins: Projection): Projection {
+    return {
+      rebuild: () => {
+        const builder = plugins.rebuild()
+        return {
+          add: (row) => {
+            this.addFrom(row.config)
+            return builder.add(row)
+          },
+          commit: () => builder.commit(),
+        }
+      },
+      patch: (old, next) => {
+        this.addFrom(next?.config)
+        plugins.patch(old, next)
+      },
+    }
+  }
+
+  /**
+   * @param url    a request target or a whole URL, whose login is masked, too
+   * @param isAll  true to mask the values of all parameters
+   */
+  mask(url: string, isAll = false): string {
+    const text = url.includes('@') ? url.replace(/^([a-z]+:\/\/)[^/?#]*@/i, `$1${redacted}@`) : url
+    if (!text.includes('=')) return text
+    const parameter = this.#parameter
+    let masked = ''
+    let copied = 0
+    parameter.lastIndex = 0
+    for (let found = parameter.exec(text); found; found = parameter.exec(text)) {
+      if (!isAll && !this.#isSecret(found[1] as string)) continue
+      masked += text.slice(copied, parameter.lastIndex) + redacted
+      const end = text.indexOf('&', parameter.lastIndex)
+      copied = end < 0 ? text.length : end
+      parameter.lastIndex = copied
+    }
+    return masked + text.slice(copied)
+  }
+
+  #isSecret(name: string): boolean {
+    const isPlain = /^[a-z\d]*$/.test(name)
+    return this.#names.has(isPlain ? name : comparable(/[%+]/.test(name) ? decodeParameter(name) : name))
+  }
+}
+
+/** A client that misspells the name, as `API-Key` or `api_key[]`, has still sent its key. */
+function comparable(name: string): string {
+  return name.toLowerCase().replace(/[-_. [\]]/g, '')
+}
