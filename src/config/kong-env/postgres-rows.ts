@@ -57,7 +57,9 @@ export const postgresRows: Record<string, Row> = {
     '`off` runs the embedded Postgres. Without this variable, a server is used if `KONG_PG_HOST`, `_PORT`, `_USER`, `_PASSWORD` or `_DATABASE` is set.',
     database,
   ),
-  DECLARATIVE_CONFIG: withoutPostgres(setting('apply', 'As in Kong, it is not read beside a database.')),
+  DECLARATIVE_CONFIG: withoutPostgres(
+    translated(['apply'], 'As in Kong, it is not read beside a database.', configurationFile),
+  ),
   DECLARATIVE_CONFIG_STRING: withoutPostgres(
     translated(['apply_text'], 'As in Kong, it is not read beside a database or a file.', configurationText),
   ),
@@ -95,13 +97,19 @@ function database(text: string): Outcome {
   return { refusal: { reason: 'must be postgres or off', remedy: 'write one of them, in lower case' } }
 }
 
+function configurationFile(text: string, { isOwn }: Context): Outcome {
+  return isOwn('apply_text')
+    ? { unused: 'apply_text is given too, and comes first' }
+    : { texts: { apply: text } }
+}
+
 function configurationText(text: string, { textOf, isOwn }: Context): Outcome {
   const hasFile = textOf('DECLARATIVE_CONFIG') !== undefined || isOwn('apply')
   return hasFile ? { unused: 'a file is given too, and comes first' } : { texts: { apply_text: text } }
 }
 
 /** A file replaces all entities, so it must never be applied to a database that Kong would have left alone. */
-export function withoutPostgres(row: Row): Row {
+function withoutPostgres(row: Row): Row {
   const unused = 'as in Kong, it is read only with KONG_DATABASE=off'
   return {
     ...row,

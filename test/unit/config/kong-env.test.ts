@@ -130,6 +130,14 @@ describe("Kong's variables", () => {
       expect(config.database).to.equal(undefined)
     })
 
+    it('add no file to the text of a gateway', async () => {
+      const config = await configOf({
+        KONG_DECLARATIVE_CONFIG: '/kong.yml',
+        TROOP_APPLY_TEXT: 'services: []',
+      })
+      expect(config.apply).to.deep.equal([])
+    })
+
     it('give way to a secret from a file', async () => {
       const config = await configOf({ KONG_PG_PASSWORD: 'old', TROOP_POSTGRES_PASSWORD_FILE: file })
       expect(config['postgres.password']).to.equal('content')
