@@ -7,7 +7,7 @@ import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command
 export class ConfigExport extends TroopCommand {
   static override summary = 'Write the configuration as a file'
   static override description =
-    'With all secrets. "troop config apply" accepts it. The same configuration gives the same bytes, so it can live in git.'
+    'With all secrets. "troop config apply" accepts it. The same configuration gives the same bytes, so it can live in git. A token that can only read gets masks in place of secrets, and that file cannot be applied.'
   static override examples = ['troop config export -o kong.yml', 'troop config export --tags team-a']
   static override flags = {
     output: outputFlag,
@@ -29,6 +29,11 @@ export class ConfigExport extends TroopCommand {
       config: string
     }
     if (!hasEntities(config)) this.printer.line('warn', 'The file has no entities.')
+    if (/^_secrets_masked:/m.test(config))
+      this.printer.line(
+        'warn',
+        'The token can only read, so the secrets are masked and the file cannot be applied.',
+      )
     await writeConfig(config, flags.output, this.callerDir)
   }
 }

@@ -25,7 +25,7 @@ export function namedAdmin(given: string): AdminAccess {
 export async function adminOf(node: NodeClient, config: Config): Promise<AdminAccess> {
   const { admin_listen: address } = (await node.ask((client) => client.status())).listeners
   if (!address) throw new AdminFailed('admin_listen', 'this node has not opened it')
-  const [given] = [config.admin_api_token ?? [], config.admin_api_tokens].flat()
+  const [given] = [config.admin_api_token ?? [], config.admin_api_tokens, config.admin_api_read_tokens].flat()
   // A node that listens everywhere is reached on this machine as well.
   const url = `http://${address.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:')}`
   return { url, token: given?.replace(/^[\w.-]+:(?=.)/, '') }

@@ -218,10 +218,13 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Conf
 function contradictions(loaded: Loaded): ConfigIssue[] {
   const { values } = loaded
   const faults: ConfigIssue[] = []
-  const hasToken = values.admin_api_token !== undefined || values.admin_api_tokens.length > 0
+  const hasToken =
+    [values.admin_api_token ?? [], values.admin_api_tokens, values.admin_api_read_tokens].flat().length > 0
   for (const property of adminSettings) {
     const address = values[property]?.find(({ host }) => !isLoopback(host))
     if (!address || hasToken || values.admin_api_insecure) continue
+    // Compose files of Kong do this. The gateway starts, and its Admin API serves only this machine.
+    if (loaded.fromKong.includes(property)) continue
     faults.push({
       property,
       reason: 'other machines can reach this address, and no token is asked for',
@@ -291,7 +294,7 @@ function withoutEffect(loaded: Loaded): ConfigIssue[] {
   for (const name of replacedByUrl(values['postgres.url'])) {
     if (places.has(name)) say(name, '`postgres.url` has this part too, and comes first')
   }
-  const takesHttps = listenersOf(values, adminSettings).some(({ ssl }) => ssl)
+  const takesHttps = listenersOf(values, [...adminSettings, 'status_listen']).some(({ ssl }) => ssl)
   if (values.admin_api_ssl_cert_path !== undefined && !takesHttps) {
     say('admin_api_ssl_cert_path', 'the Admin API takes no HTTPS without `admin_api_ssl_listen`')
   }

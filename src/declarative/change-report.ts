@@ -3,13 +3,12 @@
 import { isObject, type Json, type Row } from '../base/json.ts'
 import type { Entity, Field } from '../model/schema.ts'
 import type { ReportedChange } from '../reports/configuration-change.ts'
+import { mask } from '../tables/masks.ts'
 import { fieldsOf, isSameValue, withoutDefaults } from './comparison.ts'
 import { withoutRandomValues } from './entry.ts'
 import type { Change, Plan } from './plan.ts'
 
 type Difference = readonly [path: string, old: Json, next: Json]
-
-const mask = '******'
 
 /** Set by the gateway, or told by the label. */
 const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']

@@ -26,10 +26,11 @@ export interface ConfigurationResult {
 }
 
 export interface ConfigurationService {
-  plan(request: ConfigurationRequest): Promise<ConfigurationResult>
+  /** @param isMasked  see masked-files.ts; the same holds for `export` */
+  plan(request: ConfigurationRequest, isMasked?: boolean): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.apply`. */
   apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<ConfigurationResult>
-  export(tags: readonly string[], format: 'kong' | 'deck'): Promise<string>
+  export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean): Promise<string>
   exportApis(): Promise<ConvertedFile>
   /** The errors of a file in its own form, as Kong reports them. */
   errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
@@ -68,9 +69,9 @@ export function charactersOf(files: ConfigurationRequest['files']): number {
 
 export function serviceOf(configuration: GatewayConfiguration): ConfigurationService {
   return {
-    plan: async (request) => resultOf({ report: await configuration.plan(request) }),
+    plan: async (...args) => resultOf({ report: await configuration.plan(...args) }),
     apply: async (...args) => resultOf(await configuration.apply(...args)),
-    export: (tags, format) => configuration.export(tags, format),
+    export: (...args) => configuration.export(...args),
     exportApis: () => configuration.exportApis(),
     errorFields: async (...args) => errorFields(configuration.kinds, ...args),
   }

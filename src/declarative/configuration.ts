@@ -22,10 +22,11 @@ import { readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported } from './errors.ts'
 import { exportGateway } from './export.ts'
+import { maskEntries, maskStored } from './masked-files.ts'
 import type { StoredRows } from './matching.ts'
 import { describeOmissions } from './omissions.ts'
 import { placeOf } from './places.ts'
-import { type Change, type Conflict, type Plan, planChanges, writesOf } from './plan.ts'
+import { type Change, type Conflict, type Plan, planChanges, type Scope, writesOf } from './plan.ts'
 import { hashSecrets } from './secrets.ts'
 
 export interface ConfigurationOptions extends ModelContext {
@@ -63,6 +64,10 @@ export interface ConvertedFile {
 
 type Stored = Map<string, Row[]>
 
+interface PlanScope extends Pick<Scope, 'created'> {
+  readonly isMasked?: boolean
+}
+
 interface MadePlan extends Plan {
   readonly position: Position
   readonly warnings: ReportedError[]
@@ -78,9 +83,9 @@ export class GatewayConfiguration {
     this.#options = options
   }
 
-  async export(tags: readonly string[], format: 'kong' | 'deck'): Promise<string> {
-    const { stored } = await this.#read()
-    return exportGateway({ entities: this.#options.model.entities, stored, tags, format })
+  async export(tags: readonly string[], format: 'kong' | 'deck', isMasked = false): Promise<string> {
+    const { stored } = await this.#read(isMasked)
+    return exportGateway({ entities: this.#options.model.entities, stored, tags, format, isMasked })
   }
 
   async exportApis(): Promise<ConvertedFile> {
@@ -91,14 +96,14 @@ export class GatewayConfiguration {
     return { config: exportGateway({ entities, stored, ...options }), notes }
   }
 
-  async plan(request: ConfigurationRequest): Promise<ConfigurationReport> {
-    const made = await this.#plan(request)
+  async plan(request: ConfigurationRequest, isMasked = false): Promise<ConfigurationReport> {
+    const made = await this.#plan(request, { isMasked })
     return Array.isArray(made) ? refusal(made) : this.#report(made)
   }
 
   /** @param files  only for `start --apply`, which keeps a record of what it created */
   async apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<Applied> {
-    const made = await this.#plan(request, files?.before.created)
+    const made = await this.#plan(request, { created: files?.before.created })
     if (Array.isArray(made)) return { report: refusal(made) }
     const writes = writesOf(made)
     const changes = writes.map(({ kind, before, after }): RowChange => {
@@ -143,9 +148,10 @@ export class GatewayConfiguration {
   /** @returns  errors if the files cannot be applied */
   async #plan(
     request: ConfigurationRequest,
-    created?: readonly string[],
+    { created, isMasked = false }: PlanScope,
   ): Promise<MadePlan | ReportedError[]> {
-    const { model, clock, random } = this.#options
+    const { clock, random } = this.#options
+    const model = isMasked ? this.#options.model.withoutFileChecks() : this.#options.model
     const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
     const { environment, env, skip_unknown: skipsUnknown } = request
     const read = await readGateway(files, { model, environment, fillsAll: env }).catch((error) => {
@@ -176,11 +182,12 @@ export class GatewayConfiguration {
       return [errorOf(conflictFault({ entry: unstorable, message }, '').toJSON())]
     }
 
-    const { stored, position } = await this.#read()
+    const { stored, position } = await this.#read(isMasked)
     const tags = [...new Set([...request.tags, ...entries.flatMap(({ header }) => header.tags)])]
     const scope = { prune: request.prune, tags, created }
     const startMs = clock.monotonic()
-    const compared = await hashSecrets(entries, stored, model.secrets)
+    const masked = isMasked ? maskEntries(entries) : 0
+    const compared = isMasked ? 0 : await hashSecrets(entries, stored, model.secrets)
     const seconds = Math.round((clock.monotonic() - startMs) / 1000)
     const plan = planChanges({ entities: model.entities, entries, stored, scope, nowMs: clock.now(), random })
     const conflicts = plan.conflicts.map((conflict) => conflictFault(conflict, first?.name ?? ''))
@@ -192,11 +199,13 @@ export class GatewayConfiguration {
     })
     const warnings = [...describeOmissions(read.omissions, plan), ...found]
     const told = warnings.map((fault) => errorOf(fault.toJSON()))
-    return { ...plan, position, warnings: seconds > 0 ? [...told, slow] : told }
+    if (compared > 0 && seconds > 0) told.push(slow)
+    if (masked > 0) told.push(notCompared(masked))
+    return { ...plan, position, warnings: told }
   }
 
   /** All rows of the model, from one snapshot. */
-  async #read(): Promise<{ readonly stored: Stored; readonly position: Position }> {
+  async #read(isMasked: boolean): Promise<{ readonly stored: StoredRows; readonly position: Position }> {
     const { kinds } = this
     const stored: Stored = new Map(kinds.map((kind) => [kind, []]))
     const lists = new Map(kinds.map((kind) => [this.#tableOf(kind).name, stored.get(kind)]))
@@ -204,7 +213,8 @@ export class GatewayConfiguration {
     const { stamp } = await this.#options.store.scan(tables, ({ name }, rows) => {
       lists.get(name)?.push(...rows)
     })
-    return { stored, position: stamp.position }
+    const { entities } = this.#options.model
+    return { stored: isMasked ? maskStored(entities, stored) : stored, position: stamp.position }
   }
 
   #tableOf(kind: string): Table {
@@ -272,6 +282,14 @@ function isStorableValue(value: Json): boolean {
   if (!isObject(value)) return (value as readonly Json[]).every(isStorableValue)
   for (const name in value) if (!isStorable(name) || !isStorableValue(value[name] as Json)) return false
   return true
+}
+
+function notCompared(count: number): ReportedError {
+  return errorOf({
+    code: 'secrets-not-compared',
+    message: `the secrets of ${count} ${count === 1 ? 'entity' : 'entities'} were not compared, as this token can only read`,
+    hint: 'an apply also writes the secrets that differ',
+  })
 }
 
 export function refusal(errors: readonly ReportedError[]): ConfigurationReport {

@@ -19,6 +19,8 @@ export interface ExportOptions {
   readonly format: 'kong' | 'deck'
   /** Whether consumers have their ids in the file. Otherwise only those have that others mention. */
   readonly keepsConsumers?: boolean
+  /** Whether the rows have masks in place of their secrets. */
+  readonly isMasked?: boolean
 }
 
 /** decK refuses some of them without the default values, and takes these for changes of the others. */
@@ -38,7 +40,8 @@ const parentFields: Readonly<Record<string, readonly string[]>> = {
   plugins: ['route', 'service', 'consumer'],
 }
 
-export function exportGateway({ entities, stored, tags, format, keepsConsumers }: ExportOptions): string {
+export function exportGateway(options: ExportOptions): string {
+  const { entities, stored, tags, format, keepsConsumers, isMasked } = options
   const kinds = configuredKinds(entities)
   const chosen = new Map(
     kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => hasTags(row, tags))]),
@@ -104,6 +107,8 @@ export function exportGateway({ entities, stored, tags, format, keepsConsumers }
   }
   const header = {
     _format_version: '3.0',
+    // Troop refuses the file for this name, and so do Kong and decK, which do not know it.
+    ...(isMasked && { _secrets_masked: true }),
     ...(format === 'kong' && { _transform: false }),
     ...(format === 'deck' && tags.length > 0 && { _info: { select_tags: [...tags] } }),
   }

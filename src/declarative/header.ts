@@ -22,9 +22,13 @@ export interface Header {
 
 const map: Field = { type: 'map' }
 
+const exportedByReader =
+  'this file was exported with a token that can only read, so it has ****** in place of its secrets'
+
 export const headerFields: Fields = {
   _format_version: text({ ...required, one_of: ['1.1', '2.1', '3.0'] }),
   _transform: flag(true),
+  _secrets_masked: { type: 'boolean', eq: null, fault: new Fault('plugin', exportedByReader) },
   _comment: text(),
   _ignore: { type: 'array' },
   _info: record({

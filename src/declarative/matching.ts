@@ -6,9 +6,11 @@
 // 3. Entries without a name get an id derived from their fields, and are found by it the next time.
 //
 // An id in the file wins over the stored one, since configurations of plugins may refer to it.
+
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Entity } from '../model/schema.ts'
 import { configuredKinds } from '../model/stored.ts'
+import { mask } from '../tables/masks.ts'
 import { canonicalText } from './comparison.ts'
 import { deriveId } from './entity-ids.ts'
 import { type Entry, isCredential, type Outside } from './entry.ts'
@@ -93,7 +95,30 @@ export class Matching {
     }
     const derived = this.#deriveIds(entries, found)
     if (kind === 'certificates') this.#matchCertificates(entries, snis, derived, free, take)
+    this.#matchMaskedKeys(kind, entries, derived, free, take)
     this.#chooseIds(kind, entries, derived, free, found)
+  }
+
+  /** A masked key tells no row from another, so such a credential stands for any of its consumer that is left. */
+  #matchMaskedKeys(
+    kind: string,
+    entries: readonly Entry[],
+    derived: ReadonlyMap<Entry, string>,
+    free: ReadonlyMap<string, Row>,
+    take: Take,
+  ): void {
+    const unique = uniqueKeys(this.#entity(kind)).flat()
+    const masked = entries.filter(({ fields }) => unique.some((name) => fields[name] === mask))
+    if (masked.length === 0) return
+    for (const entry of masked) take(entry, free.get(derived.get(entry) ?? ''))
+    const byConsumer = Map.groupBy(free.values(), ({ consumer }) => consumer)
+    for (const entry of masked) {
+      const rows = byConsumer.get(this.#storedReference(entry, 'consumer'))
+      take(
+        entry,
+        rows?.find(({ id }) => free.has(id as string)),
+      )
+    }
   }
 
   /** By their text, and renewed ones by the server names that they are for. */
@@ -242,8 +267,9 @@ export function uniqueKeys({ fields, uniqueTogether = [] }: Entity): readonly (r
   return [...uniqueTogether, ...alone.map((field) => [field])]
 }
 
-/** @returns  undefined for an unset value, which is not unique; only plugins have unset ones beside a name */
+/** @returns  undefined for an unset or masked value, which is not unique; only plugins have unset ones beside a name */
 export function keyOf(values: readonly (Json | undefined)[]): string | undefined {
+  if (values.includes(mask)) return undefined
   return values.length === 1 && values[0] == null ? undefined : JSON.stringify(values)
 }
 

@@ -29,8 +29,8 @@ export interface TransactionPage {
   readonly before: Position | null
 }
 
-/** Columns that name a row or its owner. None is a secret, so a search reveals no more than the events show. */
-const searchedColumns = [
+/** Columns that name a row or its owner. Only a custom plugin can have a secret in one of them. */
+export const searchedColumns = [
   'id',
   'name',
   'username',

@@ -3,7 +3,7 @@ import { isObject, type Json, type Row } from '../base/json.ts'
 import { checkConstraints, isUuid } from './constraints.ts'
 import { type CheckOptions, checkEntity } from './entity-checks.ts'
 import { Fault, type Faults, RecordFaults } from './fault.ts'
-import { isVaultReference, literalSecret } from './formats.ts'
+import { isVaultReference, literalSecret, unmaskedSecret } from './formats.ts'
 import type { Field, FieldType, Shape } from './schema.ts'
 
 /**
@@ -26,8 +26,13 @@ function checkValue(field: Field, value: Json, options: CheckOptions): Faults | 
   if (value === null) return field.required ? new Fault('required') : field.nullFault
   if (field.eq === null) return field.fault ?? new Fault('equal', null)
   if (field.referenceable && isVaultReference(value)) return undefined
-  const exposed = field.encrypted && !field.referenceable ? literalSecret(value) : undefined
+  const exposed = checkSecret(field, value)
   return exposed ?? checkType(field, value, options) ?? checkConstraints(field, value) ?? field.check?.(value)
+}
+
+function checkSecret({ referenceable, encrypted }: Field, value: Json): Fault | undefined {
+  if (referenceable) return unmaskedSecret(value)
+  return encrypted ? literalSecret(value) : undefined
 }
 
 function checkType(field: Field, value: Json, options: CheckOptions): Faults | undefined {

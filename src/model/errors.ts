@@ -1,6 +1,7 @@
 // The texts and error bodies of Kong 3.9's Admin API. Clients search them for words, so they are told as Kong tells them.
 
 import type { Json, JsonObject } from '../base/json.ts'
+import { takesNoMask } from '../tables/masks.ts'
 import { takesNoReference } from '../tables/reference-text.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
 import { replacementOf } from './plugin-replacements.ts'
@@ -107,6 +108,7 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
   'plugin-name': (name) =>
     `plugin '${name}' not enabled; ${replacementOf(String(name)) ?? "add it to the 'plugins' configuration property"}`,
   'secret-reference': () => takesNoReference,
+  'secret-mask': () => takesNoMask,
   'partial-reference': () => 'a vault reference must be the whole value, such as {vault://env/name}',
   'secret-placeholder': () => 'this placeholder was not filled, and would itself be the secret',
   'vault-name': (name) => `vault '${name}' is not installed`,

@@ -72,6 +72,7 @@ export interface FaultValues {
   'no-authority': []
   jwk: []
   'secret-reference': []
+  'secret-mask': []
   'partial-reference': []
   'secret-placeholder': []
   pem: [kind: 'public' | 'private']

@@ -1,8 +1,10 @@
 // Checks of texts that the attributes of a schema document cannot express.
+
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { faultOfRange } from '../base/address-list.ts'
 import { describeError } from '../base/errors.ts'
 import type { Json } from '../base/json.ts'
+import { mask } from '../tables/masks.ts'
 import { isMeantAsReference } from '../tables/reference-text.ts'
 import { Fault } from './fault.ts'
 import { type Host, parseHost } from './host.ts'
@@ -113,7 +115,12 @@ export function isVaultReference(value: Json): boolean {
 
 /** For a secret that no vault can supply, because requests are looked up by it or its hash is stored. */
 export function literalSecret(value: Json): Fault | undefined {
-  return isMeantAsReference(value) ? new Fault('secret-reference') : undefined
+  return isMeantAsReference(value) ? new Fault('secret-reference') : unmaskedSecret(value)
+}
+
+/** A tool may write back a row that it has read with masks. Everybody could guess such a secret. */
+export function unmaskedSecret(value: Json): Fault | undefined {
+  return value === mask ? new Fault('secret-mask') : undefined
 }
 
 /** For a secret that takes references. Formats see only the values that are not one. */

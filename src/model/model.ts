@@ -53,6 +53,12 @@ export class GatewayModel {
     this.entities = new Map(all.map((entity) => [entity.name, entity]))
   }
 
+  /** Returns the same model without the checks that read files of this machine. Their messages can quote a file. */
+  withoutFileChecks(): GatewayModel {
+    const plugins = this.#options.plugins.map(({ checkFiles: _, ...type }) => type)
+    return new GatewayModel({ ...this.#options, plugins })
+  }
+
   /** What `GET /schemas/{name}` returns; undefined for an unknown entity. */
   entityDocument(name: string): JsonObject | undefined {
     const entity = this.entities.get(name)

@@ -87,7 +87,7 @@ export interface Field extends Constraints {
   readonly fields?: Fields
   readonly entity_checks?: readonly EntityCheck[]
   readonly shorthand_fields?: Readonly<Record<string, Alias>>
-  /** Masks secrets in the output of `troop explain`. */
+  /** Masks the secret parts of a value for events, `troop explain` and tokens that can only read. */
   readonly redact?: (value: Json) => Json
   /** Of a list, a map or a record as a whole. A method, so that a check can name the type that its field has. */
   check?(value: Json): Faults | undefined

@@ -1,9 +1,11 @@
 // The rows of Kong 3's entities as Postgres, caches and events have them: flat, a column for each field. A reference is
 // the id of the other row, and a credential that expires has the time when it does.
+
 import type { Json, Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Table, TableField } from '../tables/define.ts'
 import { entitiesWith } from './entities/entities.ts'
+import { maskField } from './masked-row.ts'
 import type { Entity, Field, FieldType } from './schema.ts'
 
 const columnTypes: Readonly<Record<FieldType, TableField['type']>> = {
@@ -95,5 +97,6 @@ function columnOf({ secrets }: Entity, name: string, field: Field): TableField {
     ...((encrypted || secrets?.includes(name)) && { secret: true }),
     // Its values may be secrets, so events show their names alone.
     ...(abstract && { fields: {} }),
+    ...(field.fields && { redact: (value) => maskField(field, value) }),
   }
 }

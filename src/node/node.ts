@@ -1,12 +1,13 @@
 // Starts and stops a node, and reloads its configuration. The start (`start`) goes in this order:
 //
 //   working directory, pid file, log, signals, free ports, certificates
-//   plugins, datastore, the folder of the local copy
+//   status_listen, plugins, datastore, the folder of the local copy
 //   workers, which receive the whole tables while the agent loads them
 //   agent/startup.ts: migrations, registration, the load of all whole tables; without Postgres the copy, or a wait
 //   files that describe the gateway
 //   the proxy's ports
 //   Admin APIs, then the control port for commands
+
 import { hostname } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { HealthMonitor } from '../balancing/health-monitor.ts'
@@ -55,6 +56,7 @@ import {
 import { explain } from './admin/explain.ts'
 import { lostChangesFile } from './admin/lost-changes-file.ts'
 import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
+import { StatusListener } from './admin/status-listener.ts'
 import { WaitingRoom } from './admin/waiting-room.ts'
 import { Agent } from './agent/agent.ts'
 import { postgresDatastore } from './agent/agent-datastore.ts'
@@ -203,6 +205,7 @@ class Node implements RunningNode {
   #logs!: NodeLogs
   #nodeFiles!: NodeFiles
   #services!: SystemServices
+  #statusListener!: StatusListener
   #datastore!: Datastore
   #database!: Database
   #agent!: Agent
@@ -248,6 +251,7 @@ class Node implements RunningNode {
     try {
       await this.#openWorkingDir()
       for (const step of [
+        () => this.#openStatus(),
         () => this.#openDatastore(),
         () => this.#openAgent(),
         () => this.#launchWorkers(),
@@ -305,6 +309,15 @@ class Node implements RunningNode {
     })
     this.#proxySetup = await this.#readProxySetup(config)
     this.#adminPair = await this.#readAdminPair(config)
+  }
+
+  async #openStatus(): Promise<void> {
+    const delay = () => this.#waitingRoom?.publicReason
+    const options = { ...this.#services, config: this.#config, version: this.#version, delay }
+    this.#statusListener = this.#resources.use('status listener', new StatusListener(options))
+    await this.#statusListener.start(this.#adminPair, (setting, address) =>
+      this.#addListener(setting, address),
+    )
   }
 
   async #openDatastore(): Promise<void> {
@@ -572,6 +585,7 @@ class Node implements RunningNode {
     })
     this.#resources.use('metrics', this.#metrics)
     this.#metrics.start()
+    this.#statusListener.serve(this.#adminOptions())
     await this.#waitingRoom.stop()
     await this.#admins.start(this.#adminOptions(), {
       resources: this.#resources,
@@ -697,6 +711,7 @@ class Node implements RunningNode {
     this.#agent.keep(retentionOf(config))
     this.#workers.setStallLimit(config.worker_timeout)
     this.#admins.reload(this.#adminOptions())
+    this.#statusListener.serve(this.#adminOptions())
     this.#files?.retry()
     this.#services.logger.scope('node').info('reloaded', changed)
     return changed
@@ -789,6 +804,7 @@ class Node implements RunningNode {
       version: this.#version,
       hostname: hostname(),
       tokens: [token ?? [], config.admin_api_tokens].flat(),
+      readTokens: config.admin_api_read_tokens,
       origins: config.admin_api_origins,
       insecure: config.admin_api_insecure,
       accessLog: this.#logs.adminAccessLog,
@@ -829,7 +845,8 @@ class Node implements RunningNode {
 
   /** Undefined without an HTTPS listener: a reload opens no port. @throws {CertificateUnusable} */
   async #readAdminPair(config: Config): Promise<KeyPair | undefined> {
-    if (!adminListeners(this.#config).some(({ ssl }) => ssl)) return undefined
+    const listeners = [...adminListeners(this.#config), ...(this.#config.status_listen ?? [])]
+    if (!listeners.some(({ ssl }) => ssl)) return undefined
     return loadPair('admin_api_ssl', config, this.#dir, this.#services)
   }
 }

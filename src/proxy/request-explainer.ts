@@ -1,13 +1,20 @@
 // Says what the gateway would do with a request. It is resolved like all others, but plugins only tell what they would
 // answer: nothing is sent or counted.
+
 import { Readable } from 'node:stream'
 import { formatAddress } from '../base/address.ts'
 import { http } from '../base/http.ts'
-import { isObject, type Json, type Row } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Phases, Plugin, PluginHost, PluginRequest } from '../plugin-api/plugin.ts'
 import { referenceTo } from '../reports/reference.ts'
-import type { ExplainedPlugin, RequestExplanation, RequestQuestion } from '../reports/request-explanation.ts'
+import type {
+  Asker,
+  ExplainedPlugin,
+  RequestExplanation,
+  RequestQuestion,
+} from '../reports/request-explanation.ts'
+import { holdsSecret, mask, maskUrl } from '../tables/masks.ts'
 import { RowUnusable } from './http/errors.ts'
 import { Headers } from './http/headers.ts'
 import { type GatewayResponse, http2Version, type IncomingRequest } from './http/request.ts'
@@ -23,7 +30,7 @@ import type { Comparison } from './routing/route-comparison.ts'
 import type { RouteRouting } from './routing/route-routing.ts'
 
 /** A request, with what this thread can't find out about it. */
-export interface ExplainedRequest extends Omit<RequestQuestion, 'consumer'> {
+export interface ExplainedRequest extends Omit<RequestQuestion, 'consumer'>, Asker {
   /** The consumer as services and as APIs know it; null for no consumer of that model. */
   readonly consumers: { readonly service: Row | null; readonly api: Row | null } | undefined
   /** Ports of the listeners. */
@@ -57,9 +64,9 @@ export async function explainRequest(
   { catalog, plugins: [routes, apis], connect, host, outbound }: RequestExplainerDeps,
   question: ExplainedRequest,
 ): Promise<RequestExplanation> {
-  const { consumers } = question
+  const { consumers, isReader = false } = question
   const { clock } = host
-  const forecasts = new Forecasts(host)
+  const forecasts = new Forecasts(host, isReader)
   const { resolver, routing } = connect(
     forecasts.chainsOf(routes, consumers?.service),
     forecasts.chainsOf(apis, consumers?.api),
@@ -74,8 +81,11 @@ export async function explainRequest(
   const { request, steps } = resolution
   const { route, service, consumer } = request ?? {}
   const api = request && !route && resolution.match?.subject.id ? resolution.match.subject : null
+  const outcome = outcomeOf(resolution, outbound)
   return {
-    ...outcomeOf(resolution, outbound),
+    ...outcome,
+    // The URL of an API can have a secret in its query.
+    ...(isReader && api && outcome.url && { url: String(maskUrl(outcome.url)) }),
     reason: api ? apiReason(api) : reason,
     position,
     route: route ? referenceTo(route) : null,
@@ -101,9 +111,11 @@ class Forecasts {
   /** Requests whose consumer only the real request would show. Plugins that ask for it can't tell their answer. */
   readonly #unidentified = new WeakSet<PluginRequest>()
   readonly #host: PluginHost
+  readonly #isForReader: boolean
 
-  constructor(host: PluginHost) {
+  constructor(host: PluginHost, isForReader: boolean) {
     this.#host = host
+    this.#isForReader = isForReader
   }
 
   /** @param consumer  found by authentication, whatever the request has */
@@ -120,7 +132,8 @@ class Forecasts {
     return forecast ?? { outcome: phases.access ? 'skipped' : 'passes', reason: null }
   }
 
-  #asking({ name, authenticates, foresees }: Plugin, phases: Phases, given: Row | null | undefined): Phases {
+  #asking(plugin: Plugin, phases: Phases, given: Row | null | undefined): Phases {
+    const { name, authenticates, foresees } = plugin
     return {
       access: async (request, config, tools) => {
         let reason: string | null = null
@@ -132,7 +145,9 @@ class Forecasts {
           record('passes')
           return undefined
         }
-        if (!foresees || this.#unidentified.has(request)) {
+        const isHidden = this.#isForReader && usesSecrets(plugin, config)
+        if (isHidden) reason = 'it uses secrets, and this token can only read'
+        if (!foresees || isHidden || this.#unidentified.has(request)) {
           if (authenticates) this.#unidentified.add(request)
           record('unknown')
           return undefined
@@ -157,6 +172,13 @@ class Forecasts {
     const all = this.#forecasts.get(request) ?? new Map<string, Forecast>()
     this.#forecasts.set(request, all.set(plugin, forecast))
   }
+}
+
+/** The answer of such a plugin could tell whether a guess is right, and its changes of the request could show a secret. */
+function usesSecrets(plugin: Plugin, config: JsonObject): boolean {
+  const storesSecrets = plugin.entities.some(({ fields }) => Object.values(fields).some(holdsSecret))
+  if (plugin.authenticates || storesSecrets) return true
+  return JSON.stringify(maskedConfig(plugin, config)).includes(mask)
 }
 
 function outcomeOf(

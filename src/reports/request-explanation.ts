@@ -27,6 +27,12 @@ export const requestQuestion = z.object({
 })
 export type RequestQuestion = z.infer<typeof requestQuestion>
 
+/** The node adds this to a question; a client cannot. */
+export interface Asker {
+  /** True for a token that can only read. The explanation then depends on no secret. */
+  readonly isReader?: boolean
+}
+
 const reference = z.object({ id: z.string(), name: z.string().nullable() })
 export type Reference = z.infer<typeof reference>
 

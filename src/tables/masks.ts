@@ -1,9 +1,27 @@
-// Masks the secret parts of values for events and explanations.
-import { isObject, type Json, type JsonObject } from '../base/json.ts'
+// Masks the secret parts of values for events, explanations and tokens that can only read.
+import { isObject, type Json, type JsonObject, mapObject } from '../base/json.ts'
 import type { TableField, TableFields } from './define.ts'
 
 /** Independent of the length of the secret. */
 export const mask = '******'
+
+/** Follows the name of a field that holds a secret. */
+export const takesNoMask = `cannot be ${mask}, which stands for a secret that is not shown: give the secret itself`
+
+/** Masks each value that is set, and keeps the names of an object. */
+export function maskAll(value: Json): Json {
+  if (isObject(value)) return mapObject(value, maskAll)
+  if (Array.isArray(value)) return value.map(maskAll)
+  return value === null ? null : mask
+}
+
+/** Masks the secrets that show by their form in a field that is not meant for one: a private key, and the login of a URL. */
+export function maskStraySecrets(value: Json): Json {
+  if (isObject(value)) return mapObject(value, maskStraySecrets)
+  if (Array.isArray(value)) return value.map(maskStraySecrets)
+  if (typeof value !== 'string') return value
+  return value.includes('PRIVATE KEY-----') ? mask : value.replace(/:\/\/[^/?#\s]*@/g, `://${mask}@`)
+}
 
 /** Masks user info and query. */
 export function maskUrl(url: Json): Json {
@@ -28,10 +46,14 @@ export function maskTable(fields: TableFields, row: JsonObject): JsonObject {
   ])
 }
 
+export function holdsSecret(field: TableField | undefined): boolean {
+  return Boolean(field?.secret || field?.seal || field?.redact)
+}
+
 function maskValue({ secret, seal, redact, fields, each }: TableField, value: Json): Json {
   if (secret || seal) return mask
   if (redact) return redact(value)
-  if (!fields && !each) return value
+  if (!fields && !each) return maskStraySecrets(value)
   // The value does not fit its field table, so it may hold anything.
   if (!isObject(value)) return mask
   if (fields) return maskTable(fields, value)

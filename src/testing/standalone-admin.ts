@@ -32,6 +32,7 @@ const noRows = async () => ({ data: [], unanswered: [] })
 const noActivity: Kong08AdminOptions['activity'] = {
   members: async () => ({ data: [], total: 0, node: 'gw-1', head: 0 }),
   watchMembers: () => ({ end() {} }),
+  searchedColumns: [],
   changes: async () => ({ ...(await noRows()), before: null }),
   traffic: async () => ({
     minutes: [],
@@ -107,6 +108,7 @@ export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams
   hostname: 'gw-1',
   listens: [{ host: '127.0.0.1', port: 0 }],
   tokens: [],
+  readTokens: [],
   origins: [],
   insecure: false,
   logger: silentLogger,

@@ -1,5 +1,6 @@
 // Kong 3.9's Admin API as a Koa app (docs/admin-api.md). The model checks and completes rows, the database has the last
 // word, and a write is on all nodes before its response is sent.
+
 import type Koa from 'koa'
 import { packageFile } from '../../base/os/version.ts'
 import type { ServiceOptions } from '../../declarative/configuration-service.ts'
@@ -14,6 +15,7 @@ import {
   serveRobots,
 } from '../server/admin-server.ts'
 import { badRequest } from '../server/errors.ts'
+import { needsToken } from '../server/guard.ts'
 import { withSpecification } from '../server/openapi.ts'
 import { servePage } from '../server/page.ts'
 import type { Redaction } from '../server/redaction.ts'
@@ -71,7 +73,7 @@ export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
 }
 
 function createRoutes(options: GatewayAdminOptions): readonly Route[] {
-  const { store, version, tokens } = options
+  const { store, version } = options
   const model = new GatewayModel(options)
   const { entities } = model
   const routes = [
@@ -91,7 +93,7 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     metricsRoute(options.metrics),
   ]
   const schemas = () => entitySchemas(entities.values())
-  const described = { version, isGuarded: tokens.length > 0, description, schemas }
+  const described = { version, isGuarded: needsToken(options), description, schemas }
   return withEndpoints(withSpecification(routes, described))
 }
 

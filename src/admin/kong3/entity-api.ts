@@ -1,4 +1,5 @@
 // Request handlers for lists of rows, and for one row.
+
 import type { RouterContext } from '@koa/router'
 import type { Row } from '../../base/json.ts'
 import { type ErrorResponse, invalidOption } from '../../model/errors.ts'
@@ -13,12 +14,14 @@ import { checkIfMatch, entityTag, sendTagged } from '../server/entity-tag.ts'
 import { AdminError } from '../server/errors.ts'
 import { send } from '../server/reply.ts'
 import { actorOf } from '../server/request.ts'
+import { isReader } from '../server/rights.ts'
 import type { ActivityView } from '../server/routes/activity.ts'
 import { sendWarnings } from '../server/warning-header.ts'
 import { EntityReader, keyField, type Place } from './entity-reader.ts'
 import { EntityWriter, type Input } from './entity-writer.ts'
 import { readInput } from './input.ts'
 import { pageBody, parseOffset, parseSize, parseTags, queryOf } from './listing.ts'
+import { MaskingReader, withoutSecretFields } from './masking-reader.ts'
 import { missing, nothingFound, refuse } from './refusal.ts'
 import { isSearch, parseSearch, searchBody } from './search.ts'
 
@@ -50,15 +53,19 @@ type Work = (
 
 export class EntityApi {
   readonly #options: EntityApiOptions
-  readonly #reader: EntityReader
 
   constructor(options: EntityApiOptions) {
     this.#options = options
-    this.#reader = new EntityReader(options.store, options)
+  }
+
+  #readerFor(ctx: RouterContext): EntityReader {
+    const Reader = isReader(ctx) ? MaskingReader : EntityReader
+    return new Reader(this.#options.store, this.#options)
   }
 
   async list(ctx: RouterContext, locate: Locate): Promise<void> {
-    const { entity, parent } = await locate(this.#reader, ctx.params)
+    const reader = this.#readerFor(ctx)
+    const { entity, parent } = await locate(reader, ctx.params)
     const { store, rowSearch, activity } = this.#options
     const size = parseSize(ctx)
     const offset = isSearch(ctx) ? null : parseOffset(ctx, ([id]) => isUuid(id))
@@ -67,9 +74,9 @@ export class EntityApi {
     const table = tableOf(entity)
     const where = parent ? { [parent.field]: parent.id } : filterOf(ctx, entity.name)
     if (isSearch(ctx)) {
-      const search = await parseSearch(ctx, entity, activity)
+      const search = await parseSearch(ctx, isReader(ctx) ? withoutSecretFields(entity) : entity, activity)
       const { rows, total } = await rowSearch.search(table, { ...search, where, tags, size })
-      send(ctx, 200, searchBody(ctx, await this.#showAll(entity, rows), total, search.skipped + size))
+      send(ctx, 200, searchBody(ctx, await this.#showAll(reader, entity, rows), total, search.skipped + size))
       return
     }
     const found = await store.listById(table, {
@@ -80,15 +87,15 @@ export class EntityApi {
     })
     const rows = found.slice(0, size)
     const last = found.length > size ? [rows.at(-1)?.id as string] : null
-    send(ctx, 200, pageBody(ctx, await this.#showAll(entity, rows), last, parent ? [] : ['tags', 'size']))
+    send(
+      ctx,
+      200,
+      pageBody(ctx, await this.#showAll(reader, entity, rows), last, parent ? [] : ['tags', 'size']),
+    )
   }
 
-  async #showAll(entity: Entity, rows: readonly Row[]): Promise<readonly Row[]> {
-    return this.#reader.showAll(
-      entity,
-      rows,
-      entity.name === 'certificates' ? await this.#serverNames(rows) : [],
-    )
+  async #showAll(reader: EntityReader, entity: Entity, rows: readonly Row[]): Promise<readonly Row[]> {
+    return reader.showAll(entity, rows, entity.name === 'certificates' ? await this.#serverNames(rows) : [])
   }
 
   async #serverNames(certificates: readonly Row[]): Promise<readonly Row[]> {
@@ -102,8 +109,9 @@ export class EntityApi {
   }
 
   async read(ctx: RouterContext, locate: Locate<Item>): Promise<void> {
-    const { place, key } = await locate(this.#reader, ctx.params)
-    const row = (await this.#reader.find(place, key)) ?? refuse(notFound(place, key, true))
+    const reader = this.#readerFor(ctx)
+    const { place, key } = await locate(reader, ctx.params)
+    const row = (await reader.find(place, key)) ?? refuse(notFound(place, key, true))
     sendTagged(ctx, row, entityTag(taggedPart(row)))
   }
 

@@ -1,20 +1,22 @@
 // What both Admin APIs are: a Koa app that authorises requests, formats errors and dispatches to routes.
+
 import Router from '@koa/router'
 import Koa, { type Middleware } from 'koa'
-import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { checkContentLength } from './body.ts'
-import { badRequest, notFound, toErrorResponse, unexpected } from './errors.ts'
+import { badRequest, NodeStarts, notFound, toErrorResponse, unexpected } from './errors.ts'
 import { createGuard, type GuardOptions } from './guard.ts'
 import { send } from './reply.ts'
+import { isReader, notForReaders } from './rights.ts'
 import type { Route } from './route.ts'
 
-export interface AdminServerOptions extends GuardOptions {
+export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock'> {
   /** Troop's version, e.g. `0.1.0`. */
   readonly version: string
-  readonly clock: Clock
   readonly random: Random
 }
+
+export interface AdminServerOptions extends OpenServerOptions, GuardOptions {}
 
 /**
  * Returns an app that has authorised a request before the middleware that its caller adds.
@@ -22,12 +24,17 @@ export interface AdminServerOptions extends GuardOptions {
  * @throws {AdminExposed} if other machines can reach the listener and no token is set
  */
 export function createAdminServer(options: AdminServerOptions, open?: Middleware): Koa {
+  const app = createOpenServer(options)
+  if (open) app.use(open)
+  return app.use(createGuard(options))
+}
+
+/** Returns an app without a guard. */
+export function createOpenServer(options: OpenServerOptions): Koa {
   const app = new Koa()
   app.use(setServerHeader(options.version))
   app.use(setRequestId(options.random))
   app.use(handleErrors(options))
-  if (open) app.use(open)
-  app.use(createGuard(options))
   // Koa reports errors here that follow the start of a response, e.g. when the client disconnects.
   app.on('error', (error) => options.logger.debug('admin response aborted', { error }))
   return app
@@ -35,8 +42,16 @@ export function createAdminServer(options: AdminServerOptions, open?: Middleware
 
 export function routerOf(routes: readonly Route[]): Router {
   const router = new Router({ sensitive: true })
-  for (const { method, path, handle } of routes) router[method](path, handle)
+  for (const route of routes) router[route.method](route.path, checkingRights(route))
   return router
+}
+
+/** A route is closed to readers unless it says otherwise, so a new one cannot give a secret away by an oversight. */
+function checkingRights({ handle, isForReaders }: Route): Route['handle'] {
+  return (ctx) => {
+    if (isReader(ctx) && !isForReaders) throw notForReaders()
+    return handle(ctx)
+  }
 }
 
 function setServerHeader(version: string): Middleware {
@@ -57,14 +72,14 @@ function setRequestId(random: Random): Middleware {
 }
 
 /** Logs unexpected errors and sends a 500 without their text, which may hold secrets. */
-function handleErrors({ logger, clock }: AdminServerOptions): Middleware {
+function handleErrors({ logger, clock }: OpenServerOptions): Middleware {
   return async (ctx, next) => {
     const start = clock.monotonic()
     try {
       await next()
     } catch (error) {
       const response = toErrorResponse(error, !['GET', 'HEAD'].includes(ctx.method))
-      if (!response || response.status === 503) {
+      if (!response || (response.status === 503 && !(error instanceof NodeStarts))) {
         const { requestId } = ctx.state
         logger.error('admin request failed', { method: ctx.method, path: ctx.path, requestId, error })
       }

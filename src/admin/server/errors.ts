@@ -38,6 +38,13 @@ export const unknownContentType = (type: string) =>
 export const tooManyStreams = (open: number) =>
   new AdminError(503, `Too many event streams: ${open} are open`, { 'Retry-After': '5' })
 
+/** The answer to a probe that comes too early. It is no failure, so it is not logged. */
+export class NodeStarts extends AdminError {
+  constructor(reason: string) {
+    super(503, reason)
+  }
+}
+
 /** Other machines can reach the listener, and no token is set. */
 export class AdminExposed extends TroopError {
   constructor(address: string) {

@@ -1,33 +1,48 @@
 // Authorises requests by Host, Origin and bearer token. A malicious web page can make browsers inside the network send
 // requests to the Admin API: the Origin check refuses them, the Host check also after DNS rebinding.
-import { createHash, timingSafeEqual } from 'node:crypto'
-import { isIP } from 'node:net'
-import type { Context, Middleware } from 'koa'
+
+import { isIP, type Socket } from 'node:net'
+import type { Middleware } from 'koa'
 import { type Address, formatAddress, isLoopback } from '../../base/address.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { AdminExposed, forbidden, unauthorized } from './errors.ts'
+import { KnownTokens } from './known-tokens.ts'
+import { limitToReading, rightsHeader } from './rights.ts'
+import { readyPaths } from './routes/information.ts'
 
 export interface GuardOptions {
   /** The HTTP and HTTPS listeners. */
   readonly listens: readonly Address[]
   /** This machine's name, an allowed Host. */
   readonly hostname: string
-  /** Bearer tokens; empty lets every client in. With `name:token`, events record the name as their actor. */
+  /** Bearer tokens. Without any, here or in `readTokens`, every client is let in. With `name:token`, events record the name as their actor. */
   readonly tokens: readonly string[]
+  /** Like `tokens`, but they only read, and see no secret. */
+  readonly readTokens: readonly string[]
   /** Web origins whose pages may use the Admin API, e.g. `https://admin.example.com`. */
   readonly origins: readonly string[]
   /** Allows a listener that other machines can reach without a token. */
   readonly insecure: boolean
+  /** Allows such a listener too, but other machines get only probes and metrics. */
+  readonly isLocalOnly?: boolean
   readonly logger: Logger
+  readonly clock: Clock
 }
 
 /** Open without a token, which load balancers usually don't have. */
-const openPaths: ReadonlySet<string> = new Set(['/health', '/ready'])
+const openPaths: ReadonlySet<string> = new Set(['/health', ...readyPaths])
+
+/** Other machines get these from an Admin API that is for its own machine only. */
+const publicPaths: ReadonlySet<string> = new Set([...openPaths, '/status', '/metrics'])
+
+const localOnly =
+  'This Admin API has no token, so other machines get only health and metrics. Set TROOP_ADMIN_API_TOKEN and send that token, or set TROOP_ADMIN_API_INSECURE=true to let everybody change the gateway'
 
 const methods = 'GET,HEAD,PUT,PATCH,POST,DELETE'
 const requestHeaders =
   'Content-Type, Authorization, Kong-Admin-Token, If-Match, If-None-Match, Last-Event-ID, X-Request-ID, X-Troop-Wait'
-const replyHeaders = 'ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-Troop-Lagging, X-Troop-Warning'
+const replyHeaders = `ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-Troop-Lagging, X-Troop-Warning, ${rightsHeader}`
 
 /**
  * Refuses foreign hosts and origins (403) and wrong tokens (401). A token proves that no foreign page sends the request, so
@@ -35,20 +50,24 @@ const replyHeaders = 'ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-T
  * @throws {AdminExposed} if other machines can reach the listener and no token is set
  */
 export function createGuard(options: GuardOptions): Middleware {
-  const { listens, tokens, insecure } = options
-  const exposed = listens.find(({ host }) => !isLoopback(host))
-  if (exposed && tokens.length === 0 && !insecure) throw new AdminExposed(formatAddress(exposed))
+  const exposed = findExposed(options)
+  if (exposed && !options.isLocalOnly) throw new AdminExposed(formatAddress(exposed))
   const hosts = allowedHosts(options)
-  const knownTokens = tokens.map(parseToken)
+  const tokens = new KnownTokens(options)
   const refusedOrigins = new RefusedOrigins(options.logger)
 
   return async (ctx, next) => {
+    if (exposed && !isFromThisMachine(ctx.req.socket)) {
+      if (!publicPaths.has(ctx.path)) throw forbidden(localOnly)
+      return next()
+    }
     const host = ctx.get('Host')
-    const key = findToken(presentedToken(ctx), knownTokens)
+    const key = tokens.find(ctx)
     if (!key && !isAllowedHost(host, hosts, ctx.req.socket.localAddress)) {
       const remedy = `add ${ctx.protocol}://${host} to admin_api_origins, or send a valid token`
       throw forbidden(`Host ${host} is not this Admin API; ${remedy}`)
     }
+    if (key?.isReader) limitToReading(ctx)
     ctx.state.scheme = schemeOf(host, options.origins) ?? ctx.protocol
     const origin = ctx.get('Origin')
     ctx.vary('Origin')
@@ -67,12 +86,29 @@ export function createGuard(options: GuardOptions): Middleware {
     if (ctx.method === 'OPTIONS') {
       ctx.set('Access-Control-Allow-Methods', methods)
       ctx.set('Access-Control-Allow-Headers', requestHeaders)
-    } else if (knownTokens.length > 0 && !openPaths.has(ctx.path)) {
+    } else if (needsToken(options) && !openPaths.has(ctx.path)) {
       if (!key) throw unauthorized()
       ctx.state.caller = key.name
     }
     await next()
   }
+}
+
+/** Returns a listener that other machines can reach, unless a token or `insecure` says who may use it. */
+export function findExposed(
+  options: Pick<GuardOptions, 'listens' | 'tokens' | 'readTokens' | 'insecure'>,
+): Address | undefined {
+  if (needsToken(options) || options.insecure) return undefined
+  return options.listens.find(({ host }) => !isLoopback(host))
+}
+
+export function needsToken({ tokens, readTokens }: Pick<GuardOptions, 'tokens' | 'readTokens'>): boolean {
+  return tokens.length + readTokens.length > 0
+}
+
+/** Both ends count: the sidecar of a service mesh passes other machines on from 127.0.0.6 to the address of the pod. */
+function isFromThisMachine({ remoteAddress = '', localAddress = '' }: Socket): boolean {
+  return [remoteAddress, localAddress].every((address) => isLoopback(address.replace(/^::ffff:/, '')))
 }
 
 function allowedHosts({ listens, hostname, origins }: GuardOptions): ReadonlySet<string> {
@@ -122,29 +158,4 @@ function isAllowedHost(header: string, hosts: ReadonlySet<string>, localAddress 
 
 function unbracketed(host: string): string {
   return host.replace(/^\[(.*)\]$/, '$1')
-}
-
-interface KnownToken {
-  readonly name: string | undefined
-  readonly digest: Buffer
-}
-
-function parseToken(text: string): KnownToken {
-  const [, name, token = text] = /^([\w.-]+):(.+)$/.exec(text) ?? []
-  return { name, digest: digest(token) }
-}
-
-/** Compares all digests, each in constant time, so that the duration reveals nothing about a token. */
-function findToken(token: string, knownTokens: readonly KnownToken[]): KnownToken | undefined {
-  const given = digest(token)
-  return knownTokens.filter((key) => timingSafeEqual(key.digest, given))[0]
-}
-
-/** Tools for Kong send the token of its commercial edition in a header of its own. */
-function presentedToken(ctx: Context): string {
-  return /^Bearer +(\S+) *$/i.exec(ctx.get('Authorization'))?.[1] ?? ctx.get('Kong-Admin-Token')
-}
-
-function digest(token: string): Buffer {
-  return createHash('sha256').update(token).digest()
 }

@@ -33,6 +33,7 @@ export function withSpecification(routes: readonly Route[], described: ApiDescri
     method: 'get',
     path: '/openapi.json',
     summary: 'This specification',
+    isForReaders: true,
     responses: { 200: jsonResponse('An OpenAPI document', { type: 'object' }) },
     handle(ctx) {
       document ??= specification(all, described)

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/history.ts'
 import { commonFields, type Table, type TableFields } from '../../tables/define.ts'
-import { maskTable } from '../../tables/masks.ts'
+import { holdsSecret, maskTable } from '../../tables/masks.ts'
 import { isUuid } from '../../tables/uuid.ts'
 
 /** Field tables of stored plugin configurations. */
@@ -56,7 +56,17 @@ export class Redaction {
     }
   }
 
-  #showRow({ entity: name, schema }: LoggedChange, row: Row): JsonObject {
+  /** Masks a present row of `table` as its events do. */
+  maskRow({ name, version = 1 }: Table, row: Row): JsonObject {
+    return this.#showRow({ entity: name, schema: version }, row)
+  }
+
+  /** Returns one of `columns` that is secret in some table. */
+  findSecret(columns: readonly string[]): string | undefined {
+    return columns.find((column) => this.entities.some(({ fields }) => holdsSecret(fields[column])))
+  }
+
+  #showRow({ entity: name, schema }: Pick<LoggedChange, 'entity' | 'schema'>, row: Row): JsonObject {
     const fields = this.#fieldsOf(name, schema, row)
     if (fields) return maskTable(fields, row)
     return maskTable(isUuid(row.id) ? unknownFields : {}, row)

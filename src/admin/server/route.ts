@@ -19,6 +19,8 @@ export interface Route {
   readonly responses: Readonly<Record<number, RouteResponse | string>>
   /** True if no token is needed. */
   readonly isOpen?: boolean
+  /** True if a token that can only read may use it: it changes nothing, and masks all secrets for such a token. */
+  readonly isForReaders?: boolean
   /** The name of the plugin that declares it; undefined for Troop's own. */
   readonly plugin?: string
   readonly handle: (ctx: RouterContext) => unknown

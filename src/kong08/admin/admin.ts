@@ -1,5 +1,6 @@
 // The Admin API as a Koa app (docs/kong-0.8.md). It authorises and parses requests and formats responses. The store
 // writes; `publish` delivers a write to the other nodes before its response is sent.
+
 import type Router from '@koa/router'
 import type Koa from 'koa'
 import {
@@ -13,6 +14,7 @@ import {
 } from '../../admin/server/admin-server.ts'
 import { hasBody } from '../../admin/server/body.ts'
 import { AdminError, noContentType } from '../../admin/server/errors.ts'
+import { needsToken } from '../../admin/server/guard.ts'
 import { withSpecification } from '../../admin/server/openapi.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -90,8 +92,7 @@ const description = [
 ].join('\n')
 
 function createRoutes(options: Kong08AdminOptions): readonly Route[] {
-  const { store, plugins, version, tokens } = options
-  const tools = { store, crud: createCrud(options) }
+  const { store, plugins, version } = options
   const shapes = new PluginShapes(plugins)
   const pluginTables = plugins.flatMap(({ entities }) => entities)
   const pluginEntities = pluginTables.filter((table) => !isForRoutes(table))
@@ -101,6 +102,7 @@ function createRoutes(options: Kong08AdminOptions): readonly Route[] {
     shapes,
     ...(options.otherConfigurations ?? []),
   )
+  const tools = { store, crud: createCrud(options, redaction) }
   const routes = [
     ...informationRoutes(tools, options, plugins, entities),
     ...probeRoutes(options),
@@ -116,7 +118,7 @@ function createRoutes(options: Kong08AdminOptions): readonly Route[] {
   ]
   const routed = [...coreEntities, ...pluginEntities.filter(({ owner, collection }) => owner || collection)]
   const schemas = () => entitySchemas(routed, plugins)
-  return withSpecification(routes, { version, isGuarded: tokens.length > 0, description, schemas })
+  return withSpecification(routes, { version, isGuarded: needsToken(options), description, schemas })
 }
 
 /** Runs before routing, as in 0.8: a body without a Content-Type is a 415 on unknown paths, too. */

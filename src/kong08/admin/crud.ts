@@ -1,5 +1,6 @@
 // Request handlers for the collections and items of every entity. The entity's field table validates a row, the route
 // limits the rows in reach, and database constraints check a row against the others.
+
 import type { RouterContext } from '@koa/router'
 import { readParameters, type SentParameters } from '../../admin/server/body.ts'
 import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
@@ -7,8 +8,10 @@ import { checkIfMatch, entityTag, sendTagged } from '../../admin/server/entity-t
 import { badRequest, notFound } from '../../admin/server/errors.ts'
 import { type Parameter, parseName } from '../../admin/server/form.ts'
 import { nest } from '../../admin/server/parameters.ts'
+import type { Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf, addressOf, parametersOf } from '../../admin/server/request.ts'
+import { isReader, notBySecret } from '../../admin/server/rights.ts'
 import { sendWarnings } from '../../admin/server/warning-header.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
@@ -18,6 +21,7 @@ import { SecretHasher } from '../../model/secret-hasher.ts'
 import type { Filter, Store, WriteResult } from '../../store/store.ts'
 import type { Table, TableField, TableFields } from '../../tables/define.ts'
 import { ValidationError } from '../../tables/errors.ts'
+import { holdsSecret } from '../../tables/masks.ts'
 import { isUuid, notUuid } from '../../tables/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../tables/validate.ts'
 import { applySeals, type Seals, sealAttributes, sealsAtOnce } from './attribute-hashing.ts'
@@ -57,9 +61,14 @@ export interface Crud {
   remove(ctx: RouterContext, collection: Collection, where: Filter): Promise<void>
 }
 
-export function createCrud(options: CrudOptions): Crud {
+export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
   const { store, random } = options
   const hasher = new SecretHasher(random, sealsAtOnce)
+
+  const show = (ctx: RouterContext, entity: Table, row: Row): JsonObject => {
+    const shown = toReply(entity, row)
+    return isReader(ctx) ? redaction.maskRow(entity, shown) : shown
+  }
 
   const draft = async (ctx: RouterContext, { entity }: Collection): Promise<Draft> => {
     const sent = await readParameters(ctx.req, ctx.querystring)
@@ -122,9 +131,11 @@ export function createCrud(options: CrudOptions): Crud {
     async list(ctx, { entity, scope }) {
       const request = parseListing(entity, await parametersOf(ctx))
       const { size, page, filter } = request
+      const secret = isReader(ctx) && Object.keys(filter).find((name) => holdsSecret(entity.fields[name]))
+      if (secret) throw notBySecret(secret)
       const { rows, total } = await store.list(entity, { ...filter, ...scope }, { size, page })
       const next = nextUrl(addressOf(ctx), request, total)
-      send(ctx, 200, { data: rows.map((row) => toReply(entity, row)), total, ...(next && { next }) })
+      send(ctx, 200, { data: rows.map((row) => show(ctx, entity, row)), total, ...(next && { next }) })
     },
 
     async create(ctx, collection) {
@@ -144,7 +155,7 @@ export function createCrud(options: CrudOptions): Crud {
     async read(ctx, { entity, scope }, where) {
       const row = await store.read(entity, { ...where, ...scope })
       if (!row) throw notFound()
-      sendTagged(ctx, toReply(entity, row))
+      sendTagged(ctx, show(ctx, entity, row))
     },
 
     async patch(ctx, collection, where) {

@@ -1,4 +1,5 @@
 import type { Json, JsonObject } from '../../base/json.ts'
+import { maskAll } from '../../tables/masks.ts'
 import { Fault } from '../fault.ts'
 import {
   described,
@@ -42,7 +43,10 @@ const activeChecks = withDefault({
   http_path: described(upstreamPath({ default: '/' }), 'The path that probes ask for.'),
   https_sni: described({ ...sni, required: false }, 'The server name that probes over TLS ask for.'),
   https_verify_certificate: described(flag(true), "Whether probes over TLS verify the target's certificate."),
-  headers: described(headers(text(), { required: false }), 'Headers that are sent with each probe.'),
+  headers: described(
+    headers(text(), { required: false, redact: maskAll }),
+    'Headers that are sent with each probe.',
+  ),
   healthy: withDefault({
     interval: described(
       seconds(0),

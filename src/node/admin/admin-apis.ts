@@ -1,6 +1,7 @@
 // The Admin APIs of a node: Kong 3.9's for services and routes, and Kong 0.8's for APIs.
 
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../admin/kong3/admin.ts'
+import { findExposed } from '../../admin/server/guard.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
 import {
   type Address,
@@ -52,7 +53,8 @@ type Api = (typeof apis)[number]
 
 /** The addresses that must be free, by setting. */
 export function adminAddresses(config: Config): Readonly<Record<string, readonly Listener[]>> {
-  const required = adminSettings.filter((name) => config[name] && !isOptional(config, name))
+  const names = [...adminSettings, 'status_listen'] as const
+  const required = names.filter((name) => config[name] && !isOptional(config, name))
   return Object.fromEntries(required.map((name) => [name, listenersOf(config, [name])]))
 }
 
@@ -74,6 +76,8 @@ export class AdminApis {
     for (const api of apis) {
       const listeners = nameListeners(listenersOf(config, api), api)
       if (listeners.length === 0) continue
+      if (findExposed({ ...options, listens: listenersOf(config, api) }))
+        report('Without admin_api_token, the Admin API gives other machines only health and metrics')
       const server = new AdminServer(setupOf(api, options), pair)
       resources.use(api[0], server)
       this.#servers.push([api, server])
@@ -101,6 +105,7 @@ export class AdminApis {
 function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
   const { config, plugins, name } = all
   const listens = listenersOf(config, api)
+  const isLocalOnly = api.some((setting) => config.fromKong.includes(setting))
   const createApp: AdminSetup['createApp'] = (streams) =>
     api[0] === 'admin_api_listen'
       ? createKong08Admin({
@@ -113,6 +118,7 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
           ...all,
           ...gatewayPluginOptions(plugins),
           listens,
+          isLocalOnly,
           streams,
           nodeId: nodeIdOf(name),
         })

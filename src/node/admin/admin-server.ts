@@ -26,8 +26,8 @@ const graceMs = 2000
 const checkEveryMs = 5000
 
 /** An Admin API without its event streams, which survive a reload. */
-export interface AdminSetup extends Pick<GuardOptions, 'tokens' | 'origins' | 'logger'> {
-  readonly clock: Clock
+export interface AdminSetup
+  extends Pick<GuardOptions, 'tokens' | 'readTokens' | 'origins' | 'logger' | 'clock'> {
   readonly tlsPolicy?: TlsPolicy
   /** Load balancers whose PROXY headers are believed. Default: no load balancer. */
   readonly trustedIps?: readonly string[]
@@ -138,6 +138,6 @@ export class AdminServer {
   }
 }
 
-function accessRules({ tokens, origins }: AdminSetup): unknown {
-  return { tokens, origins }
+function accessRules({ tokens, readTokens, origins }: AdminSetup): unknown {
+  return { tokens, readTokens, origins }
 }

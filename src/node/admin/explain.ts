@@ -1,7 +1,7 @@
 // Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of real requests.
 import type { Row } from '../../base/json.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import type { RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
+import type { Asker, RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
 import { DoesNotExist } from '../../store/errors.ts'
 import type { Store } from '../../store/store.ts'
 import { consumer as apiConsumer } from '../../tables/consumer.ts'
@@ -11,7 +11,7 @@ import type { WorkerPool } from '../workers/worker-pool.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */
 export async function explain(
-  { consumer: name, ...question }: RequestQuestion,
+  { consumer: name, ...question }: RequestQuestion & Asker,
   store: Store,
   workers: WorkerPool,
 ): Promise<RequestExplanation> {

@@ -1,7 +1,7 @@
 // Stands in for a node that waits for Postgres at its start: says why, and answers probes on the ports of the Admin APIs.
 import Koa from 'koa'
 import { send } from '../../admin/server/reply.ts'
-import type { Health } from '../../admin/server/routes/information.ts'
+import { type Health, readyPaths } from '../../admin/server/routes/information.ts'
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
@@ -36,7 +36,7 @@ export class WaitingRoom {
   readonly #sinceMs: number
   #reason: string | undefined
   /** Probes need no token, so they learn no address and no user of Postgres. */
-  #publicReason = ''
+  #publicReason: string | undefined
 
   constructor(options: WaitingRoomOptions) {
     this.#options = options
@@ -46,6 +46,11 @@ export class WaitingRoom {
   /** Undefined unless the node waits. */
   get reason(): string | undefined {
     return this.#reason
+  }
+
+  /** Undefined until the node has had to wait. */
+  get publicReason(): string | undefined {
+    return this.#publicReason
   }
 
   /** Records a failed attempt to start. @throws the reason, if the node must not wait any longer */
@@ -87,6 +92,7 @@ export class WaitingRoom {
     const logger = services.logger.scope('admin')
     const setup = {
       tokens: [],
+      readTokens: [],
       origins: [],
       trustedIps: config.trusted_ips,
       logger,
@@ -105,12 +111,12 @@ export class WaitingRoom {
 
   #createApp(): Koa {
     return new Koa().use((ctx) => {
-      const readiness = { ready: false, reason: this.#publicReason }
+      const readiness = { ready: false, reason: this.#publicReason ?? '' }
       const state = { workers: this.#options.workers(), datastore: { reachable: false }, position: null }
       // The connection must not outlive this server.
       ctx.set('Connection', 'close')
       if (ctx.path === '/health') send(ctx, 200, { ...readiness, ...state })
-      else send(ctx, 503, ctx.path === '/ready' ? readiness : { message: readiness.reason })
+      else send(ctx, 503, readyPaths.includes(ctx.path) ? readiness : { message: readiness.reason })
     })
   }
 }

@@ -4,7 +4,12 @@ import type { Clock } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
 import type { Member } from '../../cluster/membership/member.ts'
-import type { Transaction, TransactionPage, TransactionRequest } from '../../event-log/transactions.ts'
+import {
+  searchedColumns,
+  type Transaction,
+  type TransactionPage,
+  type TransactionRequest,
+} from '../../event-log/transactions.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
 import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
 import {
@@ -48,6 +53,7 @@ interface Replies<Reply> extends Unanswered {
 const quickly = { skipsFailed: true }
 
 export class ClusterActivity implements ActivityView {
+  readonly searchedColumns = searchedColumns
   readonly #deps: ClusterActivityDeps
 
   constructor(deps: ClusterActivityDeps) {

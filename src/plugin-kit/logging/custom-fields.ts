@@ -1,10 +1,12 @@
 // The field `custom_fields_by_lua`: changes of the log record. Lua does not run, but the expressions that most people write
 // are constants and getters.
+
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, text } from '../../model/fields.ts'
 import type { LogRecord } from '../../plugin-api/plugin.ts'
+import { maskAll } from '../../tables/masks.ts'
 import { recordMember } from './record-member.ts'
 
 export const customFields = {
@@ -13,6 +15,8 @@ export const customFields = {
       type: 'map',
       keys: text({ len_min: 1 }),
       values: text({ len_min: 1, format: checkLua }),
+      // A constant can be the token of a log service.
+      redact: maskAll,
     },
     'Changes members of the record, by name. Each value is `return` with a constant, with `nil` to remove the member, or with a getter such as `kong.request.get_header("name")`.',
   ),

@@ -164,6 +164,12 @@ describe("Kong's variables", () => {
       expect(written).to.include({ admin_listen: '127.0.0.1:8002', admin_api_listen: '127.0.0.1:8001' })
     })
 
+    it("start with an Admin API for other machines and no token, which Troop's own setting does not", async () => {
+      expect((await configOf({ KONG_ADMIN_LISTEN: '0.0.0.0:8001' })).fromKong).to.contain('admin_listen')
+      const both = { KONG_ADMIN_LISTEN: '0.0.0.0:8001', TROOP_ADMIN_LISTEN: '0.0.0.0:8002' }
+      expect((await faultsOf(both)).join()).to.contain('no token is asked for')
+    })
+
     it('open no port that a list lacks', async () => {
       const written = await writtenOf({ KONG_PROXY_LISTEN: '0.0.0.0:80', KONG_ADMIN_LISTEN: 'off' })
       expect(written).to.include({ proxy_listen: '0.0.0.0:80', proxy_listen_ssl: 'off' })

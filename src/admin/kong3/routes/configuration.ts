@@ -1,4 +1,5 @@
 // The whole configuration at once: /config in Kong's form, /config/plan and /config/apply for files of any dialect.
+
 import type { RouterContext } from '@koa/router'
 import { isObject, type Json } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
@@ -15,6 +16,7 @@ import { type DeliveryOptions, deliver } from '../../server/delivery.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
+import { isReader } from '../../server/rights.ts'
 import {
   count,
   jsonResponse,
@@ -77,12 +79,13 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
       method: 'post',
       path: '/config/plan',
       summary: 'What would change if the gateway were as files say; changes nothing',
+      isForReaders: true,
       body: { json: request, form: request },
       bodyBytesMax,
       responses: { 200: described, 400: refused },
       async handle(ctx) {
         const asked = await readRequest(ctx)
-        sendResult(ctx, await run(lengthOf(asked), (service) => service.plan(asked)))
+        sendResult(ctx, await run(lengthOf(asked), (service) => service.plan(asked, isReader(ctx))))
       },
     },
     {
@@ -99,7 +102,8 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
     {
       method: 'get',
       path: '/config',
-      summary: 'The configuration as a file, with its secrets',
+      summary: 'The configuration as a file, with its secrets unless the token can only read',
+      isForReaders: true,
       parameters: [
         queryParameter('tags', 'only what has all of these, separated by commas', text),
         queryParameter('format', 'kong or deck', { type: 'string', enum: ['kong', 'deck'] }),
@@ -109,7 +113,7 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
         const { tags = '', format = 'kong' } = queryOf(ctx)
         if (format !== 'kong' && format !== 'deck') throw badRequest('format: expected kong or deck')
         const chosen = tags.split(',').filter(Boolean)
-        send(ctx, 200, { config: await run(0, (service) => service.export(chosen, format)) })
+        send(ctx, 200, { config: await run(0, (service) => service.export(chosen, format, isReader(ctx))) })
       },
     },
     {

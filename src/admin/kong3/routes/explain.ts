@@ -1,17 +1,19 @@
 // POST /explain: what would happen to a request, without sending it.
 
 import {
+  type Asker,
   type RequestExplanation,
   type RequestQuestion,
   requestQuestion,
 } from '../../../reports/request-explanation.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
+import { isReader } from '../../server/rights.ts'
 import { jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'
 import { readInput } from '../input.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer */
-export type Explain = (question: RequestQuestion) => Promise<RequestExplanation>
+export type Explain = (question: RequestQuestion & Asker) => Promise<RequestExplanation>
 
 const question = objectOf(
   { url: text },
@@ -31,6 +33,7 @@ export function explainRoute(explain: Explain): Route {
     method: 'post',
     path: '/explain',
     summary: 'Which route takes a request, and why; nothing is sent or counted',
+    isForReaders: true,
     body: { json: question, form: question },
     responses: {
       200: jsonResponse('What would happen', objectOf({ outcome: text, plugins: list, close: list })),
@@ -42,7 +45,7 @@ export function explainRoute(explain: Explain): Route {
       const { data, error } = requestQuestion.safeParse(input)
       if (!data)
         throw badRequest(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
-      send(ctx, 200, await explain(data))
+      send(ctx, 200, await explain({ ...data, isReader: isReader(ctx) }))
     },
   }
 }

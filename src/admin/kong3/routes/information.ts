@@ -21,16 +21,7 @@ export interface NodeInformation extends Information {
 export function informationRoutes(node: NodeInformation): readonly Route[] {
   return [
     textRoute('/', 'What this node is', () => describeNode(node)),
-    textRoute('/status', 'Connections, requests and memory of this node', async (query) => ({
-      memory: {
-        lua_shared_dicts: {},
-        workers_lua_vms: [
-          { pid: process.pid, http_allocated_gc: formatBytes(process.memoryUsage().heapUsed, query) },
-        ],
-      },
-      server: { ...node.status() },
-      database: { reachable: node.health().datastore.reachable },
-    })),
+    statusRoute(node),
     textRoute('/timers', 'Pending timers of this node', async () => ({
       worker: { id: 0, count: node.health().workers.wanted },
       stats: {
@@ -44,6 +35,19 @@ export function informationRoutes(node: NodeInformation): readonly Route[] {
     })),
     ...logLevelRoutes(node.configuration),
   ]
+}
+
+export function statusRoute(node: Pick<Information, 'status' | 'health'>): Route {
+  return textRoute('/status', 'Connections, requests and memory of this node', async (query) => ({
+    memory: {
+      lua_shared_dicts: {},
+      workers_lua_vms: [
+        { pid: process.pid, http_allocated_gc: formatBytes(process.memoryUsage().heapUsed, query) },
+      ],
+    },
+    server: { ...node.status() },
+    database: { reachable: node.health().datastore.reachable },
+  }))
 }
 
 async function describeNode(node: NodeInformation): Promise<JsonObject> {
@@ -132,6 +136,7 @@ function textRoute(path: string, summary: string, read: (query: Query) => Promis
     method: 'get',
     path,
     summary,
+    isForReaders: true,
     responses: { 200: jsonResponse(summary, anything), 503: 'The datastore is away' },
     handle: async (ctx) => send(ctx, 200, await read(queryOf(ctx))),
   }

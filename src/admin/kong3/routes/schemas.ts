@@ -1,6 +1,7 @@
 // /schemas: documents from which clients take types and defaults, and checks that write nothing.
 
 import type { JsonObject } from '../../../base/json.ts'
+import { isSecretField } from '../../../model/masked-row.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
@@ -46,6 +47,7 @@ function credentialsRoute({ entities }: GatewayModel): Route {
     method: 'get',
     path: '/schemas/consumers/credentials',
     summary: 'Lists the entities whose rows can be given to a consumer',
+    isForReaders: true,
     responses: { 200: jsonResponse('Their names, paths and secret fields', { type: 'object' }) },
     handle: (ctx) => send(ctx, 200, { data }),
   }
@@ -57,13 +59,13 @@ function isCredential({ fields: { consumer }, isIssued }: Entity): boolean {
 }
 
 function describeCredential(entity: Entity): CredentialEntity {
-  const { name, fields, paths = { all: name, owned: name }, key = null, secrets = [] } = entity
+  const { name, fields, paths = { all: name, owned: name }, key = null } = entity
   return {
     name,
     table: tableOf(entity).name,
     paths,
     key,
-    secrets: Object.keys(fields).filter((field) => secrets.includes(field) || fields[field]?.encrypted),
+    secrets: Object.keys(fields).filter((field) => isSecretField(entity, field)),
   }
 }
 
@@ -72,6 +74,7 @@ function documentRoute(path: string, kind: string, find: (name: string) => JsonO
     method: 'get',
     path,
     summary: `Fields and rules of one ${kind}`,
+    isForReaders: true,
     parameters: [pathParameter('name', `of the ${kind}`)],
     responses: { 200: jsonResponse('The schema', { type: 'object' }), 404: `No such ${kind}` },
     handle(ctx) {

@@ -65,6 +65,7 @@ export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable
       method: 'get',
       path: '/tags',
       summary: 'Lists all tags of rows',
+      isForReaders: true,
       responses,
       handle: (ctx) => list(ctx),
     },
@@ -79,6 +80,7 @@ export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable
       method: 'get',
       path: '/tags/:tag',
       summary: 'Lists the rows that have a tag',
+      isForReaders: true,
       parameters: [pathParameter('tag', 'as rows have it')],
       responses,
       handle: (ctx) => list(ctx, ctx.params.tag),
@@ -87,6 +89,7 @@ export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable
       method: 'get',
       path: '/tag-counts/:entity',
       summary: 'Counts the rows of an entity, and those with each of its most frequent tags',
+      isForReaders: true,
       parameters: [pathParameter('entity', 'e.g. `routes`')],
       responses: {
         200: jsonResponse('The counts', objectOf({ total: count, data: { type: 'array' } })),

@@ -1,4 +1,5 @@
 // What all nodes are doing, asked by the one that answers: their changes, traffic, refused requests and targets.
+
 import type { RouterContext } from '@koa/router'
 import type { Json, JsonObject } from '../../../base/json.ts'
 import type { Transaction, TransactionPage, TransactionRequest } from '../../../event-log/transactions.ts'
@@ -21,6 +22,7 @@ import { parseWords } from '../parameters.ts'
 import type { Redaction } from '../redaction.ts'
 import { send } from '../reply.ts'
 import { parametersOf } from '../request.ts'
+import { isReader, notBySecret } from '../rights.ts'
 import {
   count,
   jsonResponse,
@@ -41,6 +43,8 @@ export interface ActivityView {
   members(): Promise<MemberList>
   /** Reports each new status of a member until `end` is called. */
   watchMembers(onChange: (member: MemberState) => void): { end(): void }
+  /** The columns in which `changes` looks for words. */
+  readonly searchedColumns: readonly string[]
   /** @throws {DatastoreAway} */
   changes(request: TransactionRequest): Promise<ChangePage>
   /** @param route  its id; undefined for all requests */
@@ -92,7 +96,9 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
         ),
         before: { ...nullable('integer'), description: 'for the next page; null at the end of the log' },
       },
-      async read({ before, size = changesDefault, search = '', actor }) {
+      async read({ before, size = changesDefault, search = '', actor }, ctx) {
+        const secret = isReader(ctx) && search !== '' && redaction.findSecret(activity.searchedColumns)
+        if (secret) throw notBySecret(secret)
         const page = await activity.changes({
           before: before === undefined ? undefined : parsePosition('before', before),
           size: Math.max(1, parseInteger('size', size, changesMax)),
@@ -198,7 +204,7 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
 interface Report {
   readonly parameters?: readonly Parameter[]
   readonly members: Readonly<Record<string, Schema>>
-  read(parameters: JsonObject): Promise<JsonObject>
+  read(parameters: JsonObject, ctx: RouterContext): Promise<JsonObject>
 }
 
 function report(path: string, summary: string, { parameters = [], members, read }: Report): Route {
@@ -207,6 +213,7 @@ function report(path: string, summary: string, { parameters = [], members, read 
     method: 'get',
     path,
     summary,
+    isForReaders: true,
     parameters,
     responses: {
       200: jsonResponse('From all nodes that answer', objectOf({ ...members, unanswered })),
@@ -217,7 +224,7 @@ function report(path: string, summary: string, { parameters = [], members, read 
       const given = await parametersOf(ctx)
       const unknown = Object.keys(given).find((name) => !parameters.some((known) => known.name === name))
       if (unknown !== undefined) throw new ValidationError({ [unknown]: 'unknown field' })
-      send(ctx, 200, await read(given))
+      send(ctx, 200, await read(given, ctx))
     },
   }
 }

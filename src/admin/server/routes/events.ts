@@ -74,6 +74,7 @@ export function eventRoutes(
       method: 'get',
       path: '/cluster/events',
       summary: 'The log: every change, in order',
+      isForReaders: true,
       parameters: [
         queryParameter('since', 'only events after this position', count),
         queryParameter('size', 'events a page', { ...count, maximum: sizeMax, default: sizeDefault }),

@@ -47,6 +47,9 @@ export interface Health {
   readonly degraded?: true
 }
 
+/** The second one is Kong's. */
+export const readyPaths = ['/ready', '/status/ready']
+
 /** /health: the process responds. /ready: load balancers may send traffic. */
 export function probeRoutes({ health }: Pick<Information, 'health'>): readonly Route[] {
   const why = {
@@ -71,20 +74,24 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly R
       method: 'get',
       path: '/health',
       summary: 'Whether the process answers, and what it is like',
+      isForReaders: true,
       isOpen: true,
       responses: { 200: jsonResponse('It does', objectOf(state, { ...why, ...certainty })) },
       handle: (ctx) => send(ctx, 200, { ...health() }),
     },
-    {
-      method: 'get',
-      path: '/ready',
-      summary: 'Whether traffic may be sent to this node',
-      isOpen: true,
-      responses: { 200: jsonResponse('It may', ready), 503: jsonResponse('It may not', ready) },
-      handle(ctx) {
-        const { workers, datastore, position, freshness, copy, ...readiness } = health()
-        send(ctx, readiness.ready ? 200 : 503, readiness)
-      },
-    },
+    ...readyPaths.map(
+      (path): Route => ({
+        method: 'get',
+        path,
+        summary: 'Whether traffic may be sent to this node',
+        isForReaders: true,
+        isOpen: true,
+        responses: { 200: jsonResponse('It may', ready), 503: jsonResponse('It may not', ready) },
+        handle(ctx) {
+          const { workers, datastore, position, freshness, copy, ...readiness } = health()
+          send(ctx, readiness.ready ? 200 : 503, readiness)
+        },
+      }),
+    ),
   ]
 }

@@ -35,6 +35,7 @@ function enabledRoute(plugins: readonly Plugin[]): Route {
     method: 'get',
     path: '/plugins/enabled',
     summary: 'Names of the plugins that this node has',
+    isForReaders: true,
     responses: {
       200: jsonResponse('All of them', objectOf({ enabled_plugins: { type: 'array', items: text } })),
     },
@@ -52,6 +53,7 @@ function schemaRoute(plugins: readonly Plugin[]): Route {
     method: 'get',
     path: '/plugins/schema/:name',
     summary: "What a plugin's configuration may hold",
+    isForReaders: true,
     parameters: [pathParameter('name', 'of a plugin that this node has')],
     responses: { 200: description, 404: 'This node has no plugin of this name' },
     handle(ctx) {

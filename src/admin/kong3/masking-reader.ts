@@ -1,0 +1,30 @@
+// Reads rows for a token that can only read: without their secrets, and never by one.
+import type { Row } from '../../base/json.ts'
+import { isSecretField, maskRow } from '../../model/masked-row.ts'
+import type { Entity } from '../../model/schema.ts'
+import type { Filter } from '../../store/store.ts'
+import { isUuid } from '../../tables/uuid.ts'
+import { notBySecret } from '../server/rights.ts'
+import { EntityReader, keyField, type Place, scopeOf } from './entity-reader.ts'
+
+export class MaskingReader extends EntityReader {
+  /** Masks first, so that the former names of a field repeat the mask. */
+  override show(entity: Entity, row: Row): Row {
+    return super.show(entity, maskRow(entity, row))
+  }
+
+  /** A secret can be a UUID, so such a key counts as an id alone. */
+  protected override async whereKey(place: Place, key: string): Promise<Filter | null> {
+    const field = keyField(place)
+    if (field === undefined || !isSecretField(place.entity, field)) return super.whereKey(place, key)
+    const id = key.toLowerCase()
+    if (!isUuid(id)) throw notBySecret(field)
+    return { ...scopeOf(place), id }
+  }
+}
+
+/** Returns the entity as a reader may search and sort it. */
+export function withoutSecretFields(entity: Entity): Entity {
+  const shown = Object.entries(entity.fields).filter(([name]) => !isSecretField(entity, name))
+  return { ...entity, fields: Object.fromEntries(shown) }
+}

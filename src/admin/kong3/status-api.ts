@@ -1,0 +1,20 @@
+// What `status_listen` serves: probes and metrics, for any Host and without a token. None of them changes anything.
+import type Koa from 'koa'
+import { createOpenServer, dispatch, type OpenServerOptions, routerOf } from '../server/admin-server.ts'
+import { AdminError } from '../server/errors.ts'
+import { type Information, probeRoutes } from '../server/routes/information.ts'
+import { metricsRoute } from '../server/routes/metrics.ts'
+import { statusRoute } from './routes/information.ts'
+
+export interface StatusSources extends Pick<Information, 'health' | 'status'> {
+  readonly metrics: () => Promise<string>
+}
+
+export function createStatusApi(options: OpenServerOptions, sources: StatusSources): Koa {
+  const router = routerOf([...probeRoutes(sources), statusRoute(sources), metricsRoute(sources.metrics)])
+  return createOpenServer(options).use(
+    dispatch(router, (_, allowed) => {
+      throw new AdminError(405, 'Method not allowed', { Allow: allowed.join(', ') })
+    }),
+  )
+}

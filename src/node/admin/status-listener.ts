@@ -1,0 +1,68 @@
+// The listener of `status_listen`. It opens before all others and closes after them, so probes are answered while the node
+// starts, waits for Postgres and drains.
+
+import { createStatusApi, type StatusSources } from '../../admin/kong3/status-api.ts'
+import type { OpenServerOptions } from '../../admin/server/admin-server.ts'
+import { NodeStarts } from '../../admin/server/errors.ts'
+import type { Address } from '../../base/address.ts'
+import { nameListeners } from '../../base/listener.ts'
+import type { Config } from '../../config/config.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
+import { tlsPolicyOf } from '../host/network-options.ts'
+import { AdminServer, type AdminSetup } from './admin-server.ts'
+
+export interface StatusListenerOptions extends OpenServerOptions {
+  readonly config: Config
+  /** Says what the start waits for; undefined if it does not. */
+  readonly delay: () => string | undefined
+}
+
+export class StatusListener {
+  readonly #options: StatusListenerOptions
+  #server: AdminServer | undefined
+
+  constructor(options: StatusListenerOptions) {
+    this.#options = options
+  }
+
+  /** @param pair  for HTTPS; undefined without it */
+  async start(
+    pair: KeyPair | undefined,
+    onListening: (name: string, address: Address) => void,
+  ): Promise<void> {
+    const { status_listen: listeners = [] } = this.#options.config
+    if (listeners.length === 0) return
+    this.#server = new AdminServer(this.#setupOf(this.#startingSources()), pair)
+    for (const [name, listener] of nameListeners(listeners, ['status_listen', 'status_ssl_listen']))
+      onListening(name, await this.#server.start(listener))
+  }
+
+  /** Answers with the state of the running node from now on. */
+  serve(sources: StatusSources & { readonly pair: KeyPair | undefined }): void {
+    this.#server?.reload(this.#setupOf(sources), sources.pair)
+  }
+
+  async stop(): Promise<void> {
+    await this.#server?.stop()
+  }
+
+  #setupOf(sources: StatusSources): AdminSetup {
+    const createApp = () => createStatusApi(this.#options, sources)
+    const tlsPolicy = tlsPolicyOf(this.#options.config)
+    return { ...this.#options, tlsPolicy, tokens: [], readTokens: [], origins: [], createApp }
+  }
+
+  #startingSources(): StatusSources {
+    const { config, delay } = this.#options
+    const reason = () => delay() ?? 'the node starts'
+    const refuse = () => {
+      throw new NodeStarts(reason())
+    }
+    const state = {
+      workers: { running: 0, wanted: config.workers, hanging: 0 },
+      datastore: { reachable: false },
+      position: null,
+    }
+    return { health: () => ({ ready: false, reason: reason(), ...state }), status: refuse, metrics: refuse }
+  }
+}

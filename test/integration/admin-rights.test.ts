@@ -1,0 +1,132 @@
+// The guard's rights: read tokens, wrong tokens, and an Admin API that is for its own machine only.
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, request, type Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { expect } from 'chai'
+import { createGatewayAdmin, type GatewayAdminOptions } from '../../src/admin/kong3/admin.ts'
+import { EventStreams } from '../../src/admin/server/event-streams.ts'
+import { Redaction } from '../../src/admin/server/redaction.ts'
+import { silentLogger } from '../../src/base/logger.ts'
+import { storedEntities } from '../../src/plugins/plugins.ts'
+import { commonFields, defineEntity } from '../../src/tables/define.ts'
+import { MemoryStore } from '../../src/testing/memory-store.ts'
+import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+
+describe('rights at the Admin API', () => {
+  let server: Server
+  /** The ends of the next connections, as the guard sees them. */
+  let ends: { remoteAddress: string; localAddress: string } | undefined
+
+  async function start(options: Partial<GatewayAdminOptions>): Promise<void> {
+    ends = undefined
+    const app = createGatewayAdmin({
+      ...standaloneAdminOptions,
+      store: new MemoryStore(),
+      streams: new EventStreams(standaloneAdminOptions),
+      nodeId: '5b1f3c1e-8a2d-4f7e-9c3b-0d1e2f3a4b5c',
+      redaction: new Redaction(storedEntities),
+      plugins: [],
+      ...options,
+    })
+    server = createServer(app.callback()).listen(0, '127.0.0.1')
+    server.on('connection', (socket) => {
+      for (const [name, value] of Object.entries(ends ?? {})) Object.defineProperty(socket, name, { value })
+    })
+    await once(server, 'listening')
+  }
+  afterEach(() => once(server.close(), 'close'))
+
+  async function ask(path: string, headers = {}, method = 'GET') {
+    const { port } = server.address() as AddressInfo
+    const sent = request({ host: '127.0.0.1', port, path, method, headers, agent: false }).end()
+    const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    return { status: response.statusCode, body: await text(response) }
+  }
+
+  it('asks for a token if there are only read tokens, and then lets no request write', async () => {
+    await start({ readTokens: ['look'], insecure: true })
+    const token = { 'kong-admin-token': 'look' }
+    const answers = [
+      await ask('/services'),
+      await ask('/services', token),
+      await ask('/cache', token, 'DELETE'),
+    ]
+    expect(answers.map(({ status }) => status)).to.deep.equal([401, 200, 403])
+  })
+
+  it('refuses a reader the search of changes if a custom plugin has a secret in a searched column', async () => {
+    const doors = defineEntity({
+      name: 'doors',
+      lookups: [],
+      fields: { ...commonFields, name: { type: 'string', secret: true } },
+    })
+    const activity = { ...standaloneAdminOptions.activity, searchedColumns: ['id', 'name'] }
+    await start({ readTokens: ['look'], tokens: ['all'], activity, redaction: new Redaction([doors]) })
+    const status = async (query: string, token: string) =>
+      (await ask(`/cluster/changes${query}`, { 'kong-admin-token': token })).status
+    const statuses = [
+      await status('?search=a', 'look'),
+      await status('', 'look'),
+      await status('?search=a', 'all'),
+    ]
+    expect(statuses).to.deep.equal([403, 200, 200])
+  })
+
+  it('logs wrong tokens once in ten seconds, without the token and the path', async () => {
+    const clock = new ManualClock()
+    const lines: unknown[] = []
+    const logger = { ...silentLogger, warn: (...line: unknown[]) => void lines.push(line) }
+    await start({ tokens: ['right'], clock, logger })
+    const send = (token: string) =>
+      ask('/services/x', { authorization: `Bearer ${token}`, 'x-request-id': token.length })
+    await ask('/services')
+    for (const token of ['right', 'a', 'bb', 'ccc']) await send(token)
+    await clock.advance(10_000)
+    await send('dddd')
+    const line = (requestId: string, keptBack: number) => [
+      'Admin API token refused',
+      { client: '127.0.0.1', method: 'GET', requestId, keptBack },
+    ]
+    expect(lines).to.deep.equal([line('1', 0), line('4', 2)])
+  })
+
+  describe('that listens for other machines without a token', () => {
+    const exposed = { listens: [{ host: '0.0.0.0', port: 8001 }], isLocalOnly: true }
+    const otherMachine = { remoteAddress: '192.0.2.7', localAddress: '192.0.2.1' }
+
+    it('gives them health and metrics under any Host, and names the two ways to open it', async () => {
+      await start(exposed)
+      for (ends of [otherMachine, { ...otherMachine, remoteAddress: '127.0.0.6' }]) {
+        for (const path of ['/health', '/ready', '/status', '/status/ready', '/metrics'])
+          expect((await ask(path, { host: 'kong:8001' })).status, path).to.equal(200)
+        for (const method of ['GET', 'POST']) {
+          const { status, body } = await ask(
+            '/services',
+            { host: 'localhost', 'x-forwarded-for': '127.0.0.1' },
+            method,
+          )
+          expect(status).to.equal(403)
+          expect(body).to.contain('TROOP_ADMIN_API_TOKEN').and.contain('TROOP_ADMIN_API_INSECURE')
+        }
+      }
+    })
+
+    it('serves its own machine as before', async () => {
+      await start(exposed)
+      expect((await ask('/services')).status).to.equal(200)
+      expect((await ask('/services', { host: 'rebound.test' })).status).to.equal(403)
+    })
+
+    for (const [way, options, headers] of [
+      ['a token', { tokens: ['t'] }, { authorization: 'Bearer t' }],
+      ['admin_api_insecure', { insecure: true }, {}],
+    ] as const)
+      it(`is opened to them by ${way}`, async () => {
+        await start({ ...exposed, ...options })
+        ends = otherMachine
+        expect((await ask('/services', headers)).status).to.equal(200)
+      })
+  })
+})
