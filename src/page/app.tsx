@@ -1,4 +1,5 @@
 // The frame of the page, and the view for each URL.
+
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { readCredentialEntities } from './forms/schema.ts'
 import { credentials, kindOfPath, setCredentials, upstreams } from './kinds.ts'
@@ -9,6 +10,7 @@ import { cutOffSince } from './state/cluster.ts'
 import { hasSingleKeys, setSingleKeys } from './state/keyboard.ts'
 import { useLoad } from './state/loading.ts'
 import { href, place } from './state/place.ts'
+import { canWrite } from './state/rights.ts'
 import { ClusterView } from './views/cluster.tsx'
 import { EditView } from './views/edit.tsx'
 import { ExplainView } from './views/explain.tsx'
@@ -69,6 +71,7 @@ async function learnCredentials(): Promise<true> {
 }
 
 function View({ path }: { readonly path: string }) {
+  if (!canWrite.value && /^\/start$|\/new$/.test(path)) return <OnlyReading />
   const Fixed = views.get(path)
   if (Fixed) return <Fixed />
   const [, list, key, inner, innerKey] = path.split('/')
@@ -83,6 +86,14 @@ function View({ path }: { readonly path: string }) {
   return (
     <Reading sentence="This address leads to no view">
       <a href={href('/')}>See the cluster</a>
+    </Reading>
+  )
+}
+
+function OnlyReading() {
+  return (
+    <Reading sentence="This token can only read">
+      To add something, sign in with another one. <a href={href('/')}>See the cluster</a>
     </Reading>
   )
 }
@@ -103,7 +114,7 @@ function Footer() {
       </label>
       {token.value !== '' && !denial.value && (
         <button type="button" class="plain" onClick={signOut}>
-          Sign out
+          {canWrite.value ? 'Sign out' : 'Reading only. Sign out'}
         </button>
       )}
     </footer>

@@ -6,7 +6,17 @@ import type { Page } from 'playwright-core'
 import { until } from '../support/log.ts'
 import { Nginx } from '../support/nginx.ts'
 import type { NodeProcess } from '../support/node-process.ts'
-import { button, field, inspect, link, PageCluster, reads, signIn, tokens } from '../support/page.ts'
+import {
+  button,
+  field,
+  inspect,
+  link,
+  PageCluster,
+  reads,
+  readToken,
+  signIn,
+  tokens,
+} from '../support/page.ts'
 import { type TestServer, testServer } from '../support/postgres.ts'
 import { requireProgram } from '../support/program.ts'
 
@@ -47,6 +57,48 @@ describe('page of a cluster', () => {
     expect((await cluster.nodes[2].call('/any')).status).to.equal(200)
     await page.getByText('The first request has arrived, and the service has responded.').waitFor()
     for (const path of ['/routes/web', '/services/web']) await cluster.ask(`DELETE ${path}`)
+  })
+
+  it('shows a reader the rows without secrets, and nothing that would change them', async () => {
+    const plugins = [{ name: 'http-log', config: { http_endpoint: 'http://127.0.0.1:1/hush' } }]
+    const routes = [{ name: 'orders', paths: ['/orders'], plugins }]
+    await cluster.apply({
+      services: [{ name: 'shop', host: 'pool', routes }],
+      upstreams: [{ name: 'pool', targets: [{ target: '127.0.0.1:1' }] }],
+      consumers: [{ username: 'mira', keyauth_credentials: [{ key: 'the-key-that-is-hush' }] }],
+    })
+    const page = await cluster.open('/routes', readToken)
+    const refused: string[] = []
+    page.on('response', (response) => void (response.status() === 403 && refused.push(response.url())))
+    const writing = /^(Add|New|Save|Delete|Discard|Apply|Change|Turn|add|remove|drain)\b|delete it/
+    for (const [view, text] of [
+      ['/routes', '/orders'],
+      ['/routes/orders?remove=true&name=other', '1. http-log'],
+      ['/consumers/mira', /^key$/],
+      ['/upstreams/pool', 'How targets are checked'],
+      ['/search?q=shop', /^service$/],
+      ['/explain?url=http://a.test/nothing', /^No route/],
+      ['/history', 'deploy'],
+      ['/routes/new', 'This token can only read'],
+    ] as const) {
+      await page.goto(`${cluster.nodes[0].gatewayAdmin}/#${view}`)
+      await page.getByRole('main').getByText(text).locator('visible=true').first().waitFor()
+      if (view.startsWith('/routes/orders')) {
+        await page.getByText(text).click()
+        await page.getByText('******', { exact: true }).waitFor()
+        await inspect(page, 'route-of-reader')
+        expect(await page.getByRole('main').getByRole('textbox').count()).to.equal(0)
+      }
+      const acts = await page.locator('main a, main button').allInnerTexts()
+      expect(
+        acts.filter((act) => writing.test(act)),
+        view,
+      ).to.deep.equal([])
+      expect(await page.getByRole('main').innerText(), view).not.to.contain('hush')
+    }
+    expect(refused).to.deep.equal([])
+    for (const path of ['/routes/orders', '/services/shop', '/upstreams/pool', '/consumers/mira'])
+      await cluster.ask(`DELETE ${path}`)
   })
 
   it('leads from an empty gateway to its first request', async () => {

@@ -15,7 +15,11 @@ declare const document: any, window: any
 
 /** Tokens by the names of their owners. */
 export const tokens = { editor: 'token-of-the-editor', deploy: 'token-of-the-deployment' }
-export const tokenSetting = { admin_api_tokens: Object.entries(tokens).map((entry) => entry.join(':')) }
+export const readToken = 'token-of-the-reader'
+export const tokenSetting = {
+  admin_api_tokens: Object.entries(tokens).map((entry) => entry.join(':')),
+  admin_api_read_tokens: [readToken],
+}
 
 /** Only a hang takes so long. */
 const waitMs = 60_000

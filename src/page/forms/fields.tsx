@@ -1,10 +1,13 @@
 // The fields of a draft: the main ones, and the others folded away.
+
 import { useState } from 'preact/hooks'
+import { canWrite } from '../state/rights.ts'
 import { isSame } from '../words/differences.ts'
 import { counted } from '../words/numbers.ts'
 import type { Draft } from './draft.ts'
 import { Field } from './field.tsx'
 import { type FormField, valueAt } from './schema.ts'
+import { ShownField } from './shown-field.tsx'
 
 /** @param isInner  for a plugin within another row's form; it shows the fields that are configured first */
 export function Fields({ draft, isInner = false }: { readonly draft: Draft; readonly isInner?: boolean }) {
@@ -18,10 +21,11 @@ export function Fields({ draft, isInner = false }: { readonly draft: Draft; read
   const needsOthers = others.some(({ path }) => path in draft.errors.value || path in draft.entries.value)
   if (needsOthers && !isOpened) setOpened(true)
   const whole = draft.errors.value['']
+  const FieldRow = canWrite.value ? Field : ShownField
   return (
     <>
       {[...main, ...(isOpened ? others : [])].map((field, i, shown) => (
-        <Field
+        <FieldRow
           key={field.path}
           draft={draft}
           field={field}

@@ -1,4 +1,5 @@
 // The form of a row, with the bar that saves it.
+
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Row } from '../../base/json.ts'
@@ -8,6 +9,7 @@ import { DiffTable } from '../parts/diff.tsx'
 import { read } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
+import { canWrite } from '../state/rights.ts'
 import { authorOf } from '../words/change-summary.ts'
 import { labelOf } from '../words/differences.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
@@ -23,7 +25,17 @@ interface FormProps {
   readonly children?: ComponentChildren
 }
 
-export function Form({ editor, onSaved, children }: FormProps) {
+export function Form(props: FormProps) {
+  if (canWrite.value) return <EditingForm {...props} />
+  return (
+    <section class="form" aria-label="Fields">
+      <Fields draft={props.editor.main} />
+      {props.children}
+    </section>
+  )
+}
+
+function EditingForm({ editor, onSaved, children }: FormProps) {
   const { isBusy, error, run } = useAction()
   const form = useRef<HTMLFormElement>(null)
   const [refusals, setRefusals] = useState(0)

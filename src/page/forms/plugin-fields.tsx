@@ -1,10 +1,12 @@
 // The plugins of a route, a service or a consumer, within its form.
+
 import type { Signal } from '@preact/signals'
 import { useRef } from 'preact/hooks'
 import type { Row } from '../../base/json.ts'
 import { consumers, type Kind, pathOf, plugins } from '../kinds.ts'
 import { useAction } from '../parts/buttons.tsx'
 import { DiffLines } from '../parts/diff.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Failure } from '../parts/reading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { href } from '../state/place.ts'
@@ -94,7 +96,7 @@ export function PluginFields({
               <div class="fields">
                 {draft && <Fields draft={draft} isInner />}
                 <a class="link more" href={href(pathOf(plugins, row))}>
-                  Open {String(row.name)} alone, or delete it
+                  Open {String(row.name)} alone<ForWriters>, or delete it</ForWriters>
                 </a>
               </div>
             </details>
@@ -114,11 +116,13 @@ export function PluginFields({
             </div>
           </details>
         ))}
-        <AddPlugin
-          names={addable}
-          chosen={editor.chosenPlugin}
-          onAdd={() => run(() => editor.addChosenPlugin())}
-        />
+        <ForWriters>
+          <AddPlugin
+            names={addable}
+            chosen={editor.chosenPlugin}
+            onAdd={() => run(() => editor.addChosenPlugin())}
+          />
+        </ForWriters>
         <Failure error={error} />
         <OtherPlugins rows={choices.others} />
       </div>

@@ -1,7 +1,9 @@
 // Requests to the Admin API that served this page, with the token of this tab.
+
 import { batch, signal } from '@preact/signals'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { type Query, withQuery } from './place.ts'
+import { learnRights } from './rights.ts'
 
 export interface Reply<Body> {
   readonly body: Body
@@ -91,7 +93,10 @@ export async function open(method: string, path: string, options: RequestOptions
   const body = options.body ? JSON.stringify(options.body) : null
   const init = { method, headers, body, signal: options.signal ?? null, cache: 'no-store' } as const
   const response = await fetch(adminUrl + path, init).catch(() => Promise.reject(new RequestFailed(0)))
-  if (response.ok) return response
+  if (response.ok) {
+    learnRights(response.headers)
+    return response
+  }
   const error = new RequestFailed(response.status, await bodyOf(response))
   const needsToken = error.status === 401 || (error.status === 403 && error.message.startsWith('Host'))
   if (needsToken && sent === token.peek()) denial.value ??= error

@@ -1,8 +1,10 @@
 // Whether the nodes agree, and what to do if not; and what else is wrong.
+
 import type { ChangeList, MemberDetails, Traffic } from '../../reports/cluster-activity.ts'
 import { isOnItsWay, lagOf } from '../parts/arrivals.tsx'
 import { EndButton } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Bones, Failure, Reading, Section, Time } from '../parts/reading.tsx'
 import { read, request } from '../state/admin-client.ts'
 import {
@@ -146,18 +148,20 @@ function Remedy({
           itself.
         </p>
       </li>
-      <li>
-        <b>3. Or remove it</b>
-        <p>Then it no longer counts.</p>
-        <EndButton
-          label={`Remove ${nodeName(name)}`}
-          verb="Remove"
-          startsAsking={place.value.query.remove === name}
-          act={remove}
-        >
-          <b class="fail">Remove {nodeName(name)}?</b> If it runs again, it joins again.
-        </EndButton>
-      </li>
+      <ForWriters>
+        <li>
+          <b>3. Or remove it</b>
+          <p>Then it no longer counts.</p>
+          <EndButton
+            label={`Remove ${nodeName(name)}`}
+            verb="Remove"
+            startsAsking={place.value.query.remove === name}
+            act={remove}
+          >
+            <b class="fail">Remove {nodeName(name)}?</b> If it runs again, it joins again.
+          </EndButton>
+        </li>
+      </ForWriters>
     </ol>
   )
 }

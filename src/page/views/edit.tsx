@@ -1,4 +1,5 @@
 // One row: its form, and after a write the nodes that have it.
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Row } from '../../base/json.ts'
 import { type Change, hasManyErrors } from '../../reports/cluster-activity.ts'
@@ -30,6 +31,7 @@ import { live, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
 import { href, hrefWith, place } from '../state/place.ts'
 import { type RelatedRows, readRelatedRows } from '../state/related-rows.ts'
+import { canWrite } from '../state/rights.ts'
 import { authorOf } from '../words/change-summary.ts'
 import { momentOf } from '../words/numbers.ts'
 import { explainLinkOf } from './columns.tsx'
@@ -75,7 +77,8 @@ async function openEditor(
   query: Readonly<Record<string, string>>,
 ): Promise<Editor> {
   const draft = await Draft.open(kind, list, item === 'new' ? undefined : item, query.name)
-  for (const { path } of draft.fields) if (query[path] !== undefined) draft.set(path, { text: query[path] })
+  for (const { path } of canWrite.peek() ? draft.fields : [])
+    if (query[path] !== undefined) draft.set(path, { text: query[path] })
   return new Editor(draft)
 }
 
@@ -150,7 +153,7 @@ function RowView(props: EditProps) {
         {choices && <PluginFields editor={editor} choices={choices} />}
       </Form>
       {row && kind === consumers && <Credentials consumer={row} />}
-      {row && (
+      {row && canWrite.value && (
         <Deletion
           kind={kind}
           row={row}

@@ -1,4 +1,5 @@
 // The way of a request through route, plugins and target, and the routes that came close.
+
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type {
@@ -7,6 +8,7 @@ import type {
   Reference,
   RequestExplanation,
 } from '../../reports/request-explanation.ts'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Reading, Section, Time } from '../parts/reading.tsx'
 import { href, place } from '../state/place.ts'
 import { ago, capitalized, listed } from '../words/numbers.ts'
@@ -117,7 +119,7 @@ function Advice({ told }: Told) {
   const [group] = (stopper?.name === 'acl' ? (stopper.config.allow ?? []) : []) as string[]
   const { hostname, pathname } = URL.canParse(url) ? new URL(url) : { hostname: '', pathname: '/' }
   return (
-    <>
+    <ForWriters>
       {group && told.consumer && (
         <a href={href(`/consumers/${told.consumer.id}/acls/new`, { group })}>
           Add {nameIn(told.consumer)} to {group}
@@ -126,7 +128,7 @@ function Advice({ told }: Told) {
       {told.outcome === 'unmatched' && (
         <a href={href('/routes/new', { hosts: hostname, paths: pathname })}>Add a route for it</a>
       )}
-    </>
+    </ForWriters>
   )
 }
 

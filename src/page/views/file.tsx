@@ -1,4 +1,5 @@
 // Applies configuration files, as `troop config apply` does: first the plan, then one transaction.
+
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
 import type { JsonObject } from '../../base/json.ts'
@@ -6,11 +7,13 @@ import { decodeText } from '../../base/text.ts'
 import type { ConfigurationReport } from '../../reports/configuration-change.ts'
 import { EndButton, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Bones, Failure, Reading } from '../parts/reading.tsx'
 import { asFailure, type Reply, RequestFailed, request } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { go, href } from '../state/place.ts'
+import { canWrite } from '../state/rights.ts'
 import { counted, listed, whole } from '../words/numbers.ts'
 import { FileErrors, PlannedChanges } from './file-plan.tsx'
 import { KindLinks } from './list.tsx'
@@ -96,8 +99,10 @@ export function FileView() {
   return (
     <>
       <Reading title="File" sentence={files.length === 0 ? 'Which file should Troop serve?' : sentence}>
-        Drop files of Kong or decK anywhere on this page. They become one change, and nothing is written
-        before you agree.
+        Drop files of Kong or decK anywhere on this page.{' '}
+        {canWrite.value
+          ? 'They become one change, and nothing is written before you agree.'
+          : 'This token can only read, so you see what they would change, apart from secrets.'}
       </Reading>
       <KindLinks />
       <OptionFields options={options} variables={plan?.variables ?? []} onChange={setOptions} />
@@ -107,11 +112,13 @@ export function FileView() {
         <>
           <FileErrors report={current.report} />
           <PlannedChanges report={current.report} />
-          <ApplyBar
-            plan={current}
-            onDone={(delivery) => setDone({ plan: current, delivery })}
-            onOutdated={() => setOptions({ ...options })}
-          />
+          <ForWriters>
+            <ApplyBar
+              plan={current}
+              onDone={(delivery) => setDone({ plan: current, delivery })}
+              onOutdated={() => setOptions({ ...options })}
+            />
+          </ForWriters>
         </>
       )}
     </>

@@ -9,6 +9,7 @@ import {
   type UpstreamList,
 } from '../../reports/cluster-activity.ts'
 import { type Kind, listedKinds, pathOf, routes, upstreams } from '../kinds.ts'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Failure, Pending, Reading } from '../parts/reading.tsx'
 import { useVisibleRows } from '../parts/visible-rows.ts'
 import { read } from '../state/admin-client.ts'
@@ -238,9 +239,11 @@ function TagLinks({
           {tag} {whole(rows)}
         </a>
       ))}
-      <a class="link end" href={href(`/${kind.path}/new`)}>
-        New {kind.noun}
-      </a>
+      <ForWriters>
+        <a class="link end" href={href(`/${kind.path}/new`)}>
+          New {kind.noun}
+        </a>
+      </ForWriters>
     </nav>
   )
 }
@@ -308,9 +311,11 @@ function NothingFound({ kind, text }: { readonly kind: Kind; readonly text: stri
             Explain the request
           </a>
         )}
-        <a class="button" href={href(`/${kind.path}/new`, { paths: isPath ? text : null })}>
-          Add {kind === upstreams ? 'an' : 'a'} {kind.noun}
-        </a>
+        <ForWriters>
+          <a class="button" href={href(`/${kind.path}/new`, { paths: isPath ? text : null })}>
+            Add {kind === upstreams ? 'an' : 'a'} {kind.noun}
+          </a>
+        </ForWriters>
         {text !== '' && (
           <a class="button" href={href('/search', { q: text })}>
             Search everything

@@ -5,6 +5,7 @@ import type { Traffic } from '../../reports/cluster-activity.ts'
 import { consumers, credentials, pathOf } from '../kinds.ts'
 import { Code } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Failure, Section, Time } from '../parts/reading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { ownNode, revision } from '../state/cluster.ts'
@@ -69,13 +70,15 @@ export function Credentials({ consumer }: { readonly consumer: Row }) {
           </li>
         ))}
       </ul>
-      <p class="acts">
-        {credentials.value.map((kind) => (
-          <a key={kind.path} class="button" href={href(`${path}/${kind.path}/new`)}>
-            Add {withArticle(kind.noun)}
-          </a>
-        ))}
-      </p>
+      <ForWriters>
+        <p class="acts">
+          {credentials.value.map((kind) => (
+            <a key={kind.path} class="button" href={href(`${path}/${kind.path}/new`)}>
+              Add {withArticle(kind.noun)}
+            </a>
+          ))}
+        </p>
+      </ForWriters>
     </Section>
   )
 }

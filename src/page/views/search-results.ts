@@ -21,6 +21,7 @@ import { explainLink, readRefusals } from '../parts/refusals.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { failedNodes, nodes } from '../state/cluster.ts'
 import { href } from '../state/place.ts'
+import { canWrite } from '../state/rights.ts'
 import { authorOf, summarize } from '../words/change-summary.ts'
 import { parseRequest } from '../words/curl.ts'
 import { parseFilter } from '../words/filter.ts'
@@ -59,6 +60,12 @@ const filteredViews: Readonly<Record<string, readonly string[]>> = {
 const verbs = ['add', 'explain', 'drain', 'remove']
 
 export async function findResults(text: string): Promise<Results> {
+  const results = await findAll(text)
+  if (canWrite.peek()) return results
+  return { ...results, commands: results.commands.filter(({ kind }) => kind === 'explain') }
+}
+
+async function findAll(text: string): Promise<Results> {
   const pasted = parseRequest(text.replace(/^\s*explain\s+/i, ''))
   if (pasted) {
     const { method, url } = pasted

@@ -30,8 +30,8 @@ export function SignInView({ denial }: { readonly denial: RequestFailed }) {
       >
         {denial.status === 403 && `${denial.message}. A valid token passes with any name. `}
         {isExpired ? 'What you have typed is kept. ' : ''}
-        It is the setting <code>admin_api_token</code>, or one of <code>admin_api_tokens</code> without its
-        name.
+        It is the setting <code>admin_api_token</code>, or one of <code>admin_api_tokens</code> or{' '}
+        <code>admin_api_read_tokens</code> without its name.
       </Reading>
       <form onSubmit={submit}>
         <input

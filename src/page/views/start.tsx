@@ -1,4 +1,5 @@
 // The first steps on an empty gateway: a service, a route to it, and a request.
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Row } from '../../base/json.ts'
 import type { Traffic } from '../../reports/cluster-activity.ts'
@@ -9,6 +10,7 @@ import { adminUrl, RequestFailed, type RowList, read, request, token } from '../
 import { agreeing, cluster, isDatastoreAway, nodes, ownNode, revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/place.ts'
+import { canWrite } from '../state/rights.ts'
 import { shellWord, withScheme } from '../words/curl.ts'
 import { counted } from '../words/numbers.ts'
 import { ClusterView } from './cluster.tsx'
@@ -22,7 +24,7 @@ export function HomeView() {
   if (cluster.value && (data ?? error ?? isDatastoreAway.value))
     isEmpty.current ??= data?.data.length === 0 && agreeing.value === nodes.value.length
   if (isEmpty.current === undefined) return <Bones what="The cluster" />
-  return isEmpty.current ? <StartView /> : <ClusterView />
+  return isEmpty.current && canWrite.value ? <StartView /> : <ClusterView />
 }
 
 export function StartView() {

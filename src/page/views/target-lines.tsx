@@ -1,7 +1,9 @@
 // A line and the figures for each target of an upstream.
+
 import type { Outage, TargetState } from '../../reports/cluster-activity.ts'
 import { now } from '../state/clock.ts'
 import { href } from '../state/place.ts'
+import { canWrite } from '../state/rights.ts'
 import { amount, counted, duration, minuteOf, percent, whole } from '../words/numbers.ts'
 import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
 
@@ -106,7 +108,11 @@ function TargetLine({ target, path, spanMs, serving, hostsRepeat }: TargetLinePr
         <Line target={target} spanMs={spanMs} />
       </td>
       <td class="n">
-        <a class="link" href={link} aria-label={`Change the weight of ${target.target}, now ${weight}`}>
+        <a
+          class="link"
+          href={link}
+          aria-label={`${canWrite.value ? 'Change' : 'See'} the weight of ${target.target}, now ${weight}`}
+        >
           {weight}
         </a>
       </td>

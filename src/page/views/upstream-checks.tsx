@@ -1,8 +1,10 @@
 // How the targets of an upstream are checked.
+
 import type { Row } from '../../base/json.ts'
 import { valueAt } from '../forms/schema.ts'
 import { pathOf, services, upstreams } from '../kinds.ts'
 import { href } from '../state/place.ts'
+import { canWrite } from '../state/rights.ts'
 import { counted, listed } from '../words/numbers.ts'
 
 /** These probes only open a connection, so they fit a service without a path for its health. */
@@ -65,7 +67,7 @@ export function Checks({ upstream, users }: { readonly upstream: Row; readonly u
     }),
     'Used by':
       users.length === 0 ? (
-        <a href={href('/services/new', { host: String(upstream.name) })}>no service yet: add one</a>
+        <ServiceLink upstream={upstream} />
       ) : (
         <a
           href={
@@ -88,4 +90,9 @@ export function Checks({ upstream, users }: { readonly upstream: Row; readonly u
       ))}
     </dl>
   )
+}
+
+function ServiceLink({ upstream }: { readonly upstream: Row }) {
+  if (!canWrite.value) return <>no service yet</>
+  return <a href={href('/services/new', { host: String(upstream.name) })}>no service yet: add one</a>
 }

@@ -3,12 +3,14 @@
 import type { Row } from '../../base/json.ts'
 import type { TargetList, TargetState } from '../../reports/cluster-activity.ts'
 import { pathOf, upstreams } from '../kinds.ts'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
 import { read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/place.ts'
 import { readServicesOf } from '../state/related-rows.ts'
+import { canWrite } from '../state/rights.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, capitalized, counted, listed, percent } from '../words/numbers.ts'
 import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
@@ -33,14 +35,16 @@ export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
     labelOf(one).localeCompare(labelOf(other), 'en', { numeric: true }),
   )
   const add = (
-    <a class="button" href={href(`${path}/targets/new`)}>
-      Add a target
-    </a>
+    <ForWriters>
+      <a class="button" href={href(`${path}/targets/new`)}>
+        Add a target
+      </a>
+    </ForWriters>
   )
   return (
     <>
       <Health upstream={row} targets={targets} nodes={health.nodes} />
-      {targets.length > 0 && !isChecked(row) && (
+      {targets.length > 0 && !isChecked(row) && canWrite.value && (
         <p class="acts">
           <a class="button" href={checksLinkOf(row)}>
             Turn health checks on
@@ -51,7 +55,12 @@ export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
       <Section title="Targets, last hour" note="a line breaks while the target is out" end={add}>
         <TargetLines targets={targets} path={path} />
       </Section>
-      <Section title="How targets are checked" end={<a href={href(`${path}/edit`)}>Change the upstream</a>}>
+      <Section
+        title="How targets are checked"
+        end={
+          <a href={href(`${path}/edit`)}>{canWrite.value ? 'Change the upstream' : 'See all its fields'}</a>
+        }
+      >
         <Checks upstream={row} users={users} />
       </Section>
     </>

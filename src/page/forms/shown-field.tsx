@@ -1,0 +1,21 @@
+// One field as text, for a token that can only read.
+import { labelOf } from '../words/differences.ts'
+import type { Draft } from './draft.ts'
+import type { FormField } from './schema.ts'
+
+interface ShownFieldProps {
+  readonly draft: Draft
+  readonly field: FormField
+  readonly isInner: boolean
+}
+
+export function ShownField({ draft, field, isInner }: ShownFieldProps) {
+  const value = draft.valueOf(field)
+  const text = typeof value === 'boolean' ? (value ? 'yes' : 'no') : draft.textOf(field)
+  return (
+    <div class={isInner ? undefined : 'row'}>
+      <span class="label">{labelOf(field.path)}</span>
+      <p class={text === '' ? 'shown soft' : 'shown'}>{text || 'not set'}</p>
+    </div>
+  )
+}
