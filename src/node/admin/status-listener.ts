@@ -48,8 +48,9 @@ export class StatusListener {
 
   #setupOf(sources: StatusSources): AdminSetup {
     const createApp = () => createStatusApi(this.#options, sources)
-    const tlsPolicy = tlsPolicyOf(this.#options.config)
-    return { ...this.#options, tlsPolicy, tokens: [], readTokens: [], origins: [], createApp }
+    const { config } = this.#options
+    const transport = { tlsPolicy: tlsPolicyOf(config), trustedIps: config.trusted_ips }
+    return { ...this.#options, ...transport, tokens: [], readTokens: [], origins: [], createApp }
   }
 
   #startingSources(): StatusSources {
