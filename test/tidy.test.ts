@@ -89,6 +89,7 @@ describe('the repository', () => {
         '.ci',
         '.dockerignore',
         '.editorconfig',
+        '.github',
         '.gitignore',
         '.mocharc.json',
         'CHANGELOG.md',

@@ -1,0 +1,67 @@
+# Runs all tests and builds the image. It publishes nothing.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # .ci/run installs packages of Debian 12 as root.
+      image: node:24-bookworm
+      # The tests make namespaces and run containers, and their servers leave orphans for an init process to collect.
+      options: --privileged --init --shm-size 1g
+      # buildah cannot put overlays on the overlay that is the root of a container.
+      volumes: [/tmp]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Tests run released versions, which they take from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let root use the checkout
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache-dependency-path: test/clients/programs/deck/go.sum
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run
+
+  image:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [full, slim]
+        platform: [linux/amd64, linux/arm64]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/build-push-action@v6
+        with:
+          context: .
+          target: ${{ matrix.target }}
+          platforms: ${{ matrix.platform }}
+          tags: troop
+          load: true
+          push: false
+      - name: Start the program in the image
+        run: docker run --rm --pull never --platform ${{ matrix.platform }} troop kong version

@@ -1,0 +1,24 @@
+// The workflow for GitHub, as far as it can be checked without GitHub.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { parse } from 'yaml'
+import { requireProgram } from '../support/program.ts'
+import { runProgram } from '../support/run-program.ts'
+import { root } from '../support/sources.ts'
+import { imageStages } from './support/dockerfile.ts'
+
+const path = join(root, '.github/workflows/ci.yml')
+
+describe('the workflow for GitHub', () => {
+  it('passes actionlint', async function () {
+    const actionlint = requireProgram(this, 'actionlint')
+    const findings = await runProgram(actionlint, path).catch((error) => `${error}${error.stdout}`)
+    expect(findings).to.equal('')
+  })
+
+  it('builds targets that the Dockerfile has', () => {
+    const { jobs } = parse(readFileSync(path, 'utf8'))
+    expect(imageStages()).to.include.members(jobs.image.strategy.matrix.target)
+  })
+})
