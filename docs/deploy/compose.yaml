@@ -1,0 +1,63 @@
+# Three nodes and their Postgres. docs/compose.md explains this file.
+name: troop
+
+x-node: &node
+  image: troop
+  # Without this line, Compose would fetch a missing image of that name from Docker Hub.
+  pull_policy: never
+  environment:
+    TROOP_POSTGRES_HOST: postgres
+    TROOP_POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?set it in .env}
+    TROOP_ADMIN_API_TOKEN: ${ADMIN_TOKEN:?set it in .env}
+    TROOP_ADMIN_LISTEN: 0.0.0.0:8001
+    TROOP_STATUS_LISTEN: 0.0.0.0:8100
+    TROOP_PROXY_ACCESS_LOG: /dev/stdout
+    # The three nodes share the cores of one machine.
+    TROOP_WORKERS: 2
+  depends_on:
+    postgres: {condition: service_healthy}
+  restart: unless-stopped
+  # Open requests have this time to finish. By default, Docker kills a container after ten seconds.
+  stop_grace_period: 75s
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: ['no-new-privileges:true']
+
+# With its own host name and volume, a node keeps its name in the cluster when its container is replaced.
+services:
+  node-1:
+    <<: *node
+    hostname: node-1
+    ports: ['8000:8000', '8443:8443', '127.0.0.1:8001:8001']
+    volumes: ['node-1:/var/lib/troop']
+  node-2:
+    <<: *node
+    hostname: node-2
+    ports: ['8010:8000', '8453:8443', '127.0.0.1:8011:8001']
+    volumes: ['node-2:/var/lib/troop']
+  node-3:
+    <<: *node
+    hostname: node-3
+    ports: ['8020:8000', '8463:8443', '127.0.0.1:8021:8001']
+    volumes: ['node-3:/var/lib/troop']
+
+  postgres:
+    image: postgres:18
+    environment:
+      POSTGRES_USER: troop
+      POSTGRES_DB: troop
+      POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?set it in .env}
+    healthcheck:
+      # The check uses TCP, because the server that initialises the database listens on a Unix socket alone.
+      test: [CMD, pg_isready, --host=127.0.0.1, --username=troop]
+      interval: 2s
+      retries: 30
+    restart: unless-stopped
+    volumes: ['postgres:/var/lib/postgresql']
+
+volumes:
+  node-1:
+  node-2:
+  node-3:
+  postgres:
