@@ -497,6 +497,15 @@ describe("Kong 3's Admin API", () => {
     })
   })
 
+  it("has the members by which Kong's Ingress Controller chooses its mode and finds the listeners", async () => {
+    const { version, configuration } = (await ask('GET /')).body
+    expect(version).to.match(/^3\.\d+\.\d+$/)
+    expect(configuration).to.include({ database: 'postgres', router_flavor: 'traditional_compatible' })
+    expect(configuration.proxy_listeners).to.have.length(1)
+    expect(configuration.proxy_listeners[0]).to.include({ ip: '0.0.0.0', port: 8000, ssl: false })
+    expect((await ask('GET /status')).status).to.equal(200)
+  })
+
   it('describes itself in a valid document', async () => {
     const { body } = await ask('GET /openapi.json')
     expect(await new Validator().validate(body)).to.deep.equal({ valid: true })

@@ -7,6 +7,7 @@ import type { Family } from '../../src/node/metrics/metrics-snapshot.ts'
 import { hostileAnswers } from '../integration/hostile/hostile-answers.ts'
 import type { HostileClass, HostileRequest } from '../integration/hostile/hostile-request.ts'
 import { hostileRequests } from '../integration/hostile/hostile-requests.ts'
+import { chartSchema } from './chart-schema.ts'
 import { contractLines, deviations } from './contract-lines.ts'
 import { entitiesPage } from './entity-tables.ts'
 import { fillBlock } from './generated-block.ts'
@@ -21,6 +22,7 @@ export interface GeneratedPage {
 
 export const generatedPages: readonly GeneratedPage[] = [
   { path: 'docs/configuration.md', make: configurationPage },
+  { path: 'docs/deploy/chart/values.schema.json', make: chartSchema },
   { path: 'docs/entities.md', make: entitiesPage },
   { path: 'docs/kong-0.8.md', make: kong08Page },
   {

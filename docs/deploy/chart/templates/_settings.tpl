@@ -1,0 +1,87 @@
+{{/*
+Settings are variables of the pod, not a ConfigMap: during an update that fails, an old pod still restarts with the
+settings that it had.
+*/}}
+{{- define "troop.environment" -}}
+- name: POD_IP
+  valueFrom: {fieldRef: {fieldPath: status.podIP}}
+{{- $settings := mergeOverwrite (deepCopy .Values.settings) (include "troop.ownSettings" . | fromYaml) }}
+{{- include "troop.variables" (dict "name" "TROOP" "value" $settings) }}
+{{- end -}}
+
+{{/* Writes a value as a variable, and a table as one variable for each member. toJson writes 1000000 without an exponent. */}}
+{{- define "troop.variables" -}}
+{{- if kindIs "map" .value }}
+{{- range $key, $value := .value }}
+{{- include "troop.variables" (dict "name" (printf "%s_%s" $.name $key) "value" $value) }}
+{{- end }}
+{{- else if not (kindIs "invalid" .value) }}
+- name: {{ .name | upper | replace "-" "_" }}
+  {{- if kindIs "slice" .value }}
+  value: {{ join "," .value | quote }}
+  {{- else if kindIs "string" .value }}
+  value: {{ quote .value }}
+  {{- else }}
+  value: {{ toJson .value | quote }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* These settings must agree with ports and volumes, so the schema refuses them in .Values.settings. */}}
+{{- define "troop.ownSettings" -}}
+{{- $isIpv6 := eq .Values.ipFamily "IPv6" -}}
+{{- $any := $isIpv6 | ternary "[::]" "0.0.0.0" -}}
+{{- $flags := .Values.proxyProtocol | ternary " proxy_protocol" "" -}}
+{{- $secrets := .Values.secrets -}}
+working_dir: /var/lib/troop
+proxy_listen: "{{ $any }}:8000{{ $flags }}"
+proxy_listen_ssl: "{{ $any }}:8443{{ $flags }}"
+admin_listen: "{{ $secrets.adminTokens | empty | ternary "127.0.0.1" $any }}:8001"
+status_listen: "{{ $any }}:8100"
+cluster_listen: "{{ $any }}:7946"
+{{- if include "troop.declarativeVolume" . }}
+apply: /etc/troop/gateway/kong.yml
+{{- end }}
+{{- if .Values.tlsSecret }}
+ssl_cert_path: /etc/troop/tls/tls.crt
+ssl_key_path: /etc/troop/tls/tls.key
+{{- end }}
+{{- if $secrets.adminTokens }}
+admin_api_tokens_file: /etc/troop/secrets/adminTokens
+{{- end }}
+{{- if $secrets.adminReadTokens }}
+admin_api_read_tokens_file: /etc/troop/secrets/adminReadTokens
+{{- end }}
+cluster:
+  advertise: "{{ $isIpv6 | ternary "[$(POD_IP)]" "$(POD_IP)" }}:7946"
+  {{- if $secrets.clusterKeys }}
+  encrypt_file: /etc/troop/secrets/clusterKeys
+  {{- end }}
+{{- if or $secrets.postgresPassword $secrets.postgresUrl $secrets.postgresReadUrl }}
+postgres:
+  {{- if $secrets.postgresPassword }}
+  password_file: /etc/troop/secrets/postgresPassword
+  {{- end }}
+  {{- if $secrets.postgresUrl }}
+  url_file: /etc/troop/secrets/postgresUrl
+  {{- end }}
+  {{- if $secrets.postgresReadUrl }}
+  read_url_file: /etc/troop/secrets/postgresReadUrl
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Is empty if each pod runs the embedded Postgres. */}}
+{{- define "troop.hasServer" -}}
+{{- if or .Values.secrets.postgresUrl (dig "postgres" "host" "" .Values.settings) }}true{{ end -}}
+{{- end -}}
+
+{{/* Is empty without a kong.yml. */}}
+{{- define "troop.declarativeVolume" -}}
+{{- $file := .Values.declarative -}}
+{{- if $file.existingSecret -}}
+secret: {secretName: {{ quote $file.existingSecret }}}
+{{- else if or $file.existingConfigMap $file.text -}}
+configMap: {name: {{ $file.existingConfigMap | default (include "troop.name" .) | quote }}}
+{{- end -}}
+{{- end -}}

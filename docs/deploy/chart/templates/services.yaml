@@ -1,0 +1,45 @@
+{{- $service := .Values.service -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "troop.name" . }}-proxy
+  labels: {{- include "troop.labels" . | nindent 4 }}
+  {{- with $service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- range $key := list "type" "externalTrafficPolicy" "loadBalancerClass" "loadBalancerSourceRanges" }}
+  {{- with get $service $key }}
+  {{ $key }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
+  selector: {{- include "troop.selector" . | nindent 4 }}
+  ports:
+    - {name: http, port: {{ int $service.httpPort }}, targetPort: http}
+    - {name: https, port: {{ int $service.httpsPort }}, targetPort: https}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "troop.name" . }}-status
+  labels:
+    {{- include "troop.labels" . | nindent 4 }}
+    app.kubernetes.io/component: status
+spec:
+  # Metrics are per node, so the name resolves to the address of each pod.
+  clusterIP: None
+  selector: {{- include "troop.selector" . | nindent 4 }}
+  ports:
+    - {name: status, port: 8100, targetPort: status}
+{{- if .Values.secrets.adminTokens }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "troop.name" . }}-admin
+  labels: {{- include "troop.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "troop.selector" . | nindent 4 }}
+  ports:
+    - {name: admin, port: 8001, targetPort: admin}
+{{- end }}

@@ -1,0 +1,231 @@
+// The values of the Helm chart, and real nodes that get the variables and files of its pods.
+import { access, readFile } from 'node:fs/promises'
+import type { Server } from 'node:net'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { parse } from 'yaml'
+import type { JsonObject } from '../../src/base/json.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
+import { testDatabase } from '../support/postgres.ts'
+import { requireProgram } from '../support/program.ts'
+import { root } from '../support/sources.ts'
+import { chart, RenderedPod, render } from './support/chart.ts'
+import { ContainerNode } from './support/container-node.ts'
+import { openPostgresSocket } from './support/postgres-socket.ts'
+import { outerAddress, Sandbox } from './support/sandbox.ts'
+
+const kongFile = `_format_version: "3.0"
+routes:
+  - name: hello
+    paths: [/hello]
+    plugins: [{name: request-termination, config: {status_code: 200, body: hello}}]
+`
+
+/** A busy machine can take longer for a statement than the defaults allow. */
+const patientPostgres = { connect_timeout: '60s', query_timeout: '60s' }
+
+async function startSandbox(context: Mocha.Context): Promise<Sandbox> {
+  requireProgram(context, 'helm')
+  return Sandbox.start(context)
+}
+
+describe('the values of the Helm chart', () => {
+  let sandbox: Sandbox
+
+  before(async function () {
+    sandbox = await startSandbox(this)
+  })
+  after(() => sandbox?.stop())
+
+  const refusals: [claim: string, values: JsonObject, message: RegExp][] = [
+    ['a misspelt key', { replicas: 2 }, /'replicas' not allowed/],
+    ['a key at the wrong level', { service: { resources: {} } }, /'resources' not allowed/],
+    ['a setting outside of settings', { postgres: { host: 'db' } }, /'postgres' not allowed/],
+    [
+      'a setting in the wrong group',
+      { settings: { cluster: { drain_delay: '1s' } } },
+      /'drain_delay' not allowed/,
+    ],
+    [
+      'a password among the settings',
+      { settings: { postgres: { password: 'x' } } },
+      /'password' not allowed/,
+    ],
+    ['a listener that no port leads to', { settings: { proxy_listen: 80 } }, /'proxy_listen' not allowed/],
+    ['a port that does not exist', { service: { httpPort: 70000 } }, /httpPort.*maximum/],
+    ['a Secret without its key', { secrets: { adminTokens: { name: 'a' } } }, /missing property 'key'/],
+    ['several pods without a Postgres server', { replicaCount: 2 }, /need one Postgres server/],
+    ['autoscaling without a Postgres server', { autoscaling: { enabled: true } }, /need one Postgres server/],
+    ['two sources of kong.yml', { declarative: { text: 'a', existingSecret: 'b' } }, /several sources/],
+    ['the PROXY protocol without trusted addresses', { proxyProtocol: true }, /settings.trusted_ips/],
+    [
+      'tokens for reading alone',
+      { secrets: { adminReadTokens: { name: 'a', key: 'b' } } },
+      /needs secrets.adminTokens/,
+    ],
+  ]
+  for (const [claim, values, message] of refusals) {
+    it(`refuse ${claim}`, async () => {
+      expect(await render(sandbox.dir, { replicaCount: 1, ...values }).catch(String)).to.match(message)
+    })
+  }
+
+  it('may be those of each example in the manual', async () => {
+    const page = await readFile(join(root, 'docs/kubernetes.md'), 'utf8')
+    const examples = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = '']) => parse(text))
+    expect(examples).to.not.be.empty
+    for (const values of examples) await render(sandbox.dir, { replicaCount: 1, ...values })
+  })
+
+  it('let a ServiceMonitor select the status port and no other', async () => {
+    const objects = await render(sandbox.dir, { replicaCount: 1, serviceMonitor: { enabled: true } })
+    const { selector, endpoints } = objects.find(({ kind }) => kind === 'ServiceMonitor').spec
+    const selected = objects.filter(({ metadata }) =>
+      Object.entries(selector.matchLabels).every(([name, value]) => metadata.labels[name] === value),
+    )
+    expect(selected.map(({ metadata }) => metadata.name)).to.deep.equal(['troop-status'])
+    expect(selected[0].spec.ports[0].name).to.equal(endpoints[0].port)
+  })
+
+  it('name by default the image of this version', async () => {
+    const { version } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
+    expect(parse(await readFile(join(chart, 'Chart.yaml'), 'utf8'))).to.include({
+      version,
+      appVersion: version,
+    })
+  })
+})
+
+describe('a node in a pod with a Postgres server', () => {
+  let sandbox: Sandbox
+  let socket: Server
+  let pod: RenderedPod
+  let node: ContainerNode
+  let statusesWithoutPostgres: Record<string, number>
+
+  before(async function () {
+    sandbox = await startSandbox(this)
+    const server = await testDatabase()
+    const { user, database, password } = server
+    const key = (name: string) => ({ name: 'troop', key: name })
+    const values = {
+      settings: {
+        postgres: { host: sandbox.dir, user, database, ...patientPostgres },
+        cluster: { 'auto-join': false },
+        log: { keep_events: 2_000_000 },
+        trusted_ips: ['10.0.0.0/8', '172.16.0.0/12'],
+      },
+      secrets: {
+        postgresPassword: key('password'),
+        adminTokens: key('writers'),
+        adminReadTokens: key('readers'),
+        clusterKeys: key('keys'),
+      },
+      declarative: { text: kongFile },
+      tlsSecret: 'certificate',
+    }
+    const secrets = {
+      troop: { password, writers: 'deploy:writes', readers: 'oncall:reads', keys: btoa('sixteen bytes...') },
+      certificate: { 'tls.crt': certificate, 'tls.key': certificateKey },
+    }
+    pod = new RenderedPod(await render(sandbox.dir, values), outerAddress)
+    node = await ContainerNode.launch(sandbox, pod.container(secrets))
+    await node.answers(pod.probeUrl('startupProbe'), 200)
+    statusesWithoutPostgres = {
+      liveness: (await node.ask(pod.probeUrl('livenessProbe'))).status,
+      readiness: (await node.ask(pod.probeUrl('readinessProbe'))).status,
+    }
+    socket = await openPostgresSocket(sandbox.dir, server)
+    await node.answers(pod.probeUrl('readinessProbe'), 200)
+  })
+  after(async () => {
+    socket?.close()
+    await sandbox?.stop()
+  })
+
+  const askAdmin = (path: string, token: string, ...options: string[]) =>
+    node.ask(`http://${pod.behind('troop-admin', 8001)}${path}`, '--oauth2-bearer', token, ...options)
+
+  it('is alive but not ready while it waits for Postgres', () => {
+    expect(statusesWithoutPostgres).to.deep.equal({ liveness: 200, readiness: 503 })
+  })
+
+  it('serves kong.yml behind the Service, and logs the request', async () => {
+    const reply = await node.ask(`http://${pod.behind('troop-proxy', 80)}/hello`)
+    expect(reply).to.deep.equal({ status: 200, body: 'hello' })
+    await node.printed(/"GET \/hello HTTP\/1.1" 200/)
+  })
+
+  it('serves HTTPS with the certificate of the Secret', async () => {
+    const trust = ['--cacert', node.place('/etc/troop/tls/tls.crt')]
+    const route = ['--connect-to', `::${pod.behind('troop-proxy', 443)}`]
+    expect((await node.ask('https://localhost/hello', ...trust, ...route)).body).to.equal('hello')
+  })
+
+  it('gives each token the rights of its Secret', async () => {
+    const write = ['--data', 'username=ann']
+    expect((await askAdmin('/consumers', 'unknown')).status).to.equal(401)
+    expect((await askAdmin('/consumers', 'reads')).status).to.equal(200)
+    expect((await askAdmin('/consumers', 'reads', ...write)).status).to.equal(403)
+    expect((await askAdmin('/consumers', 'writes', ...write)).status).to.equal(201)
+  })
+
+  it("has the settings of the values, and advertises the pod's address", async () => {
+    const { configuration } = JSON.parse((await askAdmin('/', 'writes')).body)
+    expect(configuration).to.deep.nested.include({
+      workers: 2,
+      trusted_ips: ['10.0.0.0/8', '172.16.0.0/12'],
+      'log.keep_events': 2_000_000,
+      'proxy.drain_delay': '5s',
+      'cluster.auto-join': false,
+      'cluster.advertise': `${outerAddress}:7946`,
+    })
+  })
+
+  it('gives metrics under the name of the Service, without a token', async () => {
+    const url = `http://${pod.behind('troop-status', 8100)}/metrics`
+    expect((await node.ask(url, '--header', 'Host: troop-status:8100')).body).to.include(
+      'troop_datastore_reachable',
+    )
+  })
+
+  it('keeps its name on the writable volume', async () => {
+    await access(node.place('/var/lib/troop/node-name'))
+  })
+})
+
+describe('a node in a single pod with IPv6 and the PROXY protocol', () => {
+  const address = '2001:db8::1'
+  let sandbox: Sandbox
+  let pod: RenderedPod
+  let node: ContainerNode
+
+  before(async function () {
+    sandbox = await startSandbox(this)
+    await sandbox.run('containers', 'ip', 'address', 'add', address, 'dev', 'lo', 'nodad')
+    const values = {
+      replicaCount: 1,
+      ipFamily: 'IPv6',
+      proxyProtocol: true,
+      settings: { workers: 1, trusted_ips: [address], postgres: patientPostgres },
+      declarative: { existingSecret: 'gateway' },
+    }
+    pod = new RenderedPod(await render(sandbox.dir, values), address)
+    node = await ContainerNode.launch(sandbox, pod.container({ gateway: { 'kong.yml': kongFile } }))
+    await node.answers(pod.probeUrl('readinessProbe'), 200)
+  })
+  after(() => sandbox?.stop())
+
+  it('serves kong.yml from the embedded Postgres on the writable volume', async () => {
+    const reply = await node.ask(`http://${pod.behind('troop-proxy', 80)}/hello`, '--haproxy-protocol')
+    expect(reply).to.deep.equal({ status: 200, body: 'hello' })
+    await access(node.place('/var/lib/troop/postgres/data'))
+  })
+
+  it('keeps an Admin API without tokens inside the pod', async () => {
+    expect((await node.ask('http://127.0.0.1:8001/routes/hello')).status).to.equal(200)
+    for (const host of [outerAddress, `[${address}]`]) {
+      expect((await node.ask(`http://${host}:8001/routes/hello`)).status).to.equal(0)
+    }
+  })
+})

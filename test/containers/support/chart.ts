@@ -1,0 +1,102 @@
+// Renders the Helm chart, and reads the result as a kubelet would.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { parseAllDocuments } from 'yaml'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { runProgram } from '../../support/run-program.ts'
+import { root } from '../../support/sources.ts'
+import type { Container } from './container-node.ts'
+
+// biome-ignore lint/suspicious/noExplicitAny: a test knows the kind of object that it reads
+export type Manifest = any
+
+/** The content of Secrets or ConfigMaps, by name and key. */
+export type Contents = Readonly<Record<string, Readonly<Record<string, string>>>>
+
+export const chart = join(root, 'docs/deploy/chart')
+
+/** Returns the path of a new file in `dir` with this content. */
+export async function writeJson(dir: string, content: JsonObject): Promise<string> {
+  const path = join(dir, `${systemRandom.hex(6)}.json`)
+  await writeFile(path, JSON.stringify(content))
+  return path
+}
+
+/** Resolves with the objects of the release `troop`. Rejects with the message of Helm. */
+export async function render(dir: string, values: JsonObject): Promise<Manifest[]> {
+  const text = await runProgram('helm', 'template', 'troop', chart, '--values', await writeJson(dir, values))
+  return parseAllDocuments(text).map((document) => document.toJS())
+}
+
+export class RenderedPod {
+  readonly #objects: readonly Manifest[]
+  readonly #spec: Manifest
+  readonly #container: Manifest
+  readonly #ip: string
+
+  constructor(objects: readonly Manifest[], ip: string) {
+    this.#objects = objects
+    this.#spec = objects.find(({ kind }) => kind === 'Deployment').spec.template.spec
+    this.#container = this.#spec.containers[0]
+    this.#ip = ip
+  }
+
+  container(secrets: Contents): Container {
+    const mounts: { mountPath: string; volume: Manifest }[] = this.#container.volumeMounts.map(
+      ({ name, mountPath }: Manifest) => ({ mountPath, volume: named(this.#spec.volumes, name) }),
+    )
+    const files = mounts.flatMap(({ mountPath, volume }) =>
+      this.#filesOf(volume, secrets).map(([path, content]) => [join(mountPath, path), content]),
+    )
+    return {
+      env: this.#environment(),
+      folders: mounts.filter(({ volume }) => volume.emptyDir).map(({ mountPath }) => mountPath),
+      files: Object.fromEntries(files),
+    }
+  }
+
+  probeUrl(probe: 'startupProbe' | 'livenessProbe' | 'readinessProbe'): string {
+    const { port, path } = this.#container[probe].httpGet
+    return `http://${this.#address(port)}${path}`
+  }
+
+  /** The address in the pod to which a port of a Service leads. */
+  behind(service: string, port: number): string {
+    const { ports } = this.#object('Service', service).spec
+    return this.#address(ports.find((one: Manifest) => one.port === port).targetPort)
+  }
+
+  /** A value can refer to an earlier variable as `$(NAME)`. */
+  #environment(): Record<string, string> {
+    const fields: Record<string, string> = { 'status.podIP': this.#ip }
+    const env: Record<string, string> = {}
+    for (const { name, value, valueFrom } of this.#container.env) {
+      env[name] = valueFrom
+        ? fields[valueFrom.fieldRef.fieldPath]
+        : value.replace(/\$\((\w+)\)/g, (whole: string, other: string) => env[other] ?? whole)
+    }
+    return env
+  }
+
+  #filesOf({ configMap, secret, projected }: Manifest, secrets: Contents): [string, string][] {
+    if (configMap) return Object.entries(this.#object('ConfigMap', configMap.name).data)
+    if (secret) return Object.entries(secrets[secret.secretName] ?? {})
+    return (projected?.sources ?? []).flatMap(({ secret: { name, items } }: Manifest) =>
+      items.map(({ key, path }: Manifest) => [path, secrets[name]?.[key]]),
+    )
+  }
+
+  #address(portName: string): string {
+    const host = this.#ip.includes(':') ? `[${this.#ip}]` : this.#ip
+    return `${host}:${named(this.#container.ports, portName).containerPort}`
+  }
+
+  #object(kind: string, name: string): Manifest {
+    return this.#objects.find((object) => object.kind === kind && object.metadata.name === name)
+  }
+}
+
+function named(list: readonly Manifest[], name: string): Manifest {
+  return list.find((item) => item.name === name)
+}
