@@ -71,18 +71,24 @@ async function startContenders(url: string, releases: AsyncDisposableStack): Pro
   releases.defer(() => database.drop())
   const directory = await mkdtemp(join(tmpdir(), 'troop-bench-'))
   releases.defer(() => rm(directory, { recursive: true }))
-  const contenders: Contender[] = []
-  for (const format of formats) {
+  const start = async (format: string) => {
     const settings = { proxy: { access_log: join(directory, format) }, access_log_format: format }
     const node = await NodeProcess.start(database, format === 'off' ? {} : settings)
     releases.defer(() => node.remove())
+    return node
+  }
+  const nodes = await Promise.all(formats.map(start))
+  for (const node of nodes) {
     await node.askGateway('PUT', '/services/shop', { url })
     await node.askGateway('PUT', '/services/shop/routes/orders', { paths: ['/orders'] })
+  }
+  // Clients connect last, since a node closes connections that stay idle during a slow start of the others.
+  const connect = async (node: NodeProcess) => {
     const client = await BlockClient.connect(node.proxy, connections)
     releases.defer(() => client.stop())
-    contenders.push({ node, client })
+    return { node, client }
   }
-  return contenders
+  return Promise.all(nodes.map(connect))
 }
 
 /** Returns for each round the µs per request of each contender. They take turns in being the first. */
