@@ -11,6 +11,7 @@ const left = [
   'access-log',
   'balancing',
   'cluster',
+  'everyday',
   'far',
   'files',
   'flood',
@@ -44,6 +45,6 @@ describe('benchmarks', () => {
   })
 
   it('compares two checkouts', async () => {
-    expect(await runBenchmark('proxy', { toy: true, against: root })).match(/GET, no plugin/)
+    expect(await runBenchmark('proxy', { toy: true, against: [root] })).match(/GET, no plugin/)
   })
 })

@@ -14,8 +14,12 @@ export interface BenchOptions {
   readonly nodes?: number | undefined
   /** Which parts, where a benchmark has several; default: all of them. */
   readonly only?: readonly string[] | undefined
-  /** Another checkout to compare this one with, where a benchmark can. */
-  readonly against?: string | undefined
+  /** Other checkouts to compare this one with, where a benchmark can. */
+  readonly against?: readonly string[] | undefined
+  /** Other proxies to compare with, where a benchmark can; default: all that are installed. */
+  readonly peers?: readonly string[] | undefined
+  /** A directory for CPU profiles, which a benchmark then takes in place of its measurements, where it can. */
+  readonly profile?: string | undefined
   /** Told what is measured as soon as it is, where that takes long. */
   readonly report?: (line: string) => void
 }
@@ -40,7 +44,7 @@ export async function runBenchmark(name: string, options: BenchOptions): Promise
 async function main(): Promise<void> {
   const report = (line: string) => process.stderr.write(`${line}\n`)
   const names = await benchmarks()
-  const usage = `npm run bench -- <${names.join('|')}> [--toy | --quick | --long] [--nodes N] [--only PART,…] [--against CHECKOUT]`
+  const usage = `npm run bench -- <${names.join('|')}> [--toy | --quick | --long] [--nodes N] [--only PART,…] [--against CHECKOUT]… [--peers PROGRAM,…] [--profile DIRECTORY]`
   const { values, positionals } = toolArgs(usage, {
     options: {
       toy: { type: 'boolean', default: false },
@@ -48,7 +52,9 @@ async function main(): Promise<void> {
       long: { type: 'boolean', default: false },
       nodes: { type: 'string' },
       only: { type: 'string' },
-      against: { type: 'string' },
+      against: { type: 'string', multiple: true },
+      peers: { type: 'string' },
+      profile: { type: 'string' },
     },
     allowPositionals: true,
   })
@@ -58,7 +64,8 @@ async function main(): Promise<void> {
   try {
     const nodes = values.nodes === undefined ? undefined : numberOf(usage, 'nodes', values.nodes)
     const only = values.only?.split(',')
-    process.stdout.write(`${await runBenchmark(name, { ...values, nodes, only, report })}\n`)
+    const peers = values.peers?.split(',')
+    process.stdout.write(`${await runBenchmark(name, { ...values, nodes, only, peers, report })}\n`)
   } finally {
     await removeServers()
   }

@@ -19,10 +19,10 @@ const settleMs = 15_000
 
 const columns = ['CPU s until ready', 's until ready', 'MB when ready', 'MB idle', 'of them its own']
 
-/** @param options  `against` names a checkout that `npm run build` has compiled */
+/** @param options  `against` names checkouts that `npm run build` has compiled */
 export async function bench({ toy, quick, against }: BenchOptions): Promise<string> {
   await run('npm', ['run', 'build'], { cwd: root })
-  const checkouts = [root, ...(against ? [against] : [])]
+  const checkouts = [root, ...(against ?? [])]
   const rounds = toy ? 1 : quick ? 3 : 7
   const rows = await measureInTurn(checkouts, rounds, toy ? 0 : settleMs)
   const cells = rows.map((row) => row.map((value) => value.toFixed(value < 20 ? 2 : 0)))

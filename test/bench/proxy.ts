@@ -65,7 +65,10 @@ export async function bench(options: BenchOptions): Promise<string> {
     return 'needs nginx and wrk: nothing was measured'
   if (options.against !== undefined) {
     const size = toy ? { rounds: 1, cases: 1 } : { rounds: quick ? 20 : 40 }
-    return compareCheckouts({ nginx, against: options.against, ...size, report })
+    const tables: string[] = []
+    for (const against of options.against)
+      tables.push(await compareCheckouts({ nginx, against, ...size, report }))
+    return tables.join('\n\n')
   }
   const plan = toy ? toySize : quick ? quickly : full
   const chosen = only.map((name) => {

@@ -56,12 +56,13 @@ export function int32(value: number): Buffer {
 }
 
 const none = new Uint8Array()
-const preface = Buffer.concat([
+export const preface = Buffer.concat([
   Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
   Buffer.from('000000040000000000', 'hex'),
 ])
 
-function text(value: string): Buffer {
+/** Encodes a string of HPACK, without Huffman's code. */
+export function text(value: string): Buffer {
   const bytes = Buffer.from(value, 'latin1')
   // Lengths from 127 on are continued in groups of seven bits (RFC 7541, 5.1).
   if (bytes.length < 127) return Buffer.concat([Buffer.of(bytes.length), bytes])
@@ -71,11 +72,28 @@ function text(value: string): Buffer {
   return Buffer.concat([Buffer.from([...length, rest]), bytes])
 }
 
+/** Passes on the complete frames, and returns the bytes after them. */
+export function readFrames(bytes: Buffer, onFrame: (frame: Frame) => void): Buffer {
+  let start = 0
+  while (bytes.length >= start + 9) {
+    const end = start + 9 + bytes.readUIntBE(start, 3)
+    if (bytes.length < end) break
+    onFrame({
+      type: bytes[start + 3] as number,
+      flags: bytes[start + 4] as number,
+      stream: bytes.readUInt32BE(start + 5) & 0x7fffffff,
+      payload: bytes.subarray(start + 9, end),
+    })
+    start = end
+  }
+  return bytes.subarray(start)
+}
+
 /** A client that sends any frames. */
 export class FrameClient {
   readonly frames: Frame[] = []
   readonly #socket: Duplex
-  #rest = Buffer.alloc(0)
+  #rest: Buffer = Buffer.alloc(0)
   #isClosed = false
   #waiting: (() => void)[] = []
 
@@ -139,18 +157,7 @@ export class FrameClient {
   }
 
   #take(chunk: Buffer): void {
-    this.#rest = Buffer.concat([this.#rest, chunk])
-    while (this.#rest.length >= 9) {
-      const end = 9 + this.#rest.readUIntBE(0, 3)
-      if (this.#rest.length < end) break
-      this.frames.push({
-        type: this.#rest[3] as number,
-        flags: this.#rest[4] as number,
-        stream: this.#rest.readUInt32BE(5) & 0x7fffffff,
-        payload: this.#rest.subarray(9, end),
-      })
-      this.#rest = this.#rest.subarray(end)
-    }
+    this.#rest = readFrames(Buffer.concat([this.#rest, chunk]), (frame) => this.frames.push(frame))
     this.#wake()
   }
 

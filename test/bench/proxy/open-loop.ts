@@ -31,7 +31,7 @@ export interface OpenLoopResult {
 }
 
 /** Turns that find nothing due sleep that long, so that they leave most of the core to others. The timers of Node are too coarse for it. */
-const napMs = 0.05
+export const napMs = 0.05
 /** A server that answers nothing for that long has a fault. */
 const patienceMs = 30_000
 
@@ -112,7 +112,7 @@ class OpenLoop {
 }
 
 /** Clients that know nothing of each other: the gaps are exponentially distributed. */
-function gapMs(requestsPerS: number): number {
+export function gapMs(requestsPerS: number): number {
   return (-Math.log(1 - systemRandom.fraction()) * 1000) / requestsPerS
 }
 

@@ -1,0 +1,70 @@
+// What everyday traffic costs a node with one worker, beside nginx, HAProxy, Traefik and Caddy: TLS, HTTP/2, a browser's headers, 2 kB of JSON,
+// metrics and a log. README.md in this folder describes the method and the options.
+import { join, resolve } from 'node:path'
+import { markdownTable } from '../support/measure.ts'
+import { findProgram } from '../support/program.ts'
+import { root } from '../support/sources.ts'
+import type { BenchOptions } from './bench.ts'
+import { type Field, nameOf } from './everyday/contenders.ts'
+import { compareCosts, costColumns, type Plan } from './everyday/costs.ts'
+import { type Peer, peers } from './everyday/peers.ts'
+import { profileWorker } from './everyday/profile.ts'
+import { type Stage, setStage } from './everyday/stage.ts'
+import { type Traffic, traffics } from './everyday/traffic.ts'
+
+const plans = {
+  toy: { starts: 1, warmUpCpuMs: 0, batches: 2, pacedRounds: 1 },
+  quick: { starts: 1, warmUpCpuMs: 4000, batches: 6, pacedRounds: 0 },
+  full: { starts: 3, warmUpCpuMs: 4000, batches: 3, pacedRounds: 3 },
+} satisfies Record<string, Plan>
+
+export async function bench(options: BenchOptions): Promise<string> {
+  const nginx = findProgram('nginx')
+  if (nginx === undefined) return 'needs nginx: nothing was measured'
+  const chosen = options.only?.map(trafficOf) ?? traffics
+  const plan = options.toy ? plans.toy : options.quick ? plans.quick : plans.full
+  await using releases = new AsyncDisposableStack()
+  const stage = await setStage(nginx, releases)
+  const result =
+    options.profile === undefined
+      ? await compare(stage, chosen, plan, options)
+      : await profile(stage, chosen, plan, options.profile)
+  return `${stage.cores.machine}\n\n${result}`
+}
+
+async function compare(stage: Stage, chosen: readonly Traffic[], plan: Plan, options: BenchOptions) {
+  const field = fieldOf(options)
+  const rows = [costColumns(field.peers[0]?.[0] ?? nameOf(field.checkouts[0] as string))]
+  for (const traffic of chosen) {
+    const compared = await compareCosts(stage, field, traffic, plan)
+    options.report?.(compared.map((row) => row.join('  ')).join('\n'))
+    rows.push(...compared)
+  }
+  return markdownTable(rows)
+}
+
+async function profile(stage: Stage, chosen: readonly Traffic[], { warmUpCpuMs }: Plan, dir: string) {
+  const tables: string[] = []
+  for (const traffic of chosen) {
+    const path = join(resolve(dir), `${traffic.id}.cpuprofile`)
+    tables.push(await profileWorker(stage, { traffic, path, warmUpCpuMs, cpuMs: warmUpCpuMs + 1000 }))
+  }
+  return tables.join('\n\n')
+}
+
+function trafficOf(id: string): Traffic {
+  const traffic = traffics.find((one) => one.id === id)
+  if (traffic !== undefined) return traffic
+  throw new Error(`--only: expected ${traffics.map((one) => one.id).join(', ')}, got "${id}"`)
+}
+
+function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptions): Field {
+  const installed = names.flatMap((name) => {
+    if (name === 'none') return []
+    if (!(name in peers))
+      throw new Error(`--peers: expected ${Object.keys(peers).join(', ')} or none, got "${name}"`)
+    const program = findProgram(name)
+    return program === undefined ? [] : [[name as Peer, program] as const]
+  })
+  return { peers: installed, checkouts: [...against.map((checkout) => resolve(checkout)), root] }
+}

@@ -1,0 +1,26 @@
+// What the connections of the load have in common.
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { connect as connectTls, createSecureContext } from 'node:tls'
+
+export interface Connection {
+  /** Sends the request. @throws {Error} unless the response has the status 200 and the expected body */
+  ask(): Promise<void>
+  close(): void
+}
+
+/** Left to themselves, the proxies choose ciphers and key exchanges whose costs differ. */
+const secureContext = createSecureContext({
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_AES_128_GCM_SHA256',
+  ecdhCurve: 'X25519',
+})
+
+/** @param alpn  the protocol within TLS; default: no TLS */
+export async function openSocket(port: number, alpn?: 'http/1.1' | 'h2'): Promise<Socket> {
+  const address = { host: '127.0.0.1', port }
+  const tls = { secureContext, servername: 'localhost', rejectUnauthorized: false }
+  const socket = alpn ? connectTls({ ...address, ...tls, ALPNProtocols: [alpn] }) : connect(address)
+  await once(socket.setNoDelay(true), alpn ? 'secureConnect' : 'connect')
+  return socket
+}

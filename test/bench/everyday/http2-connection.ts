@@ -1,0 +1,134 @@
+// An HTTP/2 client for one request, which it repeats. The client of node:http2 costs more than nginx, and could not keep it busy.
+import type { Socket } from 'node:net'
+import {
+  endHeaders,
+  endStream,
+  type Frame,
+  frame,
+  int32,
+  preface,
+  readFrames,
+  text,
+  types,
+} from '../../support/http2-frames.ts'
+import type { Connection } from './connection.ts'
+import type { Exchange } from './traffic.ts'
+
+interface Stream extends PromiseWithResolvers<void> {
+  readonly chunks: Buffer[]
+  hasHead: boolean
+}
+
+const ack = 1
+/** The receive window of the connection is opened by this much whenever half of it is used. */
+const windowBytes = 2 ** 24
+
+// These bytes are from RFC 7541: 6.1, 6.2.1, 6.2.2 and appendix A.
+const indexed = 0x80
+const literalToIndex = 0x40
+const literalPath = 0x04
+const newestIndex = 62
+const status200 = indexed | 8
+
+export class Http2Connection implements Connection {
+  readonly #socket: Socket
+  readonly #exchange: Exchange
+  readonly #streams = new Map<number, Stream>()
+  readonly #laterBlock: Buffer
+  readonly #firstBlock: Buffer
+  #nextStream = 1
+  #unsent: Buffer[] = []
+  #rest: Buffer = Buffer.alloc(0)
+  #windowLeft = 0
+
+  constructor(socket: Socket, exchange: Exchange) {
+    this.#socket = socket
+    this.#exchange = exchange
+    ;[this.#firstBlock, this.#laterBlock] = headerBlocks(exchange)
+    socket.on('data', (chunk: Buffer) => this.#read(chunk))
+    socket.on('error', (error) => this.#fail(error))
+    socket.on('close', () => this.#fail(new Error('the proxy closed a connection')))
+    this.#send(preface)
+    this.#useWindow(0)
+  }
+
+  ask(): Promise<void> {
+    if (this.#socket.destroyed) return Promise.reject(new Error('the proxy closed an idle connection'))
+    const { body } = this.#exchange
+    const id = this.#nextStream
+    this.#nextStream += 2
+    const block = id === 1 ? this.#firstBlock : this.#laterBlock
+    this.#send(frame('headers', body ? endHeaders : endHeaders | endStream, id, block))
+    if (body) this.#send(frame('data', endStream, id, body))
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    this.#streams.set(id, { promise, resolve, reject, chunks: [], hasHead: false })
+    return promise
+  }
+
+  close(): void {
+    this.#socket.destroy()
+  }
+
+  /** The frames of one turn of the event loop leave in one write. */
+  #send(bytes: Buffer): void {
+    if (this.#unsent.push(bytes) > 1) return
+    queueMicrotask(() => this.#socket.write(Buffer.concat(this.#unsent.splice(0))))
+  }
+
+  #read(chunk: Buffer): void {
+    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
+    this.#rest = readFrames(bytes, (received) => this.#handle(received))
+  }
+
+  #handle(received: Frame): void {
+    const { type, flags, payload } = received
+    if (type === types.headers || type === types.data) this.#continueResponse(received)
+    else if (type === types.settings && flags !== ack) this.#send(frame('settings', ack, 0))
+    else if (type === types.ping && flags !== ack) this.#send(frame('ping', ack, 0, payload))
+    else if (type === types.goaway || (type === types.reset && this.#streams.has(received.stream)))
+      this.#fail(new Error(`the proxy sent GOAWAY or RST_STREAM: ${payload.toString('hex')}`))
+  }
+
+  #continueResponse({ type, flags, stream: id, payload }: Frame): void {
+    const stream = this.#streams.get(id)
+    if (stream === undefined) return
+    if (type === types.data) {
+      stream.chunks.push(payload)
+      this.#useWindow(payload.length)
+    } else if (!stream.hasHead) {
+      stream.hasHead = true
+      if (payload[0] !== status200) stream.reject(new Error('unexpected response: the status is not 200'))
+    }
+    if ((flags & endStream) === 0) return
+    this.#streams.delete(id)
+    const body = Buffer.concat(stream.chunks)
+    if (body.equals(this.#exchange.responseBody)) stream.resolve()
+    else stream.reject(new Error(`unexpected response:\n${body}`))
+  }
+
+  #useWindow(bytes: number): void {
+    this.#windowLeft -= bytes
+    if (this.#windowLeft > windowBytes / 2) return
+    this.#windowLeft += windowBytes
+    this.#send(frame('windowUpdate', 0, 0, int32(windowBytes)))
+  }
+
+  #fail(error: Error): void {
+    for (const stream of this.#streams.values()) stream.reject(error)
+    this.#socket.destroy()
+  }
+}
+
+/** As in a browser, the first request puts all fields but the path into the table of HPACK, and later ones refer to it. */
+function headerBlocks({ method, target, headers }: Exchange): [first: Buffer, later: Buffer] {
+  const path = Buffer.concat([Buffer.of(literalPath), text(target)])
+  const fields = Object.entries({
+    ':method': method,
+    ':scheme': 'https',
+    ':authority': 'localhost',
+    ...headers,
+  })
+  const literals = fields.flatMap(([name, value]) => [Buffer.of(literalToIndex), text(name), text(value)])
+  const indexes = fields.map((_, i) => indexed | (newestIndex + fields.length - 1 - i))
+  return [Buffer.concat([path, ...literals]), Buffer.concat([path, Buffer.from(indexes)])]
+}

@@ -1,0 +1,200 @@
+// The proxies that Troop is compared with, each with one thread. All keep their upstream connections and add X-Forwarded headers. In place of
+// the plugins, each checks the key, adds a CORS header, limits the rate, keeps metrics and writes a log in JSON, as far as it can: nginx has
+// no metrics, and Caddy no rate limit. They connect to the upstream only.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { stringify } from 'yaml'
+import { freePort } from '../../support/free-port.ts'
+import { Nginx } from '../../support/nginx.ts'
+import { type CertificateFiles, end, startProgram } from '../proxy/rivals.ts'
+import { apiKey, origin, type Traffic } from './traffic.ts'
+
+export interface PeerSetup {
+  readonly program: string
+  readonly traffic: Traffic
+  readonly upstream: string
+  readonly files: CertificateFiles
+  readonly dir: string
+  readonly releases: AsyncDisposableStack
+}
+
+export interface Listening {
+  readonly pid: number
+  readonly port: number
+}
+
+/** By the name of the program. */
+export const peers = { nginx, haproxy, traefik, caddy }
+export type Peer = keyof typeof peers
+
+/** No proxy reaches this limit. */
+const requestsPerSMax = 1_000_000
+
+async function nginx(setup: PeerSetup): Promise<Listening> {
+  const server = await Nginx.start(setup.program, ({ port }) => nginxConfig(setup, port))
+  setup.releases.defer(() => server.stop())
+  return { pid: server.pid, port: server.port }
+}
+
+function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number): string {
+  const flags = { http: '', https: 'ssl', http2: 'ssl http2', grpc: 'ssl http2' }[traffic.protocol]
+  const module = traffic.protocol === 'grpc' ? 'grpc' : 'proxy'
+  const logged = ['time_iso8601', 'remote_addr', 'request', 'status', 'bytes_sent', 'request_time']
+    .concat('upstream_addr', 'upstream_response_time', 'consumer', 'http_user_agent', 'http_referer')
+    .map((name) => [name, `$${name}`])
+  const plugins = `if ($consumer = "") { return 401; }
+    add_header Access-Control-Allow-Origin ${origin};
+    limit_req zone=consumers burst=${requestsPerSMax} nodelay;
+    access_log ${dir}/requests.log json buffer=64k flush=20ms;`
+  return `keepalive_requests 1000000000;
+    map $http_apikey $consumer { ${apiKey} anna; }
+    limit_req_zone $consumer zone=consumers:1m rate=${requestsPerSMax}r/s;
+    log_format json escape=json '${JSON.stringify(Object.fromEntries(logged))}';
+    upstream up { server ${upstream}; keepalive 64; keepalive_requests 1000000000; }
+    server {
+      listen 127.0.0.1:${port} ${flags};
+      ssl_certificate ${files.certificate};
+      ssl_certificate_key ${files.key};
+      ssl_protocols TLSv1.3;
+      location / {
+        ${module}_pass ${module === 'grpc' ? 'grpc' : 'http'}://up;
+        proxy_http_version 1.1;
+        proxy_set_header Connection "";
+        ${module}_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+        ${module}_set_header X-Forwarded-Proto $scheme;
+        ${module}_set_header X-Forwarded-Host $host;
+        ${traffic.hasPlugins ? plugins : ''}
+      }
+    }`
+}
+
+async function haproxy(setup: PeerSetup): Promise<Listening> {
+  const { program, dir } = setup
+  const port = await freePort()
+  await writeFile(join(dir, 'haproxy.cfg'), haproxyConfig(setup, port))
+  // HAProxy writes its log to no file but its standard output.
+  const args = ['-c', 'exec "$0" -db -f "$1/haproxy.cfg" > "$1/requests.log"', program, dir]
+  return run({ ...setup, program: 'sh' }, args, port)
+}
+
+/** HAProxy always keeps the counters of its metrics. */
+function haproxyConfig({ traffic, upstream, files }: PeerSetup, port: number): string {
+  const logged = { time: '%tr', client: '%ci', request: '%r', status: '%ST', bytes: '%B', ms: '%Ta' }
+  const plugins = `log stdout format raw local0
+  capture request header user-agent len 200
+  capture request header referer len 200
+  log-format '${JSON.stringify({ ...logged, upstream: '%si', upstream_ms: '%Tr', headers: '%hr' })}'
+  stick-table type string size 1k store http_req_rate(1s)
+  http-request deny deny_status 401 unless { req.hdr(apikey) -m str ${apiKey} }
+  http-request track-sc0 req.hdr(apikey)
+  http-request deny deny_status 429 if { sc_http_req_rate(0) gt ${requestsPerSMax} }
+  http-response set-header Access-Control-Allow-Origin ${origin}`
+  return `global
+  nbthread 1
+  maxconn 2000
+defaults
+  mode http
+  timeout connect 5s
+  timeout client 60s
+  timeout server 60s
+frontend all
+  bind 127.0.0.1:${port} ${traffic.protocol === 'http' ? '' : `ssl crt ${files.both} alpn h2,http/1.1`}
+  option forwardfor
+  http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
+  http-request set-header X-Forwarded-Host %[req.hdr(host)]
+  ${traffic.hasPlugins ? plugins : ''}
+  default_backend up
+backend up
+  http-reuse always
+  server one ${upstream} ${traffic.protocol === 'grpc' ? 'proto h2' : ''}
+`
+}
+
+async function traefik(setup: PeerSetup): Promise<Listening> {
+  const { traffic, dir } = setup
+  const port = await freePort()
+  const [settings, routes] = [join(dir, 'traefik.yml'), join(dir, 'routes.yml')]
+  const plugins = {
+    accessLog: { filePath: join(dir, 'requests.log'), format: 'json', bufferingSize: 100 },
+    // Without these options, Traefik opens port 8080 for its metrics.
+    metrics: { prometheus: { entryPoint: 'all', manualRouting: true } },
+  }
+  const config = {
+    global: { checkNewVersion: false, sendAnonymousUsage: false },
+    entryPoints: { all: { address: `127.0.0.1:${port}` } },
+    providers: { file: { filename: routes, watch: false } },
+    ...(traffic.hasPlugins && plugins),
+  }
+  await writeFile(settings, stringify(config))
+  await writeFile(routes, stringify(traefikRoutes(setup)))
+  return run(setup, ['--configFile', settings], port)
+}
+
+function traefikRoutes({ traffic, upstream, files }: PeerSetup): object {
+  const plugins = { rule: `PathPrefix("/") && Header("apikey", "${apiKey}")`, middlewares: ['cors', 'limit'] }
+  const router = {
+    rule: 'PathPrefix("/")',
+    service: 'up',
+    ...(traffic.protocol !== 'http' && { tls: {} }),
+    ...(traffic.hasPlugins && plugins),
+  }
+  const url = `${traffic.protocol === 'grpc' ? 'h2c' : 'http'}://${upstream}`
+  const limit = { average: requestsPerSMax, burst: requestsPerSMax }
+  return {
+    http: {
+      routers: { all: router },
+      services: { up: { loadBalancer: { servers: [{ url }] } } },
+      middlewares: {
+        cors: { headers: { accessControlAllowOriginList: [origin] } },
+        limit: { rateLimit: { ...limit, sourceCriterion: { requestHeaderName: 'apikey' } } },
+      },
+    },
+    tls: { certificates: [{ certFile: files.certificate, keyFile: files.key }] },
+  }
+}
+
+async function caddy(setup: PeerSetup): Promise<Listening> {
+  const port = await freePort()
+  const path = join(setup.dir, 'Caddyfile')
+  await writeFile(path, caddyfile(setup, port))
+  return run(setup, ['run', '--config', path], port)
+}
+
+function caddyfile({ traffic, upstream, files, dir }: PeerSetup, port: number): string {
+  const hasTls = traffic.protocol !== 'http'
+  const plugins = `@unknown not header apikey ${apiKey}
+    respond @unknown 401
+    header Access-Control-Allow-Origin ${origin}
+    log {
+      output file ${dir}/requests.log
+    }`
+  return `{
+    admin off
+    persist_config off
+    auto_https off
+    ocsp_stapling off
+    storage file_system ${dir}
+    ${traffic.hasPlugins ? 'metrics' : ''}
+    servers {
+      protocols h1 h2
+    }
+  }
+  ${hasTls ? 'https' : 'http'}://localhost:${port} {
+    bind 127.0.0.1
+    ${hasTls ? `tls ${files.certificate} ${files.key}` : ''}
+    ${traffic.hasPlugins ? plugins : ''}
+    reverse_proxy ${traffic.protocol === 'grpc' ? 'h2c' : 'http'}://${upstream} {
+      transport http {
+        keepalive_idle_conns_per_host 64
+      }
+    }
+  }
+`
+}
+
+async function run({ program, dir, releases }: PeerSetup, args: string[], port: number): Promise<Listening> {
+  const env = { GOMAXPROCS: '1', XDG_CONFIG_HOME: dir, XDG_DATA_HOME: dir }
+  const child = await startProgram(program, args, port, env)
+  releases.defer(() => end(child))
+  return { pid: child.pid as number, port }
+}

@@ -1,0 +1,75 @@
+// A node with a route for each kind of traffic.
+import { join } from 'node:path'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { type Launch, NodeProcess } from '../../support/node-process.ts'
+import { testDatabase } from '../../support/postgres.ts'
+import type { Stage } from './stage.ts'
+import { apiKey, exchangeOf, origin, type Traffic } from './traffic.ts'
+
+export interface TroopOptions extends Launch {
+  readonly traffics: readonly Traffic[]
+  /** Default: 1. */
+  readonly workers?: number
+}
+
+/** Requests per hour. No run reaches this limit. */
+export const rateLimit = 1_000_000_000
+
+export async function startTroop(
+  stage: Stage,
+  { traffics, workers = 1, ...how }: TroopOptions,
+  releases: AsyncDisposableStack,
+): Promise<NodeProcess> {
+  const database = await testDatabase()
+  releases.defer(() => database.drop())
+  const { certificate, key } = stage.files
+  const settings = { workers, admin_listen: '127.0.0.1:0', ssl_cert_path: certificate, ssl_key_path: key }
+  const node = await NodeProcess.prepare(database, settings, how)
+  releases.defer(() => node.remove())
+  await node.launch()
+  for (const traffic of traffics) await addRoute(node, traffic, stage.upstreamPortOf(traffic))
+  return node
+}
+
+export function portOf(node: NodeProcess, { protocol }: Traffic): number {
+  return protocol === 'http' ? Number(new URL(node.proxy).port) : node.tlsPort
+}
+
+/** The file of the plugin file-log. */
+export function logOf(node: NodeProcess): string {
+  return join(node.dir, 'requests.log')
+}
+
+async function addRoute(node: NodeProcess, traffic: Traffic, port: number): Promise<void> {
+  const { id } = traffic
+  const isGrpc = traffic.protocol === 'grpc'
+  const paths = [exchangeOf(traffic).target.split('?')[0] as string]
+  const protocols = isGrpc ? ['grpcs'] : ['http', 'https']
+  await create(node, '/services', { name: id, protocol: isGrpc ? 'grpc' : 'http', host: '127.0.0.1', port })
+  await create(node, `/services/${id}/routes`, { name: id, paths, protocols, strip_path: false })
+  if (traffic.hasPlugins) await addPlugins(node, id)
+}
+
+async function addPlugins(node: NodeProcess, route: string): Promise<void> {
+  const configs = {
+    'key-auth': {},
+    cors: { origins: [origin] },
+    'rate-limiting': { hour: rateLimit, policy: 'local' },
+    prometheus: {
+      status_code_metrics: true,
+      latency_metrics: true,
+      bandwidth_metrics: true,
+      per_consumer: true,
+    },
+    'file-log': { path: logOf(node) },
+  }
+  await create(node, '/consumers', { username: 'anna' })
+  await create(node, '/consumers/anna/key-auth', { key: apiKey })
+  for (const [name, config] of Object.entries(configs))
+    await create(node, `/routes/${route}/plugins`, { name, config })
+}
+
+async function create(node: NodeProcess, path: string, body: JsonObject): Promise<void> {
+  const { status, text } = await node.askGateway('POST', path, body)
+  if (status !== 201) throw new Error(`POST ${path}: ${status} ${text}`)
+}
