@@ -1,4 +1,5 @@
 // Access to Postgres: pooled queries, transactions that return their log position, and separate connections.
+import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { Kysely, PostgresDialect, type RawBuilder } from 'kysely'
@@ -40,6 +41,15 @@ export interface RegistrationRef {
   readonly lapsesMs: number | null
   /** The last heartbeat is older than the row's time to live, because the node or the database was down. */
   readonly expired: boolean
+}
+
+interface TransactionOptions {
+  /** Recorded in the events. */
+  readonly actor: string | null
+  /** Of each statement, the commit included. Default: `queryTimeoutMs`. */
+  readonly timeoutMs?: number
+  /** The transaction begins when no other one has this text. */
+  readonly subject?: string | undefined
 }
 
 /** Sends statements without parameters in one round trip, and returns the rows of each. */
@@ -136,15 +146,13 @@ export class Database {
    * the commit are sent as one message, so that a node paused in between cannot hold the lock.
    *
    * @param work   its handle is invalid afterwards
-   * @param actor  recorded in the events
-   * @param timeoutMs  of each statement, the commit included. Default: `queryTimeoutMs`
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
    * @throws {DatastoreError} a statement or the commit was rejected: nothing changed
    * @throws {OutcomeUnknown} the answer to the commit was lost, or only said that the session ends
    */
   async transaction<T>(
     work: (trx: Kysely<Tables>) => Promise<T>,
-    { actor, timeoutMs }: { readonly actor: string | null; readonly timeoutMs?: number },
+    { actor, timeoutMs, subject }: TransactionOptions,
   ): Promise<Committed<T>> {
     const connection = await this.#pool.connect()
     try {
@@ -154,6 +162,7 @@ export class Database {
       ]
       if (timeoutMs !== undefined)
         opening.push(`set local statement_timeout = ${timeoutMs}`, `set local lock_timeout = ${timeoutMs}`)
+      if (subject !== undefined) opening.push(`select pg_advisory_xact_lock(${lockKeyOf(subject)})`)
       await connection.query(opening.join('; '))
       if (timeoutMs !== undefined) connection.timeoutMs = timeoutMs + answerGraceMs
       const scope = new TransactionScope(connection)
@@ -249,6 +258,11 @@ function createKysely(pool: ConstructorParameters<typeof PostgresDialect>[0]['po
 /** Postgres cannot store a zero byte, and one would truncate the message. */
 function literal(text: string): string {
   return pg.escapeLiteral(text.replaceAll('\0', ''))
+}
+
+/** The hash is made here, since the server may log a statement, and the subject may hold a secret. */
+function lockKeyOf(subject: string): number {
+  return createHash('sha256').update(subject).digest().readUIntBE(0, 6)
 }
 
 interface Rows<T> {

@@ -87,6 +87,8 @@ export interface RowChange {
 export interface WriteOptions {
   /** Time per statement, the commit included. Default: that of the connection. */
   readonly timeoutMs?: number
+  /** Transactions with the same text run one after the other, on whichever nodes. The text may hold a secret. */
+  readonly subject?: string | undefined
 }
 
 export interface WriteResult {

@@ -3,14 +3,22 @@
 import { createPublicKey } from 'node:crypto'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect } from 'chai'
+import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { record, text } from '../../src/model/fields.ts'
 import { sessionFields } from '../../src/plugins/session/session-fields.ts'
+import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { isPassword } from '../../src/tables/password-hash.ts'
 import { isSecret } from '../../src/tables/secret-hash.ts'
 import { certificate, certificateKey, chain, chainKey, rootCertificate } from '../support/certificate.ts'
-import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
-import { until } from '../support/log.ts'
+import {
+  type GatewayAdmin,
+  patientDatabase,
+  startGatewayAdmin,
+  startGatewayAdminOnPostgres,
+} from '../support/gateway-admin.ts'
+import { openDatabase, until } from '../support/log.ts'
+import { testDatabase } from '../support/postgres.ts'
 import { withShippedEntities } from '../support/shipped-entities.ts'
 
 const plugins = withShippedEntities([
@@ -510,4 +518,38 @@ describe("Kong 3's Admin API", () => {
     const { body } = await ask('GET /openapi.json')
     expect(await new Validator().validate(body)).to.deep.equal({ valid: true })
   })
+})
+
+describe('concurrent requests for one row', () => {
+  const resources = new CleanupStack()
+  let origin: string
+  let countWaiting: () => Promise<number>
+  /** Keeps transactions open. */
+  let gate: PromiseWithResolvers<void>
+
+  before(async () => {
+    const test = await testDatabase()
+    resources.defer('test database', () => test.drop())
+    const store = new PostgresStore(resources.use('database', openDatabase(test, patientDatabase)))
+    const write = store.write.bind(store)
+    store.write = (actor, work, options) =>
+      write(actor, (rows) => gate.promise.then(() => work(rows)), options)
+    origin = resources.use('admin', await startGatewayAdmin({ store, plugins: [] })).origin
+    const waiting = `select from pg_stat_activity where datname = current_database() and wait_event = 'advisory'`
+    countWaiting = async () => (await test.query(waiting)).length
+  })
+  after(() => resources.release())
+
+  for (const [method, path, statuses] of [
+    ['PUT', '/services/put', [200, 200, 200]],
+    ['POST', '/services', [201, 409, 409]],
+  ] as const)
+    it(`take turns with ${method}, so that their inserts cannot deadlock`, async () => {
+      gate = Promise.withResolvers()
+      const body = new URLSearchParams({ name: 'posted', host: 'a.test' })
+      const answers = Promise.all(statuses.map(() => fetch(origin + path, { method, body })))
+      await until(async () => (await countWaiting()) === 2)
+      gate.resolve()
+      expect((await answers).map(({ status }) => status)).to.have.members([...statuses])
+    })
 })

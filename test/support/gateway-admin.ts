@@ -21,6 +21,9 @@ export interface GatewayAdmin {
   stop(): Promise<void>
 }
 
+/** On a busy machine, several new connections at once take longer than the default allows. */
+export const patientDatabase = { connectTimeoutMs: 60_000, queryTimeoutMs: 60_000 }
+
 type Options = Pick<GatewayAdminOptions, 'store' | 'plugins'> & Partial<GatewayAdminOptions>
 
 export async function startGatewayAdmin(options: Options): Promise<GatewayAdmin> {
@@ -52,7 +55,7 @@ export async function startGatewayAdminOnPostgres(
   custom: readonly Plugin[] = [],
 ): Promise<GatewayAdmin> {
   const test = await testDatabase()
-  const database = openDatabase(test)
+  const database = openDatabase(test, patientDatabase)
   await migrateUp(database.primary, migrationModules(custom), systemClock)
   const admin = await startGatewayAdmin({
     ...options,

@@ -1,13 +1,13 @@
 // Request handlers for lists of rows, and for one row.
 
 import type { RouterContext } from '@koa/router'
-import type { Row } from '../../base/json.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
 import { type ErrorResponse, invalidOption } from '../../model/errors.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { gatewayTables, tableOf } from '../../model/stored.ts'
 import { describeWarning, type Warning } from '../../model/warnings.ts'
-import type { Filter, RowSearch, Store } from '../../store/store.ts'
+import type { Filter, RowSearch, Store, StoreTransaction } from '../../store/store.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { type DeliveryOptions, deliver } from '../server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../server/entity-tag.ts'
@@ -154,15 +154,15 @@ export class EntityApi {
     const body = { ...given, hashes: await model.secrets.hashInput(entity, given.input) }
     let shown: Row | null = null
     let warnings: readonly Warning[] = []
-    const run = () =>
-      store.write(actorOf(ctx), async (rows) => {
-        const writer = new EntityWriter(rows, this.#options, (current) =>
-          checkIfMatch(ctx, current && taggedPart(current)),
-        )
-        shown = await work(writer, ctx.params, body)
-        warnings = writer.warnings
-      })
-    // Another PUT may have made the row since this one looked for it.
+    const transact = async (rows: StoreTransaction) => {
+      const writer = new EntityWriter(rows, this.#options, (current) =>
+        checkIfMatch(ctx, current && taggedPart(current)),
+      )
+      shown = await work(writer, ctx.params, body)
+      warnings = writer.warnings
+    }
+    const run = () => store.write(actorOf(ctx), transact, { subject: subjectOf(ctx, given.input) })
+    // A request to another path may have made the row since this one looked for it.
     const written = await run().catch((error) => {
       if (ctx.method === 'PUT' && isTaken(error)) return run()
       throw error
@@ -176,6 +176,14 @@ export class EntityApi {
     ctx.set('ETag', entityTag(taggedPart(shown)))
     send(ctx, status, shown)
   }
+}
+
+/**
+ * Names the row of a request, so that requests for the same row take turns. Unique constraints are deferrable, so
+ * concurrent inserts of one value can wait for each other, and Postgres takes a second to end each such deadlock.
+ */
+function subjectOf({ method, path }: RouterContext, input: JsonObject): string {
+  return method === 'POST' ? `${path} ${JSON.stringify(input)}` : path
 }
 
 /** A `ttl` runs down, so a tag of it would not match a second later. */
