@@ -1,14 +1,19 @@
 // Which Admin APIs of a node listen, and how they name each other.
 import { once } from 'node:events'
-import { type AddressInfo, createServer, type Server } from 'node:net'
+import { type AddressInfo, connect, createServer, type Server } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import { inspect } from 'node:util'
 import { expect } from 'chai'
 import Koa from 'koa'
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { type Config, loadConfig } from '../../src/config/config.ts'
 import { AdminApis, adminAddresses, pageUrl } from '../../src/node/admin/admin-apis.ts'
 import { AdminServer } from '../../src/node/admin/admin-server.ts'
+import { captureLines } from '../../src/testing/captured-lines.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 import { textHeader } from '../support/proxy-headers.ts'
 import { exchange } from '../support/raw-http.ts'
 
@@ -90,6 +95,24 @@ describe('Admin APIs of a node', () => {
     expect(await peerFor(['127.0.0.1'], named)).to.equal('203.0.113.7')
     expect(await peerFor([], named)).to.equal('0.0.0.0')
     expect(await peerFor(['127.0.0.1'], 'PROXY UNKNOWN\r\n')).to.equal('0.0.0.0')
+  })
+
+  it('do not wait at a stop for a client that begins no TLS handshake', async () => {
+    const clock = new ManualClock()
+    const logged: unknown[] = []
+    const logger = captureLines((line) => logged.push(line))
+    const setup = { ...standaloneAdminOptions, clock, logger, createApp: () => new Koa() }
+    const server = new AdminServer(setup, { certificate, key: certificateKey })
+    const address = await server.start({ ...anyPort, ssl: true })
+    const silent = connect(address).on('error', () => {})
+    await once(silent, 'connect')
+    // Connections are accepted in order, so this handshake shows that the server has the silent one.
+    const later = connectTls({ ...address, rejectUnauthorized: false }).on('error', () => {})
+    await once(later, 'secureConnect')
+    const stopped = server.stop()
+    clock.advance(2000)
+    await stopped
+    expect(inspect(logged, { depth: 5 })).not.to.contain('ERR_TLS_HANDSHAKE_TIMEOUT')
   })
 
   it('serve one model each, and the older one names the other', async () => {

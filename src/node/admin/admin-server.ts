@@ -1,6 +1,7 @@
 // HTTP and HTTPS listeners of one Admin API. A reload replaces the app; ports stay open.
 import type { RequestListener, Server, ServerOptions } from 'node:http'
 import type { Server as TlsServer } from 'node:https'
+import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import type Koa from 'koa'
 import { EventStreams } from '../../admin/server/event-streams.ts'
@@ -40,6 +41,8 @@ export class AdminServer {
   readonly #servers: Server[] = []
   readonly #tlsServers: TlsServer[] = []
   readonly #proxyProtocols: ProxyProtocol[] = []
+  /** All TCP connections. node:http does not know a connection before its TLS handshake is complete. */
+  readonly #sockets = new Set<Socket>()
   readonly #limits: AdminLimits
   readonly #clock: Clock
   readonly #logger: Logger
@@ -70,6 +73,7 @@ export class AdminServer {
     const handle: RequestListener = (request, response) => this.#app(request, response)
     this.#clients.watch(server, listener.ssl ? 'secureConnection' : 'connection', handle)
     if (listener.proxyProtocol) this.#expectProxyHeaders(server)
+    server.on('connection', (socket: Socket) => this.#track(socket))
     this.#servers.push(server)
     return listen(server, bindOptions(listener), this.#logger)
   }
@@ -96,11 +100,16 @@ export class AdminServer {
     for (const server of servers) server.closeIdleConnections()
     for (const protocol of this.#proxyProtocols) protocol.stop()
     const cut = this.#clock.after(graceMs, () => {
-      for (const server of servers) server.closeAllConnections()
+      for (const socket of this.#sockets) socket.destroy()
     })
     await Promise.all(closed)
     cut.cancel()
     this.#clients.stop()
+  }
+
+  #track(socket: Socket): void {
+    this.#sockets.add(socket)
+    socket.once('close', () => this.#sockets.delete(socket))
   }
 
   #expectProxyHeaders(server: Server): void {
