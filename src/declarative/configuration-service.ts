@@ -36,8 +36,13 @@ export interface ConfigurationService {
   errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
 }
 
-/** Runs one request in a process that ends with it. */
-export type RunApart = <T>(ask: (service: ConfigurationService) => Promise<T>) => Promise<T>
+export type Ask<T> = (service: ConfigurationService) => Promise<T>
+
+/**
+ * Runs one request in a process that ends with it.
+ * @param isForReader  the request has a token that can only read, and must not delay the requests of others
+ */
+export type RunApart = <T>(ask: Ask<T>, isForReader?: boolean) => Promise<T>
 
 /** Beyond either, the main thread would stand still for more than 50 ms. Below, starting a process takes longer. */
 const charactersMax = 40_000
@@ -56,8 +61,8 @@ export function createRun(options: ServiceOptions) {
   const isLarge = async (characters: number) =>
     characters > charactersMax || (await store.count(...tables)) > rowsMax
   /** @param characters  see `charactersOf` */
-  return async <T>(characters: number, ask: (service: ConfigurationService) => Promise<T>): Promise<T> =>
-    runApart && (await isLarge(characters)) ? runApart(ask) : ask(service)
+  return async <T>(characters: number, ask: Ask<T>, isForReader = false): Promise<T> =>
+    runApart && (await isLarge(characters)) ? runApart(ask, isForReader) : ask(service)
 }
 
 /** Returns the most characters that files can stand for: each alias can repeat all that stands before it. */

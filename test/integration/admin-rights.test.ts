@@ -8,10 +8,13 @@ import { createGatewayAdmin, type GatewayAdminOptions } from '../../src/admin/ko
 import { EventStreams } from '../../src/admin/server/event-streams.ts'
 import { Redaction } from '../../src/admin/server/redaction.ts'
 import { silentLogger } from '../../src/base/logger.ts'
+import type { ConfigurationService, RunApart } from '../../src/declarative/configuration-service.ts'
+import { ConfigurationProcesses } from '../../src/node/declarative/configuration-processes.ts'
 import { storedEntities } from '../../src/plugins/plugins.ts'
 import { commonFields, defineEntity } from '../../src/tables/define.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
+import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
 describe('rights at the Admin API', () => {
@@ -38,9 +41,9 @@ describe('rights at the Admin API', () => {
   }
   afterEach(() => once(server.close(), 'close'))
 
-  async function ask(path: string, headers = {}, method = 'GET') {
+  async function ask(path: string, headers = {}, method = 'GET', body = '') {
     const { port } = server.address() as AddressInfo
-    const sent = request({ host: '127.0.0.1', port, path, method, headers, agent: false }).end()
+    const sent = request({ host: '127.0.0.1', port, path, method, headers, agent: false }).end(body)
     const [response] = (await once(sent, 'response')) as [IncomingMessage]
     return { status: response.statusCode, body: await text(response) }
   }
@@ -90,6 +93,64 @@ describe('rights at the Admin API', () => {
       { client: '127.0.0.1', method: 'GET', requestId, keptBack },
     ]
     expect(lines).to.deep.equal([line('1', 0), line('4', 2)])
+  })
+
+  describe('with plans of a reader that never end', () => {
+    const headers = { 'kong-admin-token': 'look', 'content-type': 'application/json' }
+    const body = JSON.stringify({ files: [{ name: 'kong.yml', text: 'short' }] })
+    const plan = () => ask('/config/plan', headers, 'POST', body)
+    let clock: ManualClock
+    /** Says for each process whether it was for a reader. */
+    let processes: unknown[]
+
+    beforeEach(async () => {
+      clock = new ManualClock()
+      processes = []
+      const endless = { plan: () => new Promise(() => {}) } as unknown as ConfigurationService
+      const runApart: RunApart = (work, isForReader) => {
+        processes.push(isForReader)
+        return work(endless)
+      }
+      await start({ readTokens: ['look'], clock, runApart })
+    })
+
+    async function timeOut(count: number): Promise<void> {
+      await until(() => processes.length === count)
+      clock.advance(120_000)
+    }
+
+    it('ends each at a time limit, in a process of its own, and refuses more than 32 that wait', async () => {
+      const plans = Array.from({ length: 34 }, plan)
+      expect((await Promise.race(plans)).status).to.equal(503)
+      for (let count = 1; count <= 33; count++) await timeOut(count)
+      expect((await Promise.all(plans)).filter(({ status }) => status === 422)).to.have.length(33)
+      expect([...new Set(processes)]).to.deep.equal([true])
+    })
+
+    it('goes on after a client has left the queue', async () => {
+      const first = plan()
+      await until(() => processes.length === 1)
+      const { port } = server.address() as AddressInfo
+      const leaving = request({ host: '127.0.0.1', port, path: '/config/plan', method: 'POST', headers })
+      leaving.on('error', () => {}).end(body)
+      const [, response] = await once(server, 'request')
+      leaving.destroy()
+      await once(response, 'close')
+      const last = plan()
+      await timeOut(1)
+      await timeOut(2)
+      expect([(await first).status, (await last).status]).to.deep.equal([422, 422])
+    })
+
+    it('still has a process for a writer', async () => {
+      // The children are asked nothing, so they never connect.
+      const database = { host: '127.0.0.1', port: 0, user: 'troop', database: 'troop' }
+      const apiTimeouts = { connect_timeout: 1, write_timeout: 1, read_timeout: 1 }
+      const setup = { database, customPlugins: [], pluginDir: '.', pluginVersions: {}, apiTimeouts }
+      const children = new ConfigurationProcesses(() => setup)
+      void children.run(() => new Promise(() => {}), true)
+      expect(await children.run(async () => 'done').finally(() => children.stop())).to.equal('done')
+    })
   })
 
   describe('that listens for other machines without a token', () => {

@@ -32,39 +32,42 @@ const flags = [
   '--no-turbofan',
   // In MB. 20,000 entities that all change take 300, and little of that is garbage.
   '--initial-old-space-size=300',
-  // The YAML library takes 1.4 GB for a file of 16 MB with an anchor. With so high a limit, V8 would let the heap
-  // quadruple between two collections.
-  '--max-old-space-size=4096',
+  // With a high limit, V8 would let the heap quadruple between two collections.
   '--heap-growing-percent=50',
   '--max-semi-space-size=8',
 ]
 
+/** The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A reader must not use up the memory of a node. */
+const heapMbMax = { writer: 4096, reader: 1024 }
+
 export class ConfigurationProcesses {
   readonly #setup: () => ConfigurationSetup
-  /** One at a time, as each takes much memory, and the datastore applies one at a time anyway. */
-  readonly #limiter = new ConcurrencyLimiter(1)
-  #child: ConfigurationProcess | undefined
+  /** One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have their own queue. */
+  readonly #limiters = { writer: new ConcurrencyLimiter(1), reader: new ConcurrencyLimiter(1) }
+  readonly #children = new Set<ConfigurationProcess>()
 
   /** @param setup  that of the last reload */
   constructor(setup: () => ConfigurationSetup) {
     this.#setup = setup
   }
 
-  readonly run: RunApart = (ask) =>
-    this.#limiter.run(async () => {
-      const child = new ConfigurationProcess(this.#setup())
-      this.#child = child
+  readonly run: RunApart = (ask, isForReader) => {
+    const asker = isForReader ? 'reader' : 'writer'
+    return this.#limiters[asker].run(async () => {
+      const child = new ConfigurationProcess(this.#setup(), heapMbMax[asker])
+      this.#children.add(child)
       try {
         return await ask(child.service)
       } finally {
-        this.#child = undefined
+        this.#children.delete(child)
         // Not awaited: the kernel takes a moment for the memory, and other nodes wait for the change.
         void child.stop()
       }
     })
+  }
 
   async stop(): Promise<void> {
-    await this.#child?.stop()
+    await Promise.all([...this.#children].map((child) => child.stop()))
   }
 }
 
@@ -73,11 +76,11 @@ class ConfigurationProcess {
   readonly #process: ChildProcess
   readonly #ended = Promise.withResolvers<unknown>()
 
-  constructor(setup: ConfigurationSetup) {
+  constructor(setup: ConfigurationSetup, heapMb: number) {
     // The file is .ts in a checkout and .js in the package, like this one.
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const child = fork(new URL(`./configuration-child.${extension}`, import.meta.url), {
-      execArgv: flags,
+      execArgv: [...flags, `--max-old-space-size=${heapMb}`],
       serialization: 'advanced',
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })

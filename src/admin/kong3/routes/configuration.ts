@@ -28,6 +28,7 @@ import {
 } from '../../server/route.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
+import { ReaderPlans } from '../reader-plans.ts'
 
 const list: Schema = { type: 'array', items: { type: 'object' } }
 const request = objectOf(
@@ -65,6 +66,13 @@ const bodyBytesMax = 40 * 2 ** 20
 
 export function configurationRoutes(options: ServiceOptions & DeliveryOptions): readonly Route[] {
   const run = createRun(options)
+  const readerPlans = new ReaderPlans(run, options.clock)
+
+  const plan = async (ctx: RouterContext): Promise<ConfigurationResult> => {
+    if (isReader(ctx)) return readerPlans.plan(() => readRequest(ctx))
+    const asked = await readRequest(ctx)
+    return run(lengthOf(asked), (service) => service.plan(asked))
+  }
 
   const apply = async (ctx: RouterContext, asked: ConfigurationRequest): Promise<ConfigurationResult> => {
     const result = await run(lengthOf(asked), (service) => service.apply(asked, actorOf(ctx)))
@@ -84,8 +92,7 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
       bodyBytesMax,
       responses: { 200: described, 400: refused },
       async handle(ctx) {
-        const asked = await readRequest(ctx)
-        sendResult(ctx, await run(lengthOf(asked), (service) => service.plan(asked, isReader(ctx))))
+        sendResult(ctx, await plan(ctx))
       },
     },
     {
@@ -113,7 +120,8 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
         const { tags = '', format = 'kong' } = queryOf(ctx)
         if (format !== 'kong' && format !== 'deck') throw badRequest('format: expected kong or deck')
         const chosen = tags.split(',').filter(Boolean)
-        send(ctx, 200, { config: await run(0, (service) => service.export(chosen, format, isReader(ctx))) })
+        const config = await run(0, (service) => service.export(chosen, format, isReader(ctx)), isReader(ctx))
+        send(ctx, 200, { config })
       },
     },
     {
