@@ -1,5 +1,5 @@
 // A file that is appended to synchronously, so that its last lines survive a crash of the process.
-import { closeSync, constants, mkdirSync, openSync, writevSync } from 'node:fs'
+import { closeSync, constants, fstatSync, mkdirSync, openSync, writevSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Destination } from './line-sink.ts'
 
@@ -15,6 +15,10 @@ export class BlockingFile implements Destination {
     this.#path = path
     mkdirSync(dirname(path), { recursive: true })
     this.#fd = openSync(path, appendFlags)
+  }
+
+  get isFile(): boolean {
+    return fstatSync(this.#fd).isFile()
   }
 
   write(chunks: readonly Buffer[]): number {

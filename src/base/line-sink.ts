@@ -1,10 +1,12 @@
-// The queue of lines for one destination. A process has one sink for each destination, so lines are never torn into each
-// other. Writing never throws, and never waits for a reader.
+// The queue of lines for one destination. A process has one sink for each pipe, socket or terminal, so lines are never torn
+// into each other. Writing never throws, and never waits for a reader.
 import type { Clock, Timer } from './clock.ts'
 import { codeOf } from './errors.ts'
 
 /** A file or a stream. */
 export interface Destination {
+  /** True for a regular file. The lines of several writers stay whole in it, but a write waits for the disk. */
+  readonly isFile?: boolean
   /**
    * Writes the beginning of the chunks, and returns the number of its bytes.
    * @throws the system's error; `EAGAIN` if the reader lags

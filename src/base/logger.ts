@@ -22,7 +22,7 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 export interface LogFile {
   readonly logger: Logger
-  /** The name of the destination (standard-stream.ts). Other lines for it have to go through `sink`, too. */
+  /** The name of the destination (standard-stream.ts). Unless it is a file, other lines for it have to go through `sink`. */
   readonly name: string
   readonly sink: LineSink
   /** Begins a new file after a rotation. */

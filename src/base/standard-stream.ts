@@ -1,6 +1,7 @@
 // Standard output and standard error as destinations of lines. They are written by their descriptors, since `/dev/stdout`
 // cannot be opened if it is a socket or belongs to another user.
-import { fstatSync, type Stats, statSync, writeSync } from 'node:fs'
+import { fstatSync, type Stats, statSync, writeSync, writev } from 'node:fs'
+import { promisify } from 'node:util'
 import { type Destination, newline } from './line-sink.ts'
 
 const standardOutput = '/dev/stdout'
@@ -37,6 +38,16 @@ export class StandardStream implements Destination {
   static at(path: string): StandardStream | undefined {
     const fd = descriptors.get(path)
     return fd && new StandardStream(fd)
+  }
+
+  get isFile(): boolean {
+    return fstatSync(this.#fd).isFile()
+  }
+
+  /** Returns the stream as a destination that never holds up this thread: a file is written in the thread pool. */
+  withoutWaits(): Destination {
+    if (!this.isFile) return this
+    return { write: async (chunks) => (await promisify(writev)(this.#fd, chunks)).bytesWritten }
   }
 
   write([first]: readonly Buffer[]): number {

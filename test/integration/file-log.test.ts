@@ -2,17 +2,21 @@ import { existsSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import type { LogFields } from '../../src/base/logger.ts'
+import { LineSink } from '../../src/base/line-sink.ts'
+import { type LogFields, openLog, silentLogger } from '../../src/base/logger.ts'
 import { hasOpenForWriting } from '../../src/base/os/process.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Phases } from '../../src/plugin-api/plugin.ts'
+import { LogWriter } from '../../src/plugin-kit/logging/log-writer.ts'
 import { fileLog } from '../../src/plugins/file-log/file-log.ts'
 import { noWriter } from '../../src/testing/data-plane.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { testCounters } from '../support/counters.ts'
 import { collect, TestGateway } from '../support/gateway.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 import { forEachModel, ModelSetup, route } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
 
@@ -61,6 +65,31 @@ describe('file-log', () => {
     expect(await add('/dev/stdout')).equal('/dev/stdout')
     for (const wrong of ['relative.log', '~/x.log', '/var/log/'])
       expect(await add(wrong).catch(String)).include(`expected the absolute path of a file, got '${wrong}'`)
+  })
+
+  it('gives a slow reader five seconds at a stop', async () => {
+    const clock = new ManualClock()
+    let written = ''
+    const write = ([first]: readonly Buffer[]) => {
+      if (clock.now() < 4900) throw Object.assign(new Error('the reader lags'), { code: 'EAGAIN' })
+      written += first
+      return (first as Buffer).length
+    }
+    const sink = new LineSink({ write }, clock)
+    const writer = new LogWriter({ clock, logger: silentLogger }, { name: path, sink })
+    writer.write({ path }, Buffer.from('last\n'))
+    const stopped = writer.stop()
+    for (; clock.now() < 5000; clock.advance(10)) await nextTurn()
+    await stopped
+    expect(written).equal('last\n')
+  })
+
+  it("follows the rotation of a file that also has the node's own log", async () => {
+    const writer = new LogWriter({ clock: systemClock, logger: silentLogger }, openLog(path))
+    await rename(path, `${path}.old`)
+    writer.write({ path }, Buffer.from('{"n":1}\n'))
+    await writer.stop()
+    expect(await linesOf(path)).deep.equal([{ n: 1 }])
   })
 
   describe('file-log writer', () => {

@@ -39,6 +39,8 @@ describe('lines on standard output', function () {
     return {
       stdout: child.stdout as Readable,
       queued: () => until(() => told.includes('queued')),
+      /** Size of the output file before the first turn of the event loop. */
+      writtenAtOnce: () => Number(/written (\d+)/.exec(told)?.[1]),
       /** Resolves with the number of dropped lines. */
       async ended(): Promise<number> {
         expect((await ended)[0][0], 'exit code').equal(0)
@@ -55,11 +57,14 @@ describe('lines on standard output', function () {
 
   const read = (fd: number) => text(new Socket({ fd, writable: false }))
 
-  function expectAllLines(output: string): void {
+  const allLines = Array.from({ length: rounds }, () => [...requestLines, 'own']).flat()
+
+  function linesOf(output: string): string[] {
     const lines = output.trimEnd().split(/\r?\n/)
-    const kinds = lines.map((line) => (line.startsWith('{') ? JSON.parse(line).msg : line))
-    expect(kinds).deep.equal(Array.from({ length: rounds }, () => [...requestLines, 'own']).flat())
+    return lines.map((line) => (line.startsWith('{') ? JSON.parse(line).msg : line))
   }
+
+  const expectAllLines = (output: string) => expect(linesOf(output)).deep.equal(allLines)
 
   it('stay whole on a pipe that is read late, also if it belongs to another user', async () => {
     const { reader, writer } = await openPipe()
@@ -85,10 +90,13 @@ describe('lines on standard output', function () {
     expect(await child.ended()).equal(0)
   })
 
-  it('do not overwrite each other in a file that was not opened for appending', async () => {
+  it('do not wait for a file, nor overwrite each other in one that was not opened for appending', async () => {
     const path = join(directory, 'output')
-    expect(await launch(`${program} wait`, openSync(path, 'w')).ended()).equal(0)
-    expectAllLines(await readFile(path, 'utf8'))
+    const child = launch(`${program} wait`, openSync(path, 'w'))
+    expect(await child.ended()).equal(0)
+    const output = await readFile(path, 'utf8')
+    expect(linesOf(output).sort()).deep.equal(allLines.toSorted())
+    expect(child.writtenAtOnce()).below(output.length / 2)
   })
 
   it('do not hold up a stop if they are never read, and are counted', async () => {

@@ -1,7 +1,7 @@
 // A program that writes lines to its standard streams as a node does, and tells on descriptor 3 how far it is.
-// Arguments: `wait` or `stop`, for what it does while its reader lags, and optionally a user id to take.
+// Arguments: `wait` or `stop`, for its action while its reader lags, and optionally a user id to take.
 import { spawnSync } from 'node:child_process'
-import { writeSync } from 'node:fs'
+import { fstatSync, writeSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { systemClock } from '../../src/base/clock.ts'
 import { type Logger, openLog, silentLogger } from '../../src/base/logger.ts'
@@ -22,7 +22,9 @@ async function main(mode: string | undefined, user: string | undefined): Promise
     ...silentLogger,
     error: (_, fields) => writeSync(3, `dropped ${fields?.dropped}\n`),
   }
-  const writer = new LogWriter({ clock: systemClock, logger }, log)
+  // A stop is to give up soon on a reader that never reads.
+  const clock = mode === 'stop' ? { ...systemClock, sleep: async () => {} } : systemClock
+  const writer = new LogWriter({ clock, logger }, log)
   // This makes the descriptors blocking.
   spawnSync('true', { stdio: 'inherit' })
   for (let round = 0; round < rounds; round++) {
@@ -30,6 +32,8 @@ async function main(mode: string | undefined, user: string | undefined): Promise
     writer.write({ path }, Buffer.from(`${requestLines.join('\n')}\n`))
     log.logger.info('own')
   }
+  // No callback of the thread pool has run yet.
+  writeSync(3, `written ${fstatSync(1).size}\n`)
   await stat('/')
   writeSync(3, 'queued\n')
   while (mode === 'wait' && !log.sink.isEmpty) await log.flush()

@@ -13,8 +13,8 @@ type Services = Pick<PluginHost, 'clock' | 'logger'>
 /** Bytes that wait for one slow reader: some 10,000 records, or 100,000 lines of an access log. */
 export const waitingBytesMax = 16 * 1024 * 1024
 
-/** Time that a stop gives a slow reader. */
-const stopWithinMs = 2000
+/** Time that a stop gives a slow reader or disk, as it does the receivers of other logs. */
+const stopWithinMs = 5000
 
 /** Idle files are closed when a new one opens, as configurations change. */
 const forgottenAfterMs = 60_000
@@ -34,7 +34,7 @@ export class LogWriter {
   readonly #outputs = new Map<string, Output>()
   #dropped = 0
 
-  /** @param nodeLog  shares its sink with the lines that have the same destination */
+  /** @param nodeLog  shares its sink with the lines that go to the same pipe, socket or terminal */
   constructor(services: Services, nodeLog?: Pick<LogFile, 'name' | 'sink'>) {
     this.#services = services
     this.#nodeLog = nodeLog
@@ -64,13 +64,8 @@ export class LogWriter {
   }
 
   #open(name: string): Output {
-    const { clock } = this.#services
     this.#closeIdle()
     const dropped = new FailureLog(this.#services, droppedSentence, (dropped) => ({ path: name, dropped }))
-    const sink =
-      name === this.#nodeLog?.name
-        ? this.#nodeLog.sink
-        : new LineSink(StandardStream.at(name) ?? new RotatedFile(name, clock), clock)
     const source: LineSource = {
       waitingBytesMax,
       outlastsErrors: false,
@@ -79,9 +74,17 @@ export class LogWriter {
         dropped.add(lines, error)
       },
     }
-    const output = { sink, source, dropped, usedAt: 0 }
+    const output = { sink: this.#sinkFor(name), source, dropped, usedAt: 0 }
     this.#outputs.set(name, output)
     return output
+  }
+
+  /** The node writes its own lines synchronously, so a file is not shared: a slow disk would hold up the agent. */
+  #sinkFor(name: string): LineSink {
+    const { clock } = this.#services
+    const nodeLog = this.#nodeLog
+    if (name === nodeLog?.name && !nodeLog.sink.destination.isFile) return nodeLog.sink
+    return new LineSink(StandardStream.at(name)?.withoutWaits() ?? new RotatedFile(name, clock), clock)
   }
 
   #closeIdle(): void {
