@@ -344,7 +344,7 @@ describe('command line', () => {
       )
       const stopped = await line.troop('stop', '--timeout', '300ms')
       expect(stopped.code).to.equal(0)
-      expect(stopped.stdout).to.match(/\[WARN\] .*sending SIGTERM\n\[WARN\] .*killing it\n\[OK\] Stopped\n$/)
+      expect(stopped.stdout).to.match(/\[WARN\] .*sending SIGINT\n\[WARN\] .*killing it\n\[OK\] Stopped\n$/)
       expect((await line.status()).state).to.equal('stopped')
     })
 

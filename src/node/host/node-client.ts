@@ -71,7 +71,8 @@ export class NodeClient {
       if (pauses) warn(pauseNotice)
       return delayMs
     } catch (error) {
-      const signal = order === 'quit' ? 'SIGQUIT' : 'SIGTERM'
+      // SIGTERM can stand for either order (`stop_on_sigterm`).
+      const signal = order === 'quit' ? 'SIGQUIT' : 'SIGINT'
       if (!(await this.#isRunning())) return 0
       warn(`the node does not take commands (${describeError(error)}): sending ${signal}`)
       sendSignal(this.pid, signal)
