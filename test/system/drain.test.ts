@@ -75,9 +75,15 @@ describe('a node that drains', () => {
     node.signal('SIGHUP')
     await node.logged(/"msg":"reloaded"/)
     const client = (await NodeClient.find(join(node.dir, 'work'))) as NodeClient
+    // The request keeps the node from ending by itself while the client gives up.
+    const { outcome } = await openRequest()
     const beganMs = systemClock.monotonic()
-    await client.end('quit', 1, () => {})
-    expect(systemClock.monotonic() - beganMs).to.be.above(900)
+    let gaveUpAtMs = beganMs
+    await client.end('quit', 1, (line) => {
+      if (line.includes('still open')) gaveUpAtMs = systemClock.monotonic()
+    })
+    expect(gaveUpAtMs - beganMs).to.be.above(900)
+    expect(await outcome).to.equal('cut')
     expect(await node.ended()).to.equal(0)
   })
 })
