@@ -37,7 +37,8 @@ export function overlap(a: Listener, b: Listener): boolean {
   return a.port === b.port && a.port !== 0 && (a.host === b.host || covers(a, b) || covers(b, a))
 }
 
-function covers({ host, ipv6Only }: Listener, other: Listener): boolean {
+/** True if the first listener is on all interfaces, among them that of `other`. */
+export function covers({ host, ipv6Only }: Listener, other: Listener): boolean {
   if (!isEverywhere(host)) return false
   return host === '::' ? !(ipv6Only && isIPv4(other.host)) : !isIPv6(other.host)
 }

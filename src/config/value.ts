@@ -17,7 +17,9 @@ export interface BaseDirs {
   readonly cwd: string
 }
 
-export type ParseResult = { readonly value: unknown } | { readonly reason: string; readonly remedy?: string }
+export type ParseResult<Value = unknown> =
+  | { readonly value: Value }
+  | { readonly reason: string; readonly remedy?: string }
 
 /** @param raw  value from a file or a default, or text from the environment */
 export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): ParseResult {
@@ -123,7 +125,7 @@ function parseTime(raw: unknown, minimum: string): ParseResult {
 
 type ListenersSetting = Extract<Setting, { type: 'listeners' }>
 
-function parseListeners(raw: unknown, setting: ListenersSetting): ParseResult {
+export function parseListeners(raw: unknown, setting: ListenersSetting): ParseResult<Listener[]> {
   if (typeof raw !== 'string' && !Array.isArray(raw)) return notText
   if (/^\s*off\s*$/i.test(String(raw))) return { value: [] }
   const entries = typeof raw === 'string' ? splitList(raw) : raw.map(String)

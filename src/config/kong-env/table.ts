@@ -1,9 +1,9 @@
 // Every property of Kong 3.9, by the name of its variable without `KONG_`. The start, `troop check` and
 // docs/kong-variables.md use this table. Of Kong Enterprise, it has the properties that guard something.
 import { isAbsolute, join } from 'node:path'
-import { parseOrigin } from '../../base/url.ts'
 import type { SettingName } from '../settings.ts'
 import { directiveRow, tuning } from './nginx-rows.ts'
+import { pageRows } from './page-rows.ts'
 import { postgresDefaults, postgresRows } from './postgres-rows.ts'
 import {
   type Context,
@@ -45,12 +45,6 @@ const listenerRows: Record<string, Row> = {
   HEADERS_UPSTREAM: { ...setting('headers_upstream'), readsEmpty: true },
   ...each('DNS_RESOLVER RESOLVER_ADDRESS', setting('dns.servers')),
   ...each('DNS_HOSTSFILE RESOLVER_HOSTS_FILE', setting('dns.hosts_file')),
-  ...each(
-    'ADMIN_GUI_URL ADMIN_GUI_API_URL',
-    translated(['admin_api_origins'], 'Pages of these origins may call the Admin API.', origins),
-  ),
-  ADMIN_GUI_LISTEN: unlessOff(unneeded("Troop's page is at the address of the Admin API")),
-  ADMIN_GUI_PATH: unneeded("Troop's page is at the address of the Admin API"),
 }
 
 const logRows: Record<string, Row> = {
@@ -174,6 +168,7 @@ const roleRows: Record<string, Row> = {
 export const rows: Readonly<Record<string, Row>> = {
   ...postgresRows,
   ...listenerRows,
+  ...pageRows,
   ...logRows,
   ...tlsRows,
   ...nodeRows,
@@ -212,14 +207,6 @@ function unless(value: string, row: Row): Row {
 
 function unlessOff(row: Row): Row {
   return unless('off', row)
-}
-
-/** Kong's Manager may be called by a URL with a path, or without a scheme. The second form is no origin. */
-function origins(_: string, { textOf }: Context): Outcome {
-  const urls = ['ADMIN_GUI_URL', 'ADMIN_GUI_API_URL'].flatMap((name) => textOf(name)?.split(',') ?? [])
-  const found = urls.flatMap((url) => parseOrigin(URL.parse(url)?.origin ?? '') ?? [])
-  if (found.length === 0) return { unused: 'it is no URL that begins with http:// or https://' }
-  return { texts: { admin_api_origins: [...new Set(found)].join(',') } }
 }
 
 function accessLog(name: SettingName, help: string): Row {

@@ -183,6 +183,28 @@ describe("Kong's variables", () => {
       expect(own).to.include({ real_ip_header: 'X-Forwarded-For', real_ip_recursive: true })
     })
 
+    it("add the addresses of Kong's Manager to the Admin API, under the rule for Kong's variables", async () => {
+      const config = await configOf({
+        KONG_ADMIN_LISTEN: '0.0.0.0:8001 reuseport',
+        KONG_ADMIN_GUI_LISTEN: '0.0.0.0:8002, 10.0.0.1:8445 ssl',
+      })
+      expect(maskConfiguration(config).admin_listen).to.equal(
+        '0.0.0.0:8001 reuseport, 0.0.0.0:8002, 10.0.0.1:8445 ssl',
+      )
+      expect(config.fromKong).to.include('admin_listen')
+    })
+
+    it('never open the Admin API further for the sake of the Manager', async () => {
+      for (const admin of ['', 'off', '127.0.0.1:8001', '10.0.0.1:8001', '0.0.0.0:8444 ssl']) {
+        const { config, warnings } = await load({
+          KONG_ADMIN_LISTEN: admin,
+          KONG_ADMIN_GUI_LISTEN: '0.0.0.0:8002',
+        })
+        expect(maskConfiguration(config).admin_listen).to.equal(admin || '127.0.0.1:8001')
+        expect(warnings.map(({ property }) => property)).to.deep.equal(['KONG_ADMIN_GUI_LISTEN'])
+      }
+    })
+
     it('let the origins of the Manager call the Admin API', async () => {
       const env = {
         KONG_ADMIN_GUI_URL: 'https://ui.test/manager',

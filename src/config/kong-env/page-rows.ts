@@ -1,0 +1,51 @@
+// Kong's variables for its Manager. Troop's page takes its place, and is a part of the Admin API.
+import { covers, formatListeners, type Listener } from '../../base/listener.ts'
+import { parseOrigin } from '../../base/url.ts'
+import { settings } from '../settings.ts'
+import { parseListeners } from '../value.ts'
+import { type Context, each, type Outcome, type Row, translated, unneeded } from './row.ts'
+
+export const pageRows: Record<string, Row> = {
+  ADMIN_GUI_LISTEN: translated(
+    ['admin_listen'],
+    'These addresses are added to it, so they serve the page and the whole Admin API, under the same rules. An address stays closed if `KONG_ADMIN_LISTEN` lacks its interface, or has only HTTPS there while the address has no `ssl`. Unlike in Kong, the default is `off`.',
+    pageListeners,
+  ),
+  ...each(
+    'ADMIN_GUI_URL ADMIN_GUI_API_URL',
+    translated(['admin_api_origins'], 'Pages of these origins may call the Admin API.', origins),
+  ),
+  ADMIN_GUI_PATH: unneeded("Troop's page is at the root of each address of the Admin API"),
+}
+
+/** Kong's Manager consists of files alone, so its listener must not carry the Admin API further than Kong did. */
+function pageListeners(text: string, { textOf }: Context): Outcome {
+  const page = parseListeners(text, settings.admin_listen)
+  if ('reason' in page) {
+    return {
+      refusal: { reason: 'is no list of listeners', remedy: 'write it as 0.0.0.0:8002, or write off' },
+    }
+  }
+  const admin = parseListeners(textOf('ADMIN_LISTEN') ?? 'off', settings.admin_listen)
+  // The fault is reported under the name of that variable.
+  if ('reason' in admin) return {}
+  const added = page.value.filter((one) => admin.value.some((other) => isWithin(one, other)))
+  const warning =
+    'an address stays closed, since it would open the Admin API further than KONG_ADMIN_LISTEN does'
+  return {
+    ...(added.length > 0 && { texts: { admin_listen: formatListeners([...admin.value, ...added]) } }),
+    ...(added.length < page.value.length && { warning }),
+  }
+}
+
+function isWithin(page: Listener, admin: Listener): boolean {
+  return (page.host === admin.host || covers(admin, page)) && (page.ssl === true || !admin.ssl)
+}
+
+/** Kong's Manager may be called by a URL with a path, or without a scheme. The second form is no origin. */
+function origins(_: string, { textOf }: Context): Outcome {
+  const urls = ['ADMIN_GUI_URL', 'ADMIN_GUI_API_URL'].flatMap((name) => textOf(name)?.split(',') ?? [])
+  const found = urls.flatMap((url) => parseOrigin(URL.parse(url)?.origin ?? '') ?? [])
+  if (found.length === 0) return { unused: 'it is no URL that begins with http:// or https://' }
+  return { texts: { admin_api_origins: [...new Set(found)].join(',') } }
+}
