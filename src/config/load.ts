@@ -1,4 +1,5 @@
 // Reads a configuration. The environment overrides the file, which overrides Kong's variables and the defaults.
+import { existsSync } from 'node:fs'
 import { access, constants, readFile } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import { homeDir } from '../base/os/home.ts'
@@ -56,9 +57,8 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
   const { variables, faults } = readsKong
     ? await readKongSources(env, cwd)
     : { variables: kongVariables(env), faults: [] }
-  const ofKong = readsKong
-    ? translateVariables(variables, { own: own.flatMap(({ given }) => given), workingDir, env })
-    : ignoreVariables(variables)
+  const around = { own: own.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
+  const ofKong = readsKong ? translateVariables(variables, around) : ignoreVariables(variables)
   const merged = await withSecretFiles(merge([ofKong, ...own], { home, cwd }))
   const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
   return {

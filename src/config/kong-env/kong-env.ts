@@ -25,6 +25,7 @@ export interface Surroundings {
   readonly workingDir: string
   /** References are resolved from here. */
   readonly env: Environment
+  readonly exists: Context['exists']
 }
 
 export interface Translation extends ParsedSource {
@@ -111,7 +112,7 @@ function resolved(one: Known, env: Environment): Known {
   return typeof result === 'string' ? { ...one, text: result, isSecret: true } : { ...one, refusal: result }
 }
 
-function contextOf(known: readonly Known[], { own, workingDir }: Surroundings): Context {
+function contextOf(known: readonly Known[], { own, workingDir, exists }: Surroundings): Context {
   const texts = new Map(known.map(({ name, text }) => [name, text]))
   const textOf = (name: string) => texts.get(name) || undefined
   const ownNames = new Set(own.map(({ name }) => heldBy(name)))
@@ -119,6 +120,7 @@ function contextOf(known: readonly Known[], { own, workingDir }: Surroundings): 
   const database = isOff ? 'off' : textOf('DATABASE')
   return {
     textOf,
+    exists,
     isOwn: (name) => ownNames.has(name),
     usesPostgres: database === undefined ? serverVariables.some(textOf) : database !== 'off',
     prefix: ownNames.has('working_dir') ? workingDir : (textOf('PREFIX') ?? workingDir),

@@ -12,7 +12,7 @@ import {
   unneeded,
   wordsOf,
 } from './row.ts'
-import { fixedProtocols, protocols } from './tls-rows.ts'
+import { fixedProtocols, protocols, trustedAuthorities } from './tls-rows.ts'
 
 export const tuning = unneeded('it tunes nginx, which Troop does not use')
 
@@ -33,6 +33,7 @@ export const proxyDirectives: Record<string, Row> = {
   REAL_IP_RECURSIVE: flag('real_ip_recursive'),
   SSL_PROTOCOLS: protocols,
   SSL_CIPHERS: setting('ssl_ciphers'),
+  LUA_SSL_TRUSTED_CERTIFICATE: trustedAuthorities,
   PROXY_SSL_VERIFY: flag('proxy.upstream_verify', 'Unlike in Kong, the default is `on`.'),
   PROXY_SSL_TRUSTED_CERTIFICATE: setting('proxy.upstream_certificate_authority'),
 }
@@ -64,14 +65,16 @@ export const commonDirectives: Record<string, Row> = {
      PROXY_CONNECT_TIMEOUT PROXY_READ_TIMEOUT PROXY_SEND_TIMEOUT PROXY_SOCKET_KEEPALIVE PROXY_MAX_TEMP_FILE_SIZE
      PROXY_IGNORE_CLIENT_ABORT PROXY_SSL_VERIFY_DEPTH PROXY_SSL_SERVER_NAME SSL_PREFER_SERVER_CIPHERS SSL_DHPARAM
      SSL_SESSION_CACHE SSL_SESSION_TICKETS SSL_SESSION_TIMEOUT LUA_SHARED_DICT LUA_REGEX_MATCH_LIMIT
-     LUA_REGEX_CACHE_MAX_ENTRIES LUA_MAX_RUNNING_TIMERS LUA_MAX_PENDING_TIMERS LUA_SSL_VERIFY_DEPTH`,
+     LUA_REGEX_CACHE_MAX_ENTRIES LUA_MAX_RUNNING_TIMERS LUA_MAX_PENDING_TIMERS LUA_SSL_VERIFY_DEPTH
+     LUA_CODE_CACHE LUA_PACKAGE_PATH LUA_PACKAGE_CPATH OUTPUT_BUFFERS PROXY_TEMP_FILE_WRITE_SIZE
+     CHUNKED_TRANSFER_ENCODING`,
     tuning,
   ),
 }
 
 /** Families of directives that only tune. */
 const tuningPattern =
-  /^(GZIP|BROTLI|OPEN_FILE_CACHE|LINGERING)(_|$)|_(BUFFERS?|HASH_MAX|HASH_BUCKET)_SIZE$|_TEMP_PATH$/
+  /^(GZIP|BROTLI|OPEN_FILE_CACHE|LINGERING|LUA_SOCKET|HTTP2|UPSTREAM_KEEPALIVE)(_|$)|_(BUFFERS?|HASH_MAX|HASH_BUCKET)_SIZE$|_TEMP_PATH$/
 
 /** Any directive may guard something, as `allow`, `deny`, `include`, `limit_req` and `proxy_hide_header` do. */
 export const unknownDirective = guard(

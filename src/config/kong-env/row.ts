@@ -25,6 +25,7 @@ export interface Context {
   textOf(name: string): string | undefined
   /** Returns true if Troop's own file or variables give the setting. */
   isOwn(name: SettingName): boolean
+  exists(path: string): boolean
   /** False if the node stands in for a Kong without a database. */
   readonly usesPostgres: boolean
   /** Relative paths of logs start here. */

@@ -40,6 +40,7 @@ const listenerRows: Record<string, Row> = {
   ),
   REAL_IP_HEADER: setting('real_ip_header'),
   REAL_IP_RECURSIVE: flag('real_ip_recursive'),
+  CLIENT_MAX_BODY_SIZE: setting('proxy.body_max', 'This is the name in Kong 2.'),
   PORT_MAPS: setting('port_maps'),
   HEADERS: { ...setting('headers', 'An empty value means `off`.'), readsEmpty: true },
   HEADERS_UPSTREAM: { ...setting('headers_upstream'), readsEmpty: true },

@@ -28,16 +28,18 @@ export const fixedProtocols = guard(
   { help: 'it lists `TLSv1.2`', test: (text) => wordsOf(text).includes('TLSv1.2') },
 )
 
+export const trustedAuthorities = translated(
+  ['proxy.upstream_certificate_authority', 'postgres.ssl.certificate_authority'],
+  "It may name one file beside `system`. Upstreams are always checked against the system's authorities too. The bundle of a Linux distribution counts as `system` where it is missing.",
+  authorities,
+)
+
 export const tlsRows: Record<string, Row> = {
   SSL_CERT: pemFile('ssl_cert_path', 'It must be a path. Of several, the first is used.'),
   SSL_CERT_KEY: pemFile('ssl_key_path'),
   ADMIN_SSL_CERT: pemFile('admin_api_ssl_cert_path'),
   ADMIN_SSL_CERT_KEY: pemFile('admin_api_ssl_key_path'),
-  LUA_SSL_TRUSTED_CERTIFICATE: translated(
-    ['proxy.upstream_certificate_authority', 'postgres.ssl.certificate_authority'],
-    "It may name one file beside `system`. Upstreams are always checked against the system's authorities too.",
-    authorities,
-  ),
+  LUA_SSL_TRUSTED_CERTIFICATE: trustedAuthorities,
   SSL_CIPHER_SUITE: translated(
     ['ssl_min_version', 'ssl_ciphers'],
     'The default is `intermediate`, as in Kong. `fips` is refused.',
@@ -102,8 +104,16 @@ function pemFile(name: SettingName, help = ''): Row {
   })
 }
 
-function authorities(text: string, { usesPostgres, textOf }: Context): Outcome {
-  const files = splitList(text).filter((item) => item !== 'system')
+/** Kong's images have one of these files. Troop's image lacks them, since Node has the authorities built in. */
+const systemBundles = [
+  '/etc/ssl/certs/ca-certificates.crt',
+  '/etc/ssl/cert.pem',
+  '/etc/pki/tls/certs/ca-bundle.crt',
+]
+
+function authorities(text: string, { usesPostgres, textOf, exists }: Context): Outcome {
+  const isSystem = (item: string) => item === 'system' || (systemBundles.includes(item) && !exists(item))
+  const files = splitList(text).filter((item) => !isSystem(item))
   if (files.some(isContent)) return { refusal: notAPath }
   if (files.length > 1) {
     return {

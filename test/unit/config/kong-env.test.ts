@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { type LoadedConfig, loadConfig, maskConfiguration } from '../../../src/config/config.ts'
 import { ConfigurationInvalid, describeFaults } from '../../../src/config/errors.ts'
+import { kongVariables, translateVariables } from '../../../src/config/kong-env/kong-env.ts'
 
 type Variables = Record<string, string>
 
@@ -239,12 +240,14 @@ describe("Kong's variables", () => {
       KONG_NGINX_HTTP_LARGE_CLIENT_HEADER_BUFFERS: '4 64k',
       KONG_NGINX_WORKER_PROCESSES: '3',
       KONG_MEM_CACHE_SIZE: '16m',
+      KONG_CLIENT_MAX_BODY_SIZE: '1k',
     })
     expect(config).to.include({
       'proxy.idle_timeout': 75_000,
       'proxy.head_line_max': 65_536,
       'proxy.request_line_max': 65_536,
       'proxy.head_max': 262_144,
+      'proxy.body_max': 1024,
       workers: 3,
       memory_cache_size: 32,
     })
@@ -258,6 +261,23 @@ describe("Kong's variables", () => {
     })
     const custom = { KONG_SSL_CIPHER_SUITE: 'custom', KONG_SSL_CIPHERS: 'ECDHE+CHACHA20' }
     expect(await configOf(custom)).to.include({ ssl_min_version: '1.2', ssl_ciphers: 'ECDHE+CHACHA20' })
+  })
+
+  it("take a missing bundle of Kong's image for the system's authorities, but no other missing file", () => {
+    const authorityOf = (path: string, exists: boolean) => {
+      const variables = kongVariables({ KONG_NGINX_HTTP_LUA_SSL_TRUSTED_CERTIFICATE: path })
+      const { given } = translateVariables(variables, {
+        own: [],
+        workingDir: '/',
+        env: {},
+        exists: () => exists,
+      })
+      return given.find(({ name }) => name === 'proxy.upstream_certificate_authority')?.raw
+    }
+    const bundle = '/etc/ssl/certs/ca-certificates.crt'
+    expect(authorityOf(bundle, false)).to.equal(undefined)
+    expect(authorityOf(bundle, true)).to.equal(bundle)
+    expect(authorityOf('/own.crt', false)).to.equal('/own.crt')
   })
 
   it('read lists of headers, ports and name servers, and refuse their faults', async () => {
@@ -315,6 +335,9 @@ describe("Kong's variables", () => {
       KONG_NGINX_PROXY_PROXY_BUFFER_SIZE: '160k',
       KONG_NGINX_PROXY_PROXY_BUFFERS: '64 160k',
       KONG_NGINX_HTTP_GZIP_TYPES: 'text/css',
+      KONG_NGINX_HTTP_OUTPUT_BUFFERS: '4 64k',
+      KONG_NGINX_HTTP_HTTP2_MAX_FIELD_SIZE: '16k',
+      KONG_NGINX_HTTP_UPSTREAM_KEEPALIVE_TIMEOUT: '60s',
       KONG_NGINX_EVENTS_WORKER_CONNECTIONS: '4096',
       KONG_UPSTREAM_KEEPALIVE_POOL_SIZE: '60',
     }
