@@ -67,8 +67,13 @@ export abstract class TroopCommand extends Command {
 
   protected async loadConfiguration(path: string | undefined): Promise<LoadedConfig> {
     const found = await configurationPath({ path })
-    this.printer.step(`Using configuration: ${found ?? 'built-in defaults'}`)
-    return loadConfig({ path: found })
+    if (found) this.printer.step(`Using configuration: ${found}`)
+    // Troop's own settings decide whether a kong.conf is read, so it is known only afterwards.
+    const loaded = await loadConfig({ path: found })
+    const { kongConfPath } = loaded
+    if (kongConfPath || !found)
+      this.printer.step(`Using configuration: ${kongConfPath ?? 'built-in defaults'}`)
+    return loaded
   }
 
   /** The node that runs with this configuration. @throws {NotRunning} */

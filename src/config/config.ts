@@ -57,6 +57,8 @@ export interface LoadedConfig {
   readonly config: Config
   /** Absolute; undefined without a file. */
   readonly path: string | undefined
+  /** The `kong.conf` that `kong_env` has read. */
+  readonly kongConfPath: string | undefined
   /** The sources of the settings that are not Troop's defaults, such as `troop.yml:3` or `KONG_PG_HOST`. */
   readonly places: ReadonlyMap<SettingName, string>
   /** Settings without effect. */
@@ -95,6 +97,7 @@ export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfi
   return {
     config,
     path,
+    kongConfPath: loaded.kongConfPath,
     places: loaded.places,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
     warnings: [...loaded.warnings, ...shortOfFiles(config, filesMax), ...listenerWarnings(config)],

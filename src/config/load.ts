@@ -40,9 +40,10 @@ export interface Loaded {
   readonly warnings: readonly ConfigIssue[]
   /** Settings that have their value from a variable or a default of Kong. */
   readonly fromKong: readonly SettingName[]
+  readonly kongConfPath: string | undefined
 }
 
-type Merged = Omit<Loaded, 'warnings' | 'fromKong'>
+type Merged = Omit<Loaded, 'warnings' | 'fromKong' | 'kongConfPath'>
 
 /**
  * @param path  of the file, absolute; undefined without one
@@ -54,9 +55,9 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
   const fromFile = path === undefined ? nothing : parseFile(await read(path), path)
   const own = [fromFile, parseEnvironment(env)]
   const { kong_env: readsKong, working_dir: workingDir } = merge(own, { home, cwd }).values
-  const { variables, faults } = readsKong
+  const { variables, faults, confPath } = readsKong
     ? await readKongSources(env, cwd)
-    : { variables: kongVariables(env), faults: [] }
+    : { variables: kongVariables(env), faults: [], confPath: undefined }
   const around = { own: own.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
   const ofKong = readsKong ? translateVariables(variables, around) : ignoreVariables(variables)
   const merged = await withSecretFiles(merge([ofKong, ...own], { home, cwd }))
@@ -66,6 +67,7 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
     faults: [...faults, ...merged.faults, ...(await unreadableFiles(merged, hidden))],
     warnings: ofKong.warnings,
     fromKong: ofKong.given.map(({ name }) => name),
+    kongConfPath: confPath,
   }
 }
 

@@ -77,6 +77,13 @@ describe('the program kong', () => {
     expect((await run(troopProgram, 'health', {})).stdout).to.include('"troop status" shows whether')
   })
 
+  it('names the kong.conf that it reads', async () => {
+    const { stdout } = await kong('check kong.conf', { TROOP_CONFIG: '' })
+    expect(stdout)
+      .to.match(/Using configuration: .*kong\.conf\n/)
+      .and.not.include('built-in defaults')
+  })
+
   it('lists migrations with 3 before a bootstrap, with 5 if some are to run, and else with 0', async () => {
     await expectCode(3, 'migrations list -c kong.conf')
     await expectCode(0, 'migrations bootstrap -c kong.conf')

@@ -12,6 +12,8 @@ export interface KongSources {
   /** Each name occurs once. */
   readonly variables: readonly KongVariable[]
   readonly faults: readonly ConfigIssue[]
+  /** The path of kong.conf, if one was read. */
+  readonly confPath: string | undefined
 }
 
 /** Kong reads the first of these that exists. */
@@ -30,6 +32,7 @@ export async function readKongSources(env: Environment, cwd: string): Promise<Ko
   return {
     variables: [...new Map(all.map((one) => [one.variable, one])).values()],
     faults: read.filter((one) => 'reason' in one),
+    confPath: path,
   }
 }
 
