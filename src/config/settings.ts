@@ -83,6 +83,11 @@ export const settings = {
     default: false,
     help: "Reads [Kong's `KONG_*` variables](kong-variables.md), and takes the defaults of Kong's image. Troop's own settings come first.",
   },
+  vault_env_prefix: {
+    type: 'text',
+    defaultText: 'no prefix',
+    help: 'Text that is put before the name of the variable in a [reference](admin-api.md#secrets-from-the-environment) such as `{vault://env/name}`. Give all nodes the same value.',
+  },
   apply: {
     type: 'paths',
     default: [],

@@ -50,14 +50,16 @@ export interface VaultValue {
  * `{vault://env/my-key}` is $MY_KEY, `{vault://env/my-key/id}` the member `id` of its JSON.
  * @param findVault  returns the vault with a prefix. Its `config` can have one for the names of variables, which
  *                   `?prefix=` in the reference replaces
+ * @param envPrefix  the prefix of the vault `env`, which has no row
  */
 export function readReference(
   reference: string,
   findVault: (prefix: string) => Row | undefined,
   environment: Readonly<Record<string, string | undefined>>,
+  envPrefix = '',
 ): VaultValue {
   const { host = '', pathname = '', searchParams } = URL.parse(reference.slice(1, -1)) ?? {}
-  const config = host === 'env' ? {} : findVault(host)?.config
+  const config = host === 'env' ? { prefix: envPrefix } : findVault(host)?.config
   const [, name = '', member] = pathname.split('/')
   if (!isObject(config) || name === '') return { variable: undefined, value: undefined }
   const prefix = searchParams?.get('prefix') ?? config.prefix ?? ''

@@ -403,9 +403,8 @@ class Node implements RunningNode {
       logger: logger.scope('balancing'),
     })
     this.#resources.use('upstreams', this.#upstreams)
-    this.#agent.catalog.attach(
-      new UpstreamFeed(this.#agent.catalog, this.#upstreams, logger.scope('balancing')),
-    )
+    const vaultOptions = { logger: logger.scope('balancing'), envPrefix: this.#config.vault_env_prefix }
+    this.#agent.catalog.attach(new UpstreamFeed(this.#agent.catalog, this.#upstreams, vaultOptions))
     this.#counters = new PostgresCounters({
       database: this.#database,
       isAway: () => this.#agent.isAway(),
@@ -488,6 +487,7 @@ class Node implements RunningNode {
       catalog: this.#agent.catalog,
       log: this.#agent.events,
       readSuspects: (tables) => readSuspects(this.#database, tables),
+      envPrefix: this.#config.vault_env_prefix,
       clock,
       logger: logger.scope('node'),
     })

@@ -88,7 +88,7 @@ export class DataPlane {
   constructor(options: DataPlaneOptions) {
     const { logger, clock = systemClock, pluginClock = systemClock } = options
     const { heldBytesMax } = options
-    this.routes = new RouteTables(logger)
+    this.routes = new RouteTables({ logger })
     const hasUnseenPlugins = () => !this.router.isEmpty
     const accessLog = options.accessLog && new AccessLog({ ...options.accessLog, clock, hasUnseenPlugins })
     const { projections } = this.routes

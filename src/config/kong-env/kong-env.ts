@@ -60,7 +60,9 @@ export function kongVariables(env: Environment): KongVariable[] {
  * @param variables  each name at most once
  */
 export function translateVariables(variables: readonly KongVariable[], around: Surroundings): Translation {
-  const known = knownAmong(variables).map((one) => resolved(one, around.env))
+  const written = knownAmong(variables)
+  const prefix = written.find(({ name }) => name === 'VAULT_ENV_PREFIX')?.text ?? ''
+  const known = written.map((one) => resolved(one, around.env, prefix))
   const context = contextOf(known, around)
   const given = rawSettings(kongDefaults(context), { place: kongDefaultPlace })
   const [faults, notices, warnings]: [ConfigIssue[], ConfigIssue[], ConfigIssue[]] = [[], [], []]
@@ -106,9 +108,9 @@ function rankOf(name: string): number {
   return names.includes(name) ? names.indexOf(name) : names.length + 1 + depth
 }
 
-function resolved(one: Known, env: Environment): Known {
+function resolved(one: Known, env: Environment, prefix: string): Known {
   if (one.row.kind === 'unneeded' || !isReference(one.text)) return one
-  const result = resolveReference(one.text, env)
+  const result = resolveReference(one.text, env, prefix)
   return typeof result === 'string' ? { ...one, text: result, isSecret: true } : { ...one, refusal: result }
 }
 

@@ -7,8 +7,11 @@ export function isReference(text: string): boolean {
   return /(^|,)\s*\{vault:/.test(text)
 }
 
-/** Returns the text that a reference stands for. A reference that cannot be resolved is never used as a value. */
-export function resolveReference(reference: string, env: Environment): string | Refusal {
+/**
+ * Returns the text that a reference stands for. A reference that cannot be resolved is never used as a value.
+ * @param prefix  is put before the name of the variable
+ */
+export function resolveReference(reference: string, env: Environment, prefix: string): string | Refusal {
   const [, name, key] = /^\{vault:\/\/env\/([\w-]+)(?:\/([^/?#{}]+))?\}$/.exec(reference) ?? []
   if (name === undefined) {
     return {
@@ -16,7 +19,7 @@ export function resolveReference(reference: string, env: Environment): string | 
       remedy: 'give the value itself, or one reference such as {vault://env/my-secret}',
     }
   }
-  const variable = name.replaceAll('-', '_').toUpperCase()
+  const variable = `${prefix}${name}`.replaceAll('-', '_').toUpperCase()
   const text = key === undefined ? env[variable] : memberOf(env[variable] ?? '', key)
   const lack = key === undefined ? 'is not set' : `is no JSON object with the text ${key}`
   return text?.trim() || { reason: `refers to ${variable}, which ${lack}`, remedy: `set ${variable}` }

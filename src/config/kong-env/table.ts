@@ -159,10 +159,7 @@ const roleRows: Record<string, Row> = {
       test: (text) => /^(?!off\b)(.*,)?\s*(bundled|env)\s*(,|$)/.test(text),
     },
   ),
-  VAULT_ENV_PREFIX: guard(
-    'references to `env` would read other variables than in Kong',
-    'create a vault with this config.prefix, refer to that vault, and remove the variable',
-  ),
+  VAULT_ENV_PREFIX: setting('vault_env_prefix', 'It also holds for references in the other variables.'),
 }
 
 /** If two variables give the same setting, the later row wins. */

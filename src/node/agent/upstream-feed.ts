@@ -2,31 +2,34 @@
 // addresses of a new upstream with their first request to it.
 import type { HealthMonitor } from '../../balancing/health-monitor.ts'
 import type { Row } from '../../base/json.ts'
-import type { Logger } from '../../base/logger.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { ChangeListener, ChangeMessage } from '../../catalog/change-broadcaster.ts'
 import type { Patch } from '../../catalog/projected-tables.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { GroupedRows } from '../../proxy/routing/grouped-rows.ts'
 import { tableLimits } from '../../proxy/routing/table-limits.ts'
-import { Vaults } from '../../proxy/routing/vaults.ts'
+import { type VaultOptions, Vaults } from '../../proxy/routing/vaults.ts'
 
 const { upstreams, targets, certificates, vaults, services, routes } = gatewayTables
 
 export class UpstreamFeed implements ChangeListener {
   readonly #catalog: Pick<AgentCatalog, 'rows'>
   readonly #monitor: Pick<HealthMonitor, 'update'>
-  readonly #logger: Logger | undefined
+  readonly #vaultOptions: VaultOptions
   #upstreams = new Map<string, Row>()
   #certificates = new Map<string, Row>()
   #vaults: Vaults
   #targets = groupedTargets()
 
-  constructor(catalog: Pick<AgentCatalog, 'rows'>, monitor: Pick<HealthMonitor, 'update'>, logger?: Logger) {
+  constructor(
+    catalog: Pick<AgentCatalog, 'rows'>,
+    monitor: Pick<HealthMonitor, 'update'>,
+    vaultOptions: VaultOptions = {},
+  ) {
     this.#catalog = catalog
     this.#monitor = monitor
-    this.#logger = logger
-    this.#vaults = new Vaults(() => logger)
+    this.#vaultOptions = vaultOptions
+    this.#vaults = new Vaults(() => vaultOptions)
   }
 
   receive(message: ChangeMessage): void {
@@ -38,7 +41,7 @@ export class UpstreamFeed implements ChangeListener {
     const before = this.#upstreams.keys()
     this.#upstreams = byId(this.#catalog.rows(upstreams))
     this.#certificates = byId(this.#catalog.rows(certificates))
-    this.#vaults = new Vaults(() => this.#logger)
+    this.#vaults = new Vaults(() => this.#vaultOptions)
     for (const row of this.#catalog.rows(vaults)) this.#vaults.insert(row)
     this.#targets = groupedTargets()
     for (const row of this.#catalog.rows(targets)) this.#targets.insert(row)

@@ -19,6 +19,8 @@ export interface ProblemMonitorDeps {
   readonly catalog: Pick<AgentCatalog, 'rows'>
   readonly log: Pick<LogView, 'watch'>
   readonly readSuspects: (tables: readonly SuspectTable[]) => Promise<ReadonlyMap<string, readonly Row[]>>
+  /** The setting `vault_env_prefix`. */
+  readonly envPrefix?: string | undefined
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -42,7 +44,7 @@ export class ProblemMonitor {
   readonly #deps: ProblemMonitorDeps
   #sources: ProblemSources = { checks: [], settings: {} }
   #findings = new Findings()
-  #vaults = new Vaults(() => undefined)
+  #vaults = this.#newVaults()
   /** Changes that were applied since the running scan began: they are newer than the rows that it reads. */
   #changedMeanwhile: RowChange[] | undefined
   /** Rises with each scan, so that an older one gives up. */
@@ -123,7 +125,7 @@ export class ProblemMonitor {
     this.#retry?.cancel()
     const suspects = await this.#readSuspects(scan)
     if (scan !== this.#scans) return
-    this.#vaults = new Vaults(() => undefined)
+    this.#vaults = this.#newVaults()
     for (const row of catalog.rows(gatewayTables.vaults)) this.#vaults.insert(row)
 
     const findings = new Findings()
@@ -188,6 +190,11 @@ export class ProblemMonitor {
       if (closes) logger.error('a stored row cannot run, and closes what it concerns', { ...fields, row })
       else logger.warn('a row or a setting needs attention', { ...fields, row })
     }
+  }
+
+  /** The vaults get no logger, since a missing value is reported as a problem. */
+  #newVaults(): Vaults {
+    return new Vaults(() => ({ envPrefix: this.#deps.envPrefix }))
   }
 }
 

@@ -84,7 +84,7 @@ class ProxyWorker implements WorkerMethods {
     const logger = workerLogger((line) => agent.log(line), config.log_level)
     this.#logger = logger
     this.#hosts = createResolver(config, systemClock)
-    this.#routes = new RouteTables(logger.scope('proxy'))
+    this.#routes = new RouteTables({ logger: logger.scope('proxy'), envPrefix: config.vault_env_prefix })
     this.#counters = new Float64Array(stats.proxy)
     this.#balancing = new Balancing({
       end: setup.balancing,

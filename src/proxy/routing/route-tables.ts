@@ -1,7 +1,6 @@
 // The tables of services, routes, plugins and certificates, each whole and patched row by row.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../base/json.ts'
-import type { Logger } from '../../base/logger.ts'
 import type { Projection, ProjectionBuilder } from '../../catalog/catalog.ts'
 import { PluginScopes } from './plugin-scopes.ts'
 import type { Route } from './route.ts'
@@ -10,7 +9,7 @@ import type { CachedPlan } from './route-plan.ts'
 import { ServerNames } from './server-names.ts'
 import { ShardedMap } from './sharded-map.ts'
 import { tableLimits } from './table-limits.ts'
-import { Vaults } from './vaults.ts'
+import { type VaultOptions, Vaults } from './vaults.ts'
 
 /** Rows by id, with what else finds them. */
 interface Table {
@@ -22,12 +21,12 @@ interface Table {
 }
 
 export class RouteTables {
-  readonly #logger: Pick<Logger, 'warn'> | undefined
+  readonly #vaultOptions: VaultOptions
   #revision = 0
   readonly #services = this.#follow(() => new RowTable())
   readonly #certificates = this.#follow(() => new CertificateTable())
   readonly #authorities = this.#follow(() => new RowTable())
-  readonly #vaults = this.#follow(() => new Vaults(() => this.#logger))
+  readonly #vaults = this.#follow(() => new Vaults(() => this.#vaultOptions))
   readonly #routes = this.#follow(
     () => new RouteIndex({ isServed: (route, plan) => this.isServed(route, plan) }),
   )
@@ -45,9 +44,8 @@ export class RouteTables {
     gateway_snis: this.#serverNames,
   }
 
-  /** @param logger  for references without a value */
-  constructor(logger?: Pick<Logger, 'warn'>) {
-    this.#logger = logger
+  constructor(vaultOptions: VaultOptions = {}) {
+    this.#vaultOptions = vaultOptions
   }
 
   /** Rises with every change. */

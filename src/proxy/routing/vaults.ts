@@ -8,14 +8,21 @@ import { readReference, type VaultValue, withVaultValues } from '../../model/vau
 import { GroupedRows } from './grouped-rows.ts'
 import { tableLimits } from './table-limits.ts'
 
+export interface VaultOptions {
+  /** For references without a value. */
+  readonly logger?: Pick<Logger, 'warn'> | undefined
+  /** The setting `vault_env_prefix`. */
+  readonly envPrefix?: string | undefined
+}
+
 export class Vaults extends GroupedRows {
-  readonly #logger: () => Pick<Logger, 'warn'> | undefined
+  readonly #options: () => VaultOptions
   #filled = new WeakMap<JsonObject, JsonObject>()
 
-  /** @param logger  for references without a value */
-  constructor(logger: () => Pick<Logger, 'warn'> | undefined) {
+  /** @param options  a function, so that an owner can make its vaults before its constructor runs */
+  constructor(options: () => VaultOptions) {
     super(({ prefix }) => String(prefix), tableLimits.mapMax)
-    this.#logger = logger
+    this.#options = options
   }
 
   override insert(row: Row): void {
@@ -53,13 +60,18 @@ export class Vaults extends GroupedRows {
 
   /** Returns what a reference stands for on this node. */
   read(reference: string): VaultValue {
-    return readReference(reference, (prefix) => this.list(prefix)[0], process.env)
+    return readReference(reference, (prefix) => this.list(prefix)[0], process.env, this.#options().envPrefix)
   }
 
   #readValid(reference: string, field: Field, { name = 'certificate', id }: Row): string | null {
     const { variable, value } = this.read(reference)
     if (value !== undefined && !checkConstraints(field, value)) return value
-    this.#logger()?.warn('a vault reference has no valid value', { reference, variable, of: name, id })
+    this.#options().logger?.warn('a vault reference has no valid value', {
+      reference,
+      variable,
+      of: name,
+      id,
+    })
     return null
   }
 }

@@ -395,6 +395,16 @@ describe("Kong's variables", () => {
       expect(config).to.include({ 'postgres.password': 'hunter2', 'postgres.user': 'gate' })
     })
 
+    it('resolve references with the prefix of the vault', async () => {
+      const config = await configOf({
+        KONG_VAULT_ENV_PREFIX: 'app_',
+        KONG_PG_PASSWORD: '{vault://env/password}',
+        APP_PASSWORD: 'right',
+        PASSWORD: 'wrong',
+      })
+      expect(config).to.include({ 'postgres.password': 'right', vault_env_prefix: 'app_' })
+    })
+
     it('never take a reference without a value for the password', async () => {
       for (const reference of ['{vault://env/missing}', '{vault://aws/db/password}']) {
         expect(await faultsOf({ KONG_PG_PASSWORD: reference })).to.match(/^KONG_PG_PASSWORD: /)
