@@ -8,6 +8,7 @@ import { formatListeners, type Listener } from '../base/listener.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/postgres-url.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
+import { pairFaults, settingOf } from './key-pairs.ts'
 import {
   adminSettings,
   listenersOf,
@@ -243,15 +244,7 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
       remedy: `use 127.0.0.1:${values.cluster_listen_rpc.port}`,
     })
   }
-  for (const [one, other] of bothOrNeither) {
-    if ((values[one] === undefined) === (values[other] === undefined)) continue
-    const [present, absent] = values[one] === undefined ? [other, one] : [one, other]
-    faults.push({
-      property: absent,
-      reason: `must be given when ${present} is`,
-      remedy: 'give both or neither',
-    })
-  }
+  faults.push(...pairFaults(values))
   const timeout = values.worker_timeout
   if (timeout > 0 && timeout < 1000) {
     faults.push({
@@ -280,11 +273,6 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
   return [...faults, ...sharedPorts(withDefaultListeners(loaded))]
 }
 
-const bothOrNeither = [
-  ['ssl_cert_path', 'ssl_key_path'],
-  ['admin_api_ssl_cert_path', 'admin_api_ssl_key_path'],
-] as const
-
 /** Settings without effect next to the others. */
 function withoutEffect(loaded: Loaded): ConfigIssue[] {
   const { places, values } = loaded
@@ -298,8 +286,9 @@ function withoutEffect(loaded: Loaded): ConfigIssue[] {
     if (places.has(name)) say(name, '`postgres.url` has this part too, and comes first')
   }
   const takesHttps = listenersOf(values, [...adminSettings, 'status_listen']).some(({ ssl }) => ssl)
-  if (values.admin_api_ssl_cert_path !== undefined && !takesHttps) {
-    say('admin_api_ssl_cert_path', 'the Admin API takes no HTTPS without `admin_api_ssl_listen`')
+  const adminCertificate = settingOf('admin_api_ssl_cert', values)
+  if (adminCertificate && !takesHttps) {
+    say(adminCertificate, 'the Admin API takes no HTTPS without `admin_api_ssl_listen`')
   }
   return notices
 }

@@ -217,6 +217,18 @@ export const settings = {
     reload: true,
     help: 'Private key (PEM, without a passphrase) of `ssl_cert_path`.',
   },
+  ssl_cert_text: {
+    type: 'text',
+    secret: true,
+    reload: true,
+    help: 'The PEM text itself, in place of `ssl_cert_path`.',
+  },
+  ssl_key_text: {
+    type: 'text',
+    secret: true,
+    reload: true,
+    help: 'The PEM text itself, in place of `ssl_key_path`.',
+  },
   ssl_min_version: {
     type: 'text',
     default: '1.2',
@@ -475,6 +487,18 @@ export const settings = {
     defaultText: 'the key of that certificate',
     reload: true,
     help: 'Private key (PEM, without a passphrase) of `admin_api_ssl_cert_path`.',
+  },
+  admin_api_ssl_cert_text: {
+    type: 'text',
+    secret: true,
+    reload: true,
+    help: 'The PEM text itself, in place of `admin_api_ssl_cert_path`.',
+  },
+  admin_api_ssl_key_text: {
+    type: 'text',
+    secret: true,
+    reload: true,
+    help: 'The PEM text itself, in place of `admin_api_ssl_key_path`.',
   },
   admin_api_token: {
     type: 'text',

@@ -13,6 +13,7 @@ import {
   certificateWarnings,
   loadConfiguredPair,
   loadOwnPair,
+  loadPair,
   readAuthorities,
 } from '../../src/node/host/certificates.ts'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
@@ -43,13 +44,44 @@ describe('certificates of the TLS listener', () => {
     return join(dir, name)
   }
 
+  const loadFiles = (certificatePath: string, keyPath: string) =>
+    loadConfiguredPair({
+      certificate: { setting: 'ssl_cert_path', path: certificatePath },
+      key: { setting: 'ssl_key_path', path: keyPath },
+    })
+
+  describe('certificates that settings have as text', () => {
+    const configOf = async (env: Record<string, string>) =>
+      (await loadConfig({ path: await file('troop.yml', ''), env })).config
+
+    it('are served, also beside a file', async () => {
+      const config = await configOf({
+        TROOP_SSL_CERT_PATH: await file('c.pem', certificate),
+        TROOP_SSL_KEY_TEXT: certificateKey,
+      })
+      const pair = await loadPair('ssl', config, workingDirAt(dir), surroundings())
+      expect(pair).to.deep.equal({ certificate, key: certificateKey })
+    })
+
+    it('are refused with an error that holds no part of the key', async () => {
+      const config = await configOf({ TROOP_SSL_CERT_TEXT: certificate, TROOP_SSL_KEY_TEXT: 'hunter2' })
+      const error = await loadPair('ssl', config, workingDirAt(dir), surroundings()).catch((error) => error)
+      expect(error.message).to.equal('ssl_key_text: <text> holds no private key in PEM')
+      expect(JSON.stringify(error)).not.to.include('hunter2')
+    })
+
+    it('are refused beside a path for the same part', async () => {
+      const env = { TROOP_SSL_CERT_TEXT: certificate, TROOP_SSL_KEY_TEXT: certificateKey }
+      const error = await configOf({ ...env, TROOP_SSL_CERT_PATH: await file('c.pem', certificate) }).catch(
+        (error) => error,
+      )
+      expect(error.faults[0]).to.include({ property: 'ssl_cert_path', reason: 'ssl_cert_text is given too' })
+    })
+  })
+
   describe('configured certificate files', () => {
     it('reads configured certificate files unchanged', async () => {
-      const pair = await loadConfiguredPair(
-        'ssl',
-        await file('c.pem', certificate),
-        await file('k.pem', certificateKey),
-      )
+      const pair = await loadFiles(await file('c.pem', certificate), await file('k.pem', certificateKey))
       expect(pair).to.deep.equal({ certificate, key: certificateKey })
       expect(lines).to.deep.equal([])
     })
@@ -87,7 +119,7 @@ describe('certificates of the TLS listener', () => {
     }
     for (const [what, [certificate, key, message]] of Object.entries(faults)) {
       it(`refuses ${what} with setting, file and reason`, async () => {
-        const refused = loadConfiguredPair('ssl', await file('c.pem', certificate), await file('k.pem', key))
+        const refused = loadFiles(await file('c.pem', certificate), await file('k.pem', key))
         const error = await refused.catch((thrown) => thrown)
         expect(error).to.include({ code: 'certificate-unusable' })
         expect(error.message).to.match(message)
@@ -95,7 +127,7 @@ describe('certificates of the TLS listener', () => {
     }
 
     it("refuses a certificate file that it can't read", async () => {
-      const refused = loadConfiguredPair('ssl', join(dir, 'c.pem'), join(dir, 'k.pem'))
+      const refused = loadFiles(join(dir, 'c.pem'), join(dir, 'k.pem'))
       const error = await refused.catch((thrown) => thrown)
       expect(error.message).to.equal(`ssl_cert_path: ${dir}/c.pem cannot be read`)
     })
@@ -104,7 +136,7 @@ describe('certificates of the TLS listener', () => {
       const { certificate, key } = makeSelfSigned({ validFrom: 0, validTo: clock.now() - 1000, serial: '00' })
       const path = await file('c.pem', certificate)
       const env = { TROOP_SSL_CERT_PATH: path, TROOP_SSL_KEY_PATH: await file('k.pem', key) }
-      expect(await loadConfiguredPair('ssl', path, env.TROOP_SSL_KEY_PATH)).to.deep.equal({
+      expect(await loadFiles(path, env.TROOP_SSL_KEY_PATH)).to.deep.equal({
         certificate,
         key,
       })

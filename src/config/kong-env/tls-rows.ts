@@ -1,6 +1,6 @@
 // Kong's variables for certificates and TLS.
 import { splitList } from '../../base/list.ts'
-import type { SettingName } from '../settings.ts'
+import type { PairPart } from '../key-pairs.ts'
 import {
   type Context,
   each,
@@ -35,10 +35,13 @@ export const trustedAuthorities = translated(
 )
 
 export const tlsRows: Record<string, Row> = {
-  SSL_CERT: pemFile('ssl_cert_path', 'It must be a path. Of several, the first is used.'),
-  SSL_CERT_KEY: pemFile('ssl_key_path'),
-  ADMIN_SSL_CERT: pemFile('admin_api_ssl_cert_path'),
-  ADMIN_SSL_CERT_KEY: pemFile('admin_api_ssl_key_path'),
+  SSL_CERT: pem(
+    'ssl_cert',
+    'It is a path, or the PEM text itself, which may be in base64. Of several, the first is used.',
+  ),
+  SSL_CERT_KEY: pem('ssl_key'),
+  ADMIN_SSL_CERT: pem('admin_api_ssl_cert'),
+  ADMIN_SSL_CERT_KEY: pem('admin_api_ssl_key'),
   LUA_SSL_TRUSTED_CERTIFICATE: trustedAuthorities,
   SSL_CIPHER_SUITE: translated(
     ['ssl_min_version', 'ssl_ciphers'],
@@ -86,7 +89,7 @@ function cipherSuite(text: string): Outcome {
 }
 
 const notAPath: Refusal = {
-  reason: 'holds a certificate or key itself, and Troop reads these only from files',
+  reason: 'holds a certificate itself, and Troop reads authorities only from files',
   remedy: 'mount it as a file, and give its path',
 }
 
@@ -95,13 +98,19 @@ function isContent(text: string): boolean {
   return text.includes('-----') || /^(?!\/)[A-Za-z0-9+/]{64}/.test(text)
 }
 
-function pemFile(name: SettingName, help = ''): Row {
-  return translated([name], help, (text) => {
-    const [first, ...others] = splitList(text)
-    if ([first ?? '', ...others].some(isContent)) return { refusal: notAPath }
+function pem(part: PairPart, help = ''): Row {
+  const [path, content] = [`${part}_path`, `${part}_text`] as const
+  return translated([path, content], help, (text, { isOwn }) => {
+    if (isOwn(content)) return { unused: `${content} is given too, and comes first` }
+    const [first = '', ...others] = splitList(text)
+    const texts = isContent(first) ? { [content]: decoded(first) } : { [path]: first }
     const warning = 'names several files, of which Troop uses the first'
-    return { texts: { [name]: first }, ...(others.length > 0 && { warning }) }
+    return { texts, ...(others.length > 0 && { warning }) }
   })
+}
+
+function decoded(content: string): string {
+  return content.includes('-----') ? content : Buffer.from(content, 'base64').toString()
 }
 
 /** Kong's images have one of these files. Troop's image lacks them, since Node has the authorities built in. */

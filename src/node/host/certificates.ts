@@ -6,15 +6,21 @@ import { createSecureContext } from 'node:tls'
 import { describeEnd, validityOf } from '../../base/certificate.ts'
 import type { Config } from '../../config/config.ts'
 import type { ConfigIssue } from '../../config/errors.ts'
+import { type CertificateOwner, certificateOwners, type PairPart, settingOf } from '../../config/key-pairs.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 import type { SystemServices } from './datastore.ts'
 import { CertificateUnusable, type NamedFile } from './errors.ts'
 import { makeSelfSigned } from './self-signed.ts'
 import type { WorkingDir } from './working-dir.ts'
 
+interface PemFile extends NamedFile {
+  /** The content, if a setting has it in place of a path. */
+  readonly text?: string | undefined
+}
+
 interface PairFiles {
-  readonly certificate: NamedFile
-  readonly key: NamedFile
+  readonly certificate: PemFile
+  readonly key: PemFile
 }
 
 const dayMs = 24 * 60 * 60 * 1000
@@ -22,9 +28,6 @@ const dayMs = 24 * 60 * 60 * 1000
 const validMs = 3650 * dayMs
 /** It is renewed at a start or reload when less time is left. */
 const leftMs = 30 * dayMs
-
-/** Prefix of the settings `<owner>_cert_path` and `<owner>_key_path`. */
-export type CertificateOwner = 'ssl' | 'admin_api_ssl'
 
 /** The pair that the settings of `owner` name, else the node's own. @throws {CertificateUnusable} */
 export async function loadPair(
@@ -37,9 +40,18 @@ export async function loadPair(
 }
 
 async function loadNamedPair(owner: CertificateOwner, config: Config): Promise<KeyPair | undefined> {
-  const [certPath, keyPath] = [config[`${owner}_cert_path`], config[`${owner}_key_path`]]
-  if (certPath === undefined || keyPath === undefined) return undefined
-  return loadConfiguredPair(owner, certPath, keyPath)
+  const [certificate, key] = [fileOf(`${owner}_cert`, config), fileOf(`${owner}_key`, config)]
+  return certificate && key && loadConfiguredPair({ certificate, key })
+}
+
+function fileOf(part: PairPart, config: Config): PemFile | undefined {
+  const setting = settingOf(part, config)
+  return setting && { setting, path: config[`${part}_path`] ?? '<text>', text: config[`${part}_text`] }
+}
+
+/** @throws {CertificateUnusable} if the files are unreadable or don't match */
+export async function loadConfiguredPair(files: PairFiles): Promise<KeyPair> {
+  return (await readPair(files)).pair
 }
 
 /** Additional authorities for upstreams; undefined if none are configured. @throws {CertificateUnusable} */
@@ -47,19 +59,6 @@ export async function loadUpstreamAuthorities(config: Config): Promise<string | 
   const setting = 'proxy.upstream_certificate_authority'
   const path = config[setting]
   return path === undefined ? undefined : readAuthorities({ setting, path })
-}
-
-/** @throws {CertificateUnusable} if the files are unreadable or don't match */
-export async function loadConfiguredPair(
-  owner: CertificateOwner,
-  certPath: string,
-  keyPath: string,
-): Promise<KeyPair> {
-  const { pair } = await readPair({
-    certificate: { setting: `${owner}_cert_path`, path: certPath },
-    key: { setting: `${owner}_key_path`, path: keyPath },
-  })
-  return pair
 }
 
 /**
@@ -99,12 +98,12 @@ export async function certificateFaults(config: Config): Promise<ConfigIssue[]> 
 /** Warns of the certificates that `config` names and that have ended, or end soon. They are served all the same. */
 export async function certificateWarnings(config: Config, nowMs: number): Promise<ConfigIssue[]> {
   const warnings: ConfigIssue[] = []
-  for (const owner of ['ssl', 'admin_api_ssl'] as const) {
+  for (const owner of certificateOwners) {
     const pair = await loadNamedPair(owner, config)
     const validity = pair && validityOf(pair.certificate)
     const reason = validity && describeEnd(validity, nowMs)
-    if (reason)
-      warnings.push({ property: `${owner}_cert_path`, reason, remedy: 'renew it, then run troop reload' })
+    const property = settingOf(`${owner}_cert`, config)
+    if (reason && property) warnings.push({ property, reason, remedy: 'renew it, then run troop reload' })
   }
   return warnings
 }
@@ -152,9 +151,9 @@ async function readPair(files: PairFiles): Promise<{ pair: KeyPair; expiresAt: n
   return { pair, expiresAt: parsed.validToDate.getTime() }
 }
 
-async function read(file: NamedFile): Promise<string> {
+async function read(file: PemFile): Promise<string> {
   try {
-    return await readFile(file.path, 'utf8')
+    return file.text ?? (await readFile(file.path, 'utf8'))
   } catch (cause) {
     throw new CertificateUnusable(file, 'cannot be read', { cause })
   }

@@ -94,7 +94,8 @@ export class CertificateUnusable extends TroopError {
     options: { readonly cause?: unknown; readonly hint?: string } = {},
   ) {
     super('certificate-unusable', `${file.setting}: ${file.path} ${why}`, { hint: file.hint, ...options })
-    this.file = file
+    // The caller's object may also hold the text of a key, which must not reach a log.
+    this.file = { setting: file.setting, path: file.path }
     this.why = why
   }
 }

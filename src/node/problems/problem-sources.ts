@@ -2,9 +2,9 @@
 import type { Health } from '../../admin/server/routes/information.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
+import { type CertificateOwner, settingOf } from '../../config/key-pairs.ts'
 import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
-import type { CertificateOwner } from '../host/certificates.ts'
 import type { ProblemSources } from './problem-monitor.ts'
 import { endOf, type Finding, rowChecks } from './row-checks.ts'
 
@@ -19,7 +19,7 @@ export interface NodeSetup {
 export function problemSources({ config, plugins, pluginFailures, pairs }: NodeSetup): ProblemSources {
   // The node renews the certificate that it has made itself.
   const ofPair = (owner: CertificateOwner): Finding[] =>
-    config[`${owner}_cert_path`] === undefined ? [] : endOf(null, pairs[owner]?.certificate)
+    settingOf(`${owner}_cert`, config) === undefined ? [] : endOf(null, pairs[owner]?.certificate)
   const ofFailure = (error: unknown): Finding => ({
     field: null,
     closes: false,

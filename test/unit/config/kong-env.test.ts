@@ -280,6 +280,18 @@ describe("Kong's variables", () => {
     expect(authorityOf('/own.crt', false)).to.equal('/own.crt')
   })
 
+  it('take certificates and keys as paths, as PEM and in base64, and mask the texts', async () => {
+    const pem = '-----BEGIN PRIVATE KEY-----\nhunter2hunter2hunter2\n-----END PRIVATE KEY-----'
+    const config = await configOf({
+      KONG_SSL_CERT: file,
+      KONG_SSL_CERT_KEY: pem,
+      KONG_ADMIN_SSL_CERT: file,
+      KONG_ADMIN_SSL_CERT_KEY: Buffer.from(pem).toString('base64'),
+    })
+    expect(config).to.include({ ssl_cert_path: file, ssl_key_text: pem, admin_api_ssl_key_text: pem })
+    expect(JSON.stringify(maskConfiguration(config))).not.to.include('hunter2')
+  })
+
   it('read lists of headers, ports and name servers, and refuse their faults', async () => {
     const config = await configOf({
       KONG_HEADERS: 'Via, X-Kong-Upstream-Status',
@@ -424,7 +436,7 @@ describe("Kong's variables", () => {
         KONG_NGINX_PROXY_PROXY_SET_HEADER: 'Authorization hunter2',
         SECRET: 'hunter2',
       })
-      expect(faults).to.have.length.of.at.least(7)
+      expect(faults).to.have.length.of.at.least(6)
       expect(faults.join('\n')).not.to.include('hunter2').and.not.include(encoded.slice(0, 20))
     })
   })

@@ -1,0 +1,33 @@
+// The settings that give a certificate and its key. Each of the two is a path or a text.
+import type { ConfigIssue } from './errors.ts'
+import type { Values } from './settings.ts'
+
+export const certificateOwners = ['ssl', 'admin_api_ssl'] as const
+
+/** Prefix of the settings `<owner>_cert_path`, `<owner>_key_text` and so on. */
+export type CertificateOwner = (typeof certificateOwners)[number]
+
+/** The certificate or the key of an owner. */
+export type PairPart = `${CertificateOwner}_${'cert' | 'key'}`
+
+/** Returns the setting that gives the part, or undefined if it is not given. */
+export function settingOf(part: PairPart, values: Values): `${PairPart}_${'path' | 'text'}` | undefined {
+  return ([`${part}_path`, `${part}_text`] as const).find((name) => values[name] !== undefined)
+}
+
+/** Finds the parts that are given twice, or without the other part. */
+export function pairFaults(values: Values): ConfigIssue[] {
+  return certificateOwners.flatMap((owner) => [
+    ...partFaults(`${owner}_cert`, `${owner}_key`, values),
+    ...partFaults(`${owner}_key`, `${owner}_cert`, values),
+  ])
+}
+
+function partFaults(part: PairPart, other: PairPart, values: Values): ConfigIssue[] {
+  const [property, text] = [`${part}_path`, `${part}_text`] as const
+  if (values[property] !== undefined && values[text] !== undefined)
+    return [{ property, reason: `${text} is given too`, remedy: 'keep one of them' }]
+  const present = settingOf(other, values)
+  if (!present || settingOf(part, values)) return []
+  return [{ property, reason: `must be given when ${present} is`, remedy: 'give both or neither' }]
+}
