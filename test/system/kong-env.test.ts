@@ -1,9 +1,11 @@
 // A node whose behaviour comes from the variables of Kong.
+import { X509Certificate } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { expect } from 'chai'
 import { troopProgram } from '../support/bundle.ts'
+import { certificate, certificateKey, sitesCertificate, sitesCertificateKey } from '../support/certificate.ts'
 import { DnsServer } from '../support/dns-server.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess, patientCluster } from '../support/node-process.ts'
@@ -15,6 +17,7 @@ describe("a node with Kong's variables", () => {
   let dns: DnsServer
   let node: NodeProcess
   let env: Record<string, string>
+  let gateway: { readonly routes: readonly object[] } & Record<string, unknown>
 
   before(async () => {
     group = await NodeGroup.make()
@@ -29,13 +32,26 @@ describe("a node with Kong's variables", () => {
       url: `http://${name}.test:${port}`,
       routes: [{ name, paths: [`/${name}`] }],
     }))
-    await writeFile(join(node.dir, 'kong.json'), JSON.stringify({ _format_version: '3.0', services }))
+    const routes = [
+      { name: 'guarded', paths: ['/guarded'], service: 'by-file', plugins: [{ name: 'key-auth' }] },
+    ]
+    const certificates = [
+      { cert: '{vault://env/cert}', key: '{vault://env/key}', snis: [{ name: 'vault.test' }] },
+    ]
+    gateway = { _format_version: '3.0', services, routes, certificates }
+    await writeFile(join(node.dir, 'kong.json'), JSON.stringify(gateway))
     await writeFile(join(node.dir, 'hosts'), '127.0.0.1 by-file.test\n')
     env = {
       KONG_DATABASE: 'off',
       KONG_DECLARATIVE_CONFIG: join(node.dir, 'kong.json'),
       KONG_DNS_RESOLVER: dns.address,
       KONG_DNS_HOSTSFILE: join(node.dir, 'hosts'),
+      KONG_PLUGINS: 'cors,own-auth',
+      KONG_VAULT_ENV_PREFIX: 'APP_',
+      APP_CERT: sitesCertificate,
+      APP_KEY: sitesCertificateKey,
+      KONG_SSL_CERT: certificate,
+      KONG_SSL_CERT_KEY: Buffer.from(certificateKey).toString('base64'),
       KONG_HEADERS: 'off',
       KONG_HEADERS_UPSTREAM: '',
       KONG_NGINX_HTTP_CLIENT_MAX_BODY_SIZE: '1k',
@@ -56,6 +72,32 @@ describe("a node with Kong's variables", () => {
     expect((await node.call('/by-file')).status).to.equal(200)
     expect(dns.asked).to.include('A by-dns.test').and.not.include('A by-file.test')
   })
+
+  it('runs a guard that KONG_PLUGINS leaves out', async () => {
+    expect((await node.call('/guarded')).status).to.equal(401)
+  })
+
+  it('serves no route whose plugin only KONG_PLUGINS knows', async () => {
+    const route = { name: 'own', paths: ['/own'], service: 'by-file', plugins: [{ name: 'own-auth' }] }
+    const changed = { ...gateway, routes: [...gateway.routes, route] }
+    await writeFile(join(node.dir, 'kong.json'), JSON.stringify(changed))
+    await node.logged(/own-auth.*files refused/)
+    expect((await node.call('/own')).status).to.equal(404)
+  })
+
+  async function expectCertificate(servername: string, pem: string): Promise<void> {
+    const socket = await connectTls(node.tlsPort, { servername, rejectUnauthorized: false })
+    const { fingerprint256 } = socket.getPeerCertificate()
+    socket.destroy()
+    expect(fingerprint256).to.equal(new X509Certificate(pem).fingerprint256)
+  }
+
+  it('reads references with the prefix of the vault', async () => {
+    await expectCertificate('vault.test', sitesCertificate)
+    expect(node.output).not.to.include('{vault://')
+  })
+
+  it('presents the certificate that a variable holds', () => expectCertificate('other.test', certificate))
 
   it('names a variable without effect once', () => {
     expect(node.output.match(/KONG_NGINX_HTTP_GZIP: has no effect/g)).to.have.length(1)
