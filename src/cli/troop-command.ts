@@ -114,7 +114,8 @@ export abstract class TroopCommand extends Command {
     } finally {
       progress?.stop()
     }
-    if (progress) this.printLines(startedLines(await viewNode(await this.findNode(loaded)), path))
+    const file = path ?? loaded.kongConfPath
+    if (progress) this.printLines(startedLines(await viewNode(await this.findNode(loaded)), file))
     else this.printer.line('ok', 'Started')
   }
 
