@@ -19,6 +19,8 @@ const left = [
   'memory',
   'page',
   'scale',
+  'steady',
+  'workers',
 ]
 
 describe('benchmarks', () => {

@@ -9,8 +9,8 @@ import { type Field, nameOf } from './everyday/contenders.ts'
 import { compareCosts, costColumns, type Plan } from './everyday/costs.ts'
 import { type Peer, peers } from './everyday/peers.ts'
 import { profileWorker } from './everyday/profile.ts'
-import { type Stage, setStage } from './everyday/stage.ts'
-import { type Traffic, traffics } from './everyday/traffic.ts'
+import { type SplitStage, setSplitStage } from './everyday/stage.ts'
+import { type Traffic, trafficOf, traffics } from './everyday/traffic.ts'
 
 const plans = {
   toy: { starts: 1, warmUpCpuMs: 0, batches: 2, pacedRounds: 1 },
@@ -24,7 +24,7 @@ export async function bench(options: BenchOptions): Promise<string> {
   const chosen = options.only?.map(trafficOf) ?? traffics
   const plan = options.toy ? plans.toy : options.quick ? plans.quick : plans.full
   await using releases = new AsyncDisposableStack()
-  const stage = await setStage(nginx, releases)
+  const stage = await setSplitStage(nginx, releases)
   const result =
     options.profile === undefined
       ? await compare(stage, chosen, plan, options)
@@ -32,9 +32,9 @@ export async function bench(options: BenchOptions): Promise<string> {
   return `${stage.cores.machine}\n\n${result}`
 }
 
-async function compare(stage: Stage, chosen: readonly Traffic[], plan: Plan, options: BenchOptions) {
+async function compare(stage: SplitStage, chosen: readonly Traffic[], plan: Plan, options: BenchOptions) {
   const field = fieldOf(options)
-  const rows = [costColumns(field.peers[0]?.[0] ?? nameOf(field.checkouts[0] as string))]
+  const rows = [costColumns(field.peers[0]?.name ?? nameOf(field.checkouts[0] as string))]
   for (const traffic of chosen) {
     const compared = await compareCosts(stage, field, traffic, plan)
     options.report?.(compared.map((row) => row.join('  ')).join('\n'))
@@ -43,7 +43,7 @@ async function compare(stage: Stage, chosen: readonly Traffic[], plan: Plan, opt
   return markdownTable(rows)
 }
 
-async function profile(stage: Stage, chosen: readonly Traffic[], { warmUpCpuMs }: Plan, dir: string) {
+async function profile(stage: SplitStage, chosen: readonly Traffic[], { warmUpCpuMs }: Plan, dir: string) {
   const tables: string[] = []
   for (const traffic of chosen) {
     const path = join(resolve(dir), `${traffic.id}.cpuprofile`)
@@ -52,19 +52,13 @@ async function profile(stage: Stage, chosen: readonly Traffic[], { warmUpCpuMs }
   return tables.join('\n\n')
 }
 
-function trafficOf(id: string): Traffic {
-  const traffic = traffics.find((one) => one.id === id)
-  if (traffic !== undefined) return traffic
-  throw new Error(`--only: expected ${traffics.map((one) => one.id).join(', ')}, got "${id}"`)
-}
-
 function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptions): Field {
   const installed = names.flatMap((name) => {
     if (name === 'none') return []
     if (!(name in peers))
       throw new Error(`--peers: expected ${Object.keys(peers).join(', ')} or none, got "${name}"`)
     const program = findProgram(name)
-    return program === undefined ? [] : [[name as Peer, program] as const]
+    return program === undefined ? [] : [{ name: name as Peer, program }]
   })
   return { peers: installed, checkouts: [...against.map((checkout) => resolve(checkout)), root] }
 }

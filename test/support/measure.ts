@@ -13,6 +13,16 @@ export function markdownTable([head = [], ...rows]: readonly (readonly string[])
   return [line(head), `|${head.map(() => '---|').join('')}`, ...rows.map(line)].join('\n')
 }
 
+export function mean(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0) / values.length
+}
+
+/** Returns the standard error of the mean. It takes at least two values. */
+export function standardError(values: readonly number[]): number {
+  const middle = mean(values)
+  return Math.sqrt(mean(values.map((value) => (value - middle) ** 2)) / (values.length - 1))
+}
+
 /** Returns the lower of two middle values. */
 export function median(values: readonly number[]): number {
   return quantile(values, 0.5)

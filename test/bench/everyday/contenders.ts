@@ -5,14 +5,13 @@ import { basename } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { root } from '../../support/sources.ts'
 import { Client } from './client.ts'
-import { type Listening, type Peer, peers } from './peers.ts'
-import type { Stage } from './stage.ts'
+import { type InstalledPeer, type Listening, peers, startPeer } from './peers.ts'
+import type { SplitStage } from './stage.ts'
 import { exchangeOf, origin, type Traffic } from './traffic.ts'
 import { portOf, startTroop } from './troop.ts'
 
 export interface Field {
-  /** The installed peers, each with the path of its program. */
-  readonly peers: readonly (readonly [Peer, string])[]
+  readonly peers: readonly InstalledPeer[]
   readonly checkouts: readonly string[]
 }
 
@@ -28,23 +27,14 @@ export interface Contender {
 const routesReadMs = 1000
 
 export async function startContenders(
-  stage: Stage,
+  stage: SplitStage,
   field: Field,
   traffic: Traffic,
   releases: AsyncDisposableStack,
 ): Promise<Contender[]> {
   const started: (Listening & { readonly name: string })[] = []
-  const setup = {
-    traffic,
-    upstream: `127.0.0.1:${stage.upstreamPortOf(traffic)}`,
-    files: stage.files,
-    releases,
-  }
-  for (const [name, program] of field.peers)
-    started.push({
-      name,
-      ...(await peers[name]({ ...setup, program, dir: await stage.directory(releases) })),
-    })
+  for (const peer of field.peers)
+    started.push({ name: peer.name, ...(await startPeer(stage, peer, traffic, releases)) })
   const routesRead = sleep(routesReadMs)
   for (const checkout of field.checkouts) {
     const node = await startTroop(stage, { traffics: [traffic], checkout }, releases)
@@ -78,7 +68,7 @@ async function checkWork(name: string, port: number, traffic: Traffic): Promise<
 }
 
 /** Returns the headers and trailers of a response. */
-async function fieldsOf(port: number, traffic: Traffic, changed = {}): Promise<IncomingHttpHeaders> {
+export async function fieldsOf(port: number, traffic: Traffic, changed = {}): Promise<IncomingHttpHeaders> {
   const { method, target, headers, body } = exchangeOf(traffic)
   const session = connect(`https://127.0.0.1:${port}`, { servername: 'localhost', rejectUnauthorized: false })
   const request = { ':method': method, ':path': target, ':authority': 'localhost', ...headers, ...changed }

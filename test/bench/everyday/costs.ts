@@ -1,12 +1,9 @@
 // What a request costs each proxy. The proxies take short turns on one core, so that a slow moment of the machine hits all of them.
-import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from '../../../src/base/clock.ts'
-import { inMs, quantile } from '../../support/measure.ts'
-import { threadsCpuMs } from '../../support/usage.ts'
-import type { Client } from './client.ts'
+import { inMs, mean, quantile, standardError } from '../../support/measure.ts'
 import { type Contender, type Field, startContenders } from './contenders.ts'
-import type { Stage } from './stage.ts'
+import type { SplitStage } from './stage.ts'
 import type { Traffic } from './traffic.ts'
+import { cpuUsOf, rateOf, sumOf, takeTurn, type Work, warmUp } from './turns.ts'
 
 export interface Plan {
   /** Two starts of one program differ by several percent, so several starts share the rounds. */
@@ -19,13 +16,6 @@ export interface Plan {
   readonly pacedRounds: number
 }
 
-/** Turns are summed. Their median would leave out the garbage collections, which are rarer than turns. */
-interface Work {
-  requests: number
-  cpuMs: number
-  wallMs: number
-}
-
 interface Result {
   readonly name: string
   readonly batches: Work[]
@@ -35,8 +25,6 @@ interface Result {
 const turnMs = 50
 const roundsPerBatch = 8
 const pacedTurnMs = 250
-/** The last lines of a log are written by then, and so counted with their turn. */
-export const settleMs = 25
 
 export function costColumns(base: string): string[] {
   return ['traffic', 'proxy', 'CPU µs', `× ${base}`, '±', 'requests/s', 'busy %', 'p99 at half, ms']
@@ -44,7 +32,7 @@ export function costColumns(base: string): string[] {
 
 /** Returns a row for each proxy. */
 export async function compareCosts(
-  stage: Stage,
+  stage: SplitStage,
   field: Field,
   traffic: Traffic,
   plan: Plan,
@@ -73,8 +61,8 @@ async function measure(
   for (let batch = 0; batch < plan.batches; batch++) {
     const turns = entries.map((): Work[] => [])
     for (let round = 0; round < roundsPerBatch; round++)
-      for (const [i, contender] of rotated([...entries.entries()], batch + round))
-        turns[i]?.push(await takeTurn(contender))
+      for (const [i, { pid, client }] of rotated([...entries.entries()], batch + round))
+        turns[i]?.push(await takeTurn(pid, client, turnMs))
     for (const [i, { result }] of entries.entries()) result.batches.push(sumOf(turns[i] ?? []))
   }
   for (let round = 0; round < plan.pacedRounds; round++)
@@ -82,20 +70,6 @@ async function measure(
       const halfRate = rateOf(sumOf(result.batches)) / 2
       result.tookMs = result.tookMs.concat(await client.pace(halfRate, pacedTurnMs))
     }
-}
-
-export async function warmUp(pid: number, client: Client, cpuMs: number): Promise<void> {
-  const endMs = (await threadsCpuMs(pid)) + cpuMs
-  while ((await threadsCpuMs(pid)) < endMs) await client.saturate(4 * turnMs)
-}
-
-async function takeTurn({ pid, client }: Contender): Promise<Work> {
-  const cpuBeforeMs = await threadsCpuMs(pid)
-  const startMs = systemClock.monotonic()
-  const requests = await client.saturate(turnMs)
-  const wallMs = systemClock.monotonic() - startMs
-  await sleep(settleMs)
-  return { requests, wallMs, cpuMs: (await threadsCpuMs(pid)) - cpuBeforeMs }
 }
 
 function rotated<T>(items: readonly T[], steps: number): T[] {
@@ -109,32 +83,10 @@ function cellsOf({ name, batches, tookMs }: Result, base: Result): string[] {
   return [
     name,
     cpuUsOf(work).toFixed(1),
-    meanOf(ratios).toFixed(2),
-    batches === base.batches ? '' : (2 * standardErrorOf(ratios)).toFixed(2),
+    mean(ratios).toFixed(2),
+    batches === base.batches ? '' : (2 * standardError(ratios)).toFixed(2),
     rateOf(work).toFixed(0),
     ((100 * work.cpuMs) / work.wallMs).toFixed(0),
     tookMs.length === 0 ? '' : inMs(quantile(tookMs, 0.99)),
   ]
-}
-
-function sumOf(works: readonly Work[]): Work {
-  const sum = (key: keyof Work) => works.reduce((total, work) => total + work[key], 0)
-  return { requests: sum('requests'), cpuMs: sum('cpuMs'), wallMs: sum('wallMs') }
-}
-
-function cpuUsOf({ cpuMs, requests }: Work): number {
-  return (1000 * cpuMs) / requests
-}
-
-function rateOf({ requests, wallMs }: Work): number {
-  return (1000 * requests) / wallMs
-}
-
-function meanOf(values: readonly number[]): number {
-  return values.reduce((sum, value) => sum + value, 0) / values.length
-}
-
-function standardErrorOf(values: readonly number[]): number {
-  const mean = meanOf(values)
-  return Math.sqrt(meanOf(values.map((value) => (value - mean) ** 2)) / (values.length - 1))
 }

@@ -7,9 +7,10 @@ import { stringify } from 'yaml'
 import { freePort } from '../../support/free-port.ts'
 import { Nginx } from '../../support/nginx.ts'
 import { type CertificateFiles, end, startProgram } from '../proxy/rivals.ts'
+import { type Stage, temporaryDirectory } from './stage.ts'
 import { apiKey, origin, type Traffic } from './traffic.ts'
 
-export interface PeerSetup {
+interface PeerSetup {
   readonly program: string
   readonly traffic: Traffic
   readonly upstream: string
@@ -27,8 +28,24 @@ export interface Listening {
 export const peers = { nginx, haproxy, traefik, caddy }
 export type Peer = keyof typeof peers
 
+export interface InstalledPeer {
+  readonly name: Peer
+  readonly program: string
+}
+
 /** No proxy reaches this limit. */
 const requestsPerSMax = 1_000_000
+
+export async function startPeer(
+  stage: Stage,
+  { name, program }: InstalledPeer,
+  traffic: Traffic,
+  releases: AsyncDisposableStack,
+): Promise<Listening> {
+  const upstream = `127.0.0.1:${stage.upstreamPortOf(traffic)}`
+  const dir = await temporaryDirectory(releases)
+  return peers[name]({ program, traffic, upstream, files: stage.files, dir, releases })
+}
 
 async function nginx(setup: PeerSetup): Promise<Listening> {
   const server = await Nginx.start(setup.program, ({ port }) => nginxConfig(setup, port))

@@ -3,10 +3,10 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { markdownTable } from '../../support/measure.ts'
 import { Client } from './client.ts'
-import { warmUp } from './costs.ts'
-import type { Stage } from './stage.ts'
+import type { SplitStage } from './stage.ts'
 import type { Traffic } from './traffic.ts'
 import { portOf, startTroop } from './troop.ts'
+import { warmUp } from './turns.ts'
 
 export interface ProfileOptions {
   readonly traffic: Traffic
@@ -26,7 +26,7 @@ interface Profile {
 
 const functionsShown = 40
 
-export async function profileWorker(stage: Stage, options: ProfileOptions): Promise<string> {
+export async function profileWorker(stage: SplitStage, options: ProfileOptions): Promise<string> {
   const { traffic, path } = options
   await using releases = new AsyncDisposableStack()
   await mkdir(dirname(path), { recursive: true })

@@ -9,18 +9,23 @@ import { type CertificateFiles, end, startProgram, writeCertificate } from '../p
 import { browsing, type Traffic } from './traffic.ts'
 
 export interface Stage {
-  readonly cores: Cores
   readonly files: CertificateFiles
   upstreamPortOf(traffic: Traffic): number
-  /** Makes a directory that is removed with `releases`. */
-  directory(releases: AsyncDisposableStack): Promise<string>
 }
 
-/** Pins this process, which makes the load, to the core of the upstreams. */
-export async function setStage(nginx: string, releases: AsyncDisposableStack): Promise<Stage> {
+export interface SplitStage extends Stage {
+  readonly cores: Cores
+}
+
+/** Leaves one core to the proxies: this process, which makes the load, moves to another one, and the upstreams inherit that. */
+export async function setSplitStage(nginx: string, releases: AsyncDisposableStack): Promise<SplitStage> {
   const cores = new Cores()
   await cores.pin(process.pid, 'others')
-  const files = await writeCertificate(await directory(releases))
+  return { ...(await setStage(nginx, releases)), cores }
+}
+
+export async function setStage(nginx: string, releases: AsyncDisposableStack): Promise<Stage> {
+  const files = await writeCertificate(await temporaryDirectory(releases))
   const json = await Nginx.start(nginx, ({ port }) => answeringJson(port))
   releases.defer(() => json.stop())
   const grpcPort = await freePort()
@@ -28,10 +33,10 @@ export async function setStage(nginx: string, releases: AsyncDisposableStack): P
   const grpc = await startProgram(process.execPath, [script, String(grpcPort)], grpcPort)
   releases.defer(() => end(grpc))
   const upstreamPortOf = ({ protocol }: Traffic) => (protocol === 'grpc' ? grpcPort : json.port)
-  return { cores, files, upstreamPortOf, directory }
+  return { files, upstreamPortOf }
 }
 
-async function directory(releases: AsyncDisposableStack): Promise<string> {
+export async function temporaryDirectory(releases: AsyncDisposableStack): Promise<string> {
   const dir = await mkdtemp(join(tmpdir(), 'troop-bench-'))
   releases.defer(() => rm(dir, { recursive: true }))
   return dir

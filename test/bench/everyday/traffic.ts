@@ -20,6 +20,12 @@ export const traffics: readonly Traffic[] = [
   { id: 'handshake', name: 'a TLS connection each', protocol: 'https', isClosing: true },
 ]
 
+export function trafficOf(id: string): Traffic {
+  const traffic = traffics.find((one) => one.id === id)
+  if (traffic !== undefined) return traffic
+  throw new Error(`--only: expected ${traffics.map((one) => one.id).join(', ')}, got "${id}"`)
+}
+
 export interface Exchange {
   readonly method: string
   readonly target: string

@@ -12,7 +12,7 @@ export interface TroopOptions extends Launch {
   readonly workers?: number
 }
 
-/** Requests per hour. No run reaches this limit. */
+/** Requests per year. No run reaches this limit. */
 export const rateLimit = 1_000_000_000
 
 export async function startTroop(
@@ -54,7 +54,7 @@ async function addPlugins(node: NodeProcess, route: string): Promise<void> {
   const configs = {
     'key-auth': {},
     cors: { origins: [origin] },
-    'rate-limiting': { hour: rateLimit, policy: 'local' },
+    'rate-limiting': { year: rateLimit, policy: 'local' },
     prometheus: {
       status_code_metrics: true,
       latency_metrics: true,

@@ -1,0 +1,49 @@
+// The CPU time that a proxy takes for some requests.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { systemClock } from '../../../src/base/clock.ts'
+import { threadsCpuMs } from '../../support/usage.ts'
+import type { Client } from './client.ts'
+
+/** Turns are summed. Their median would leave out the garbage collections, which are rarer than turns. */
+export interface Work {
+  readonly requests: number
+  readonly cpuMs: number
+  readonly wallMs: number
+}
+
+/** The last lines of a log are written by then, and so counted with their turn. */
+const settleMs = 25
+const warmUpTurnMs = 200
+
+/** @param ask  resolves with the number of responses */
+export async function measureWork(pid: number, ask: () => Promise<number>): Promise<Work> {
+  const cpuBeforeMs = await threadsCpuMs(pid)
+  const startMs = systemClock.monotonic()
+  const requests = await ask()
+  const wallMs = systemClock.monotonic() - startMs
+  await sleep(settleMs)
+  return { requests, wallMs, cpuMs: (await threadsCpuMs(pid)) - cpuBeforeMs }
+}
+
+export function takeTurn(pid: number, client: Client, turnMs: number): Promise<Work> {
+  return measureWork(pid, () => client.saturate(turnMs))
+}
+
+/** Keeps the proxy at full load until it has used `cpuMs`. */
+export async function warmUp(pid: number, client: Client, cpuMs: number): Promise<void> {
+  const endMs = (await threadsCpuMs(pid)) + cpuMs
+  while ((await threadsCpuMs(pid)) < endMs) await client.saturate(warmUpTurnMs)
+}
+
+export function sumOf(works: readonly Work[]): Work {
+  const sum = (key: keyof Work) => works.reduce((total, work) => total + work[key], 0)
+  return { requests: sum('requests'), cpuMs: sum('cpuMs'), wallMs: sum('wallMs') }
+}
+
+export function cpuUsOf({ cpuMs, requests }: Work): number {
+  return (1000 * cpuMs) / requests
+}
+
+export function rateOf({ requests, wallMs }: Work): number {
+  return (1000 * requests) / wallMs
+}
