@@ -13,9 +13,9 @@ import { type SplitStage, setSplitStage } from './everyday/stage.ts'
 import { type Traffic, trafficOf, traffics } from './everyday/traffic.ts'
 
 const plans = {
-  toy: { starts: 1, warmUpCpuMs: 0, batches: 2, pacedRounds: 1 },
-  quick: { starts: 1, warmUpCpuMs: 4000, batches: 6, pacedRounds: 0 },
-  full: { starts: 3, warmUpCpuMs: 4000, batches: 3, pacedRounds: 3 },
+  toy: { starts: 1, warmUps: 0, batches: 2, pacedRounds: 1 },
+  quick: { starts: 1, warmUps: 20_000, batches: 6, pacedRounds: 0 },
+  full: { starts: 3, warmUps: 20_000, batches: 3, pacedRounds: 3 },
 } satisfies Record<string, Plan>
 
 export async function bench(options: BenchOptions): Promise<string> {
@@ -36,20 +36,26 @@ async function compare(stage: SplitStage, chosen: readonly Traffic[], plan: Plan
   const field = fieldOf(options)
   const rows = [costColumns(field.peers[0]?.name ?? nameOf(field.checkouts[0] as string))]
   for (const traffic of chosen) {
-    const compared = await compareCosts(stage, field, traffic, plan)
+    const compared = await compareCosts(stage, field, traffic, planFor(traffic, plan))
     options.report?.(compared.map((row) => row.join('  ')).join('\n'))
     rows.push(...compared)
   }
   return markdownTable(rows)
 }
 
-async function profile(stage: SplitStage, chosen: readonly Traffic[], { warmUpCpuMs }: Plan, dir: string) {
+async function profile(stage: SplitStage, chosen: readonly Traffic[], plan: Plan, dir: string) {
   const tables: string[] = []
   for (const traffic of chosen) {
     const path = join(resolve(dir), `${traffic.id}.cpuprofile`)
-    tables.push(await profileWorker(stage, { traffic, path, warmUpCpuMs, cpuMs: warmUpCpuMs + 1000 }))
+    const { warmUps } = planFor(traffic, plan)
+    tables.push(await profileWorker(stage, { traffic, path, warmUps, requests: Math.max(warmUps, 1) }))
   }
   return tables.join('\n\n')
+}
+
+/** A handshake takes as long as ten other requests, and most of that time passes in OpenSSL, which needs no warming up. */
+function planFor({ isClosing }: Traffic, plan: Plan): Plan {
+  return isClosing ? { ...plan, warmUps: plan.warmUps / 5 } : plan
 }
 
 function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptions): Field {

@@ -11,7 +11,7 @@ import { type Listening, startPeer } from './everyday/peers.ts'
 import { type SplitStage, setSplitStage } from './everyday/stage.ts'
 import { type Traffic, traffics } from './everyday/traffic.ts'
 import { portOf, startTroop } from './everyday/troop.ts'
-import { cpuUsOf, measureWork, sumOf, type Work, warmUp } from './everyday/turns.ts'
+import { cpuUsOf, measureWork, sumOf, type Work } from './everyday/turns.ts'
 
 /** A proxy for one kind of traffic. */
 interface Target extends Listening {
@@ -25,9 +25,9 @@ interface Pair {
 }
 
 const plans = {
-  toy: { periods: 1, periodMs: 0, warmUpCpuMs: 0 },
-  quick: { periods: 4, periodMs: 15_000, warmUpCpuMs: 2000 },
-  full: { periods: 10, periodMs: 60_000, warmUpCpuMs: 2000 },
+  toy: { periods: 1, periodMs: 0, warmUps: 0 },
+  quick: { periods: 4, periodMs: 15_000, warmUps: 10_000 },
+  full: { periods: 10, periodMs: 60_000, warmUps: 10_000 },
 }
 
 const kinds = traffics.filter(({ isClosing }) => !isClosing)
@@ -45,7 +45,7 @@ const gauges: Readonly<Record<string, (metrics: Exposition) => number>> = {
 export async function bench({ toy, quick, report }: BenchOptions): Promise<string> {
   const nginx = findProgram('nginx')
   if (nginx === undefined) return 'needs nginx: nothing was measured'
-  const { periods, periodMs, warmUpCpuMs } = toy ? plans.toy : quick ? plans.quick : plans.full
+  const { periods, periodMs, warmUps } = toy ? plans.toy : quick ? plans.quick : plans.full
   await using releases = new AsyncDisposableStack()
   const stage = await setSplitStage(nginx, releases)
   const node = await startTroop(stage, { traffics: kinds }, releases)
@@ -53,7 +53,7 @@ export async function bench({ toy, quick, report }: BenchOptions): Promise<strin
   // A cold first minute would hide a later rise.
   for (const traffic of kinds) {
     const client = await Client.connect(portOf(node, traffic), traffic)
-    await warmUp(node.pid, client, warmUpCpuMs).finally(() => client.close())
+    await client.repeat(warmUps).finally(() => client.close())
   }
   const pairs = await connectPairs(stage, node, nginx, releases)
   const rows = [['until second', 'requests', 'CPU µs', '× nginx', ...Object.keys(gauges)]]

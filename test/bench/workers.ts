@@ -10,10 +10,7 @@ const parts: Readonly<Record<string, (options: BenchOptions) => Promise<string>>
   async rate({ toy, quick }) {
     const nginx = findProgram('nginx')
     if (nginx === undefined) return 'needs nginx: nothing was measured'
-    return measureRates(
-      nginx,
-      toy ? { warmUpCpuMs: 0, rounds: 1 } : { warmUpCpuMs: 4000, rounds: quick ? 10 : 30 },
-    )
+    return measureRates(nginx, toy ? { warmUps: 0, rounds: 1 } : { warmUps: 20_000, rounds: quick ? 10 : 30 })
   },
   spread: ({ toy }) => measureSpread(toy ? 2 : 400),
   counter: ({ toy }) => measureCounter(toy ? 1000 : 1_000_000),

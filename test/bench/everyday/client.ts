@@ -11,6 +11,7 @@ const requestsAtOnce = 50
 const streamsPerConnection = 5
 /** Fifty handshakes at once would take longer than a turn. */
 const handshakesAtOnce = 8
+const repeatMs = 200
 
 export class Client {
   /** A connection is listed once for each request that it carries at a time. */
@@ -32,14 +33,19 @@ export class Client {
   async saturate(durationMs: number): Promise<number> {
     const endMs = systemClock.monotonic() + durationMs
     let responses = 0
-    const repeat = async (slot: Connection) => {
+    const keepBusy = async (slot: Connection) => {
       do {
         await slot.ask()
         responses++
       } while (systemClock.monotonic() < endMs)
     }
-    await Promise.all(this.#slots.map(repeat))
+    await Promise.all(this.#slots.map(keepBusy))
     return responses
+  }
+
+  /** Asks without a pause until there are at least this many responses. */
+  async repeat(requests: number): Promise<void> {
+    for (let responses = 0; responses < requests; ) responses += await this.saturate(repeatMs)
   }
 
   /** Asks at random moments, and resolves with the milliseconds from each of them until the response was complete. */

@@ -3,13 +3,13 @@ import { inMs, mean, quantile, standardError } from '../../support/measure.ts'
 import { type Contender, type Field, startContenders } from './contenders.ts'
 import type { SplitStage } from './stage.ts'
 import type { Traffic } from './traffic.ts'
-import { cpuUsOf, rateOf, sumOf, takeTurn, type Work, warmUp } from './turns.ts'
+import { cpuUsOf, rateOf, sumOf, takeTurn, type Work } from './turns.ts'
 
 export interface Plan {
   /** Two starts of one program differ by several percent, so several starts share the rounds. */
   readonly starts: number
-  /** A node is first asked until it has used this much CPU time. By then V8 has compiled the path of a request. */
-  readonly warmUpCpuMs: number
+  /** Requests that a node gets first. By then V8 has compiled the path of a request. */
+  readonly warmUps: number
   /** For each start. */
   readonly batches: number
   /** Rounds at half of the full load, for each start. */
@@ -53,8 +53,8 @@ async function measure(
   plan: Plan,
 ): Promise<void> {
   const entries = contenders.map((contender, i) => ({ ...contender, result: results[i] as Result }))
-  for (const { pid, client, isCompiled } of entries) {
-    await warmUp(pid, client, isCompiled ? plan.warmUpCpuMs / 10 : plan.warmUpCpuMs)
+  for (const { client, isCompiled } of entries) {
+    await client.repeat(isCompiled ? plan.warmUps / 10 : plan.warmUps)
     // Otherwise the waiting proxies would close their connections as idle.
     for (const other of entries) await other.client.saturate(0)
   }

@@ -6,13 +6,13 @@ import { Client } from './client.ts'
 import type { SplitStage } from './stage.ts'
 import type { Traffic } from './traffic.ts'
 import { portOf, startTroop } from './troop.ts'
-import { warmUp } from './turns.ts'
 
 export interface ProfileOptions {
   readonly traffic: Traffic
   readonly path: string
-  readonly warmUpCpuMs: number
-  readonly cpuMs: number
+  /** Requests before the profile. */
+  readonly warmUps: number
+  readonly requests: number
 }
 
 /** The used part of V8's format. */
@@ -36,10 +36,10 @@ export async function profileWorker(stage: SplitStage, options: ProfileOptions):
   await stage.cores.pin(node.pid, 'proxy')
   const client = await Client.connect(portOf(node, traffic), traffic)
   releases.defer(() => client.close())
-  await warmUp(node.pid, client, options.warmUpCpuMs)
+  await client.repeat(options.warmUps)
   node.signal('SIGURG')
   await node.logged(/profile started/)
-  await warmUp(node.pid, client, options.cpuMs)
+  await client.repeat(options.requests)
   node.signal('SIGURG')
   await node.logged(/profile written/)
   return `${traffic.name}: ${path}\n\n${busiestFunctions(JSON.parse(await readFile(path, 'utf8')))}`

@@ -13,7 +13,6 @@ export interface Work {
 
 /** The last lines of a log are written by then, and so counted with their turn. */
 const settleMs = 25
-const warmUpTurnMs = 200
 
 /** @param ask  resolves with the number of responses */
 export async function measureWork(pid: number, ask: () => Promise<number>): Promise<Work> {
@@ -27,12 +26,6 @@ export async function measureWork(pid: number, ask: () => Promise<number>): Prom
 
 export function takeTurn(pid: number, client: Client, turnMs: number): Promise<Work> {
   return measureWork(pid, () => client.saturate(turnMs))
-}
-
-/** Keeps the proxy at full load until it has used `cpuMs`. */
-export async function warmUp(pid: number, client: Client, cpuMs: number): Promise<void> {
-  const endMs = (await threadsCpuMs(pid)) + cpuMs
-  while ((await threadsCpuMs(pid)) < endMs) await client.saturate(warmUpTurnMs)
 }
 
 export function sumOf(works: readonly Work[]): Work {

@@ -15,8 +15,8 @@ import { logOf, portOf, rateLimit, startTroop } from '../everyday/troop.ts'
 import { cpuUsOf, rateOf, sumOf, takeTurn, type Work } from '../everyday/turns.ts'
 
 export interface RatesPlan {
-  /** For each worker. */
-  readonly warmUpCpuMs: number
+  /** Requests that a node gets first, for each worker. */
+  readonly warmUps: number
   readonly rounds: number
 }
 
@@ -44,14 +44,14 @@ const columns = [
   'of them in the main thread',
 ]
 
-export async function measureRates(nginx: string, { warmUpCpuMs, rounds }: RatesPlan): Promise<string> {
+export async function measureRates(nginx: string, { warmUps, rounds }: RatesPlan): Promise<string> {
   await using releases = new AsyncDisposableStack()
   const stage = await setStage(nginx, releases)
   const entries: Entry[] = []
-  for (let workers = 1; workers <= 2 * availableParallelism(); workers *= 2) {
+  for (let workers = 1; workers <= availableParallelism(); workers *= 2) {
     const node = await startTroop(stage, { traffics: [traffic], workers }, releases)
     const entry = { workers, node, turns: [], mainThreadCpuMs: 0, responses: 0 }
-    for (let cpuMs = 0; cpuMs < workers * warmUpCpuMs; ) cpuMs += (await load(entry)).cpuMs
+    while (entry.responses < workers * warmUps) await load(entry)
     entries.push(entry)
   }
   for (let round = 0; round < rounds; round++) for (const entry of entries) await measureTurn(entry)
