@@ -89,6 +89,7 @@ describe('the repository', () => {
         '.ci',
         '.dockerignore',
         '.editorconfig',
+        '.gitattributes',
         '.github',
         '.gitignore',
         '.mocharc.json',
