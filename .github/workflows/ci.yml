@@ -21,7 +21,8 @@ jobs:
       # .ci/run installs packages of Debian 12 as root.
       image: node:24-bookworm
       # The tests make namespaces and run containers, and their servers leave orphans for an init process to collect.
-      options: --privileged --init --shm-size 1g
+      # runc cannot set a CPU limit below the container's own control group, because that group has processes.
+      options: --privileged --init --shm-size 1g --cgroupns host
       # buildah cannot put overlays on the overlay that is the root of a container.
       volumes: [/tmp]
     steps:

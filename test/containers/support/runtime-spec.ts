@@ -1,4 +1,5 @@
 // Makes runc's config.json (OCI runtime specification 1.0) from the image's configuration and a service.
+import { existsSync } from 'node:fs'
 import type { ImageConfig, Target } from './image-store.ts'
 
 /** A service of a compose file. */
@@ -46,6 +47,10 @@ const rootCapabilities = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'KILL', 'SETGID', '
   (name) => `CAP_${name}`,
 )
 
+/** With version 2 of control groups, a container sees its own group only in a namespace, so Docker gives it one. */
+const hasGroupsV2 = existsSync('/sys/fs/cgroup/cgroup.controllers')
+const namespaces = ['pid', 'ipc', 'uts', 'mount', ...(hasGroupsV2 ? ['cgroup'] : [])]
+
 const cpuPeriodUs = 100_000
 
 export function runtimeSpec(service: Service, bundle: Bundle): object {
@@ -65,7 +70,7 @@ export function runtimeSpec(service: Service, bundle: Bundle): object {
     process: processOf(service, bundle),
     mounts: mounts.map((mount) => ({ source: 'none', ...mount })),
     linux: {
-      namespaces: ['pid', 'ipc', 'uts', 'mount'].map((type) => ({ type })),
+      namespaces: namespaces.map((type) => ({ type })),
       resources: cpus === undefined ? {} : { cpu: { quota: cpus * cpuPeriodUs, period: cpuPeriodUs } },
     },
   }
