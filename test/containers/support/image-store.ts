@@ -87,6 +87,8 @@ export class ImageStore {
       ...['mmdebstrap', '--variant=apt', '--include=passwd', '--aptopt=Acquire::Retries "5"'],
       ...['doc', 'info', 'locale', 'man'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
       '--dpkgopt=force-unsafe-io',
+      // Without the hook, Debian 12 would install all of Perl, which the real base lacks.
+      '--hook-dir=/usr/share/mmdebstrap/hooks/maybe-merged-usr',
       ...[release, rootDir, `deb ${mirror} ${release} main`],
     )
   }
