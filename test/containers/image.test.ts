@@ -137,6 +137,7 @@ describe('the image', () => {
           KONG_STATUS_LISTEN: '0.0.0.0:8100',
           KONG_SSL_CERT: '/certs/shop.crt',
           KONG_SSL_CERT_KEY: '/certs/shop.key',
+          KONG_LUA_SSL_TRUSTED_CERTIFICATE: '/etc/ssl/certs/ca-certificates.crt',
         },
         files: {
           ...mountedFile,
@@ -183,7 +184,7 @@ describe('the image', () => {
       expect(await gateway.stop()).to.equal(0)
     })
 
-    it('serves a mounted folder, takes "kong reload", and follows a change of the file', async () => {
+    it('serves a mounted folder and the page, takes "kong reload", and follows a changed file', async () => {
       const folder = await engine.volume()
       await replaceFile(join(folder, 'kong.yml'), gatewayFile('an-earlier-key'))
       const gateway = await startGateway({
@@ -202,9 +203,14 @@ describe('the image', () => {
       expect((await engine.curl(orders, '--header', 'apikey: an-earlier-key')).status).to.equal(200)
       await replaceFile(join(folder, 'kong.yml'), file)
       await gateway.exec('kong', 'reload')
-      while ((await engine.curl(orders, '--header', `apikey: ${key}`)).status !== 200)
-        await systemClock.sleep(pollMs)
+      await waitForKey()
       await expectOrders()
+      const page = await engine.curl(
+        'http://127.0.0.1:8001',
+        '--header',
+        'Accept: text/html,application/xhtml+xml',
+      )
+      expect(page.body).to.include('<title>Troop</title>')
     })
 
     it('serves from Postgres, without the embedded one, after a container for the migrations', async () => {
@@ -214,6 +220,7 @@ describe('the image', () => {
       expect(await migrations.exited).to.equal(0)
       const gateway = await startGateway(service)
       await gateway.exec('kong', 'config', 'db_import', '/kong/kong.yml')
+      await waitForKey()
       await expectOrders()
     })
 
@@ -243,13 +250,14 @@ describe('the image', () => {
       const gateway = await startGateway(service)
       await gateway.waitForOutput(/deck gateway dump|db_export/)
       await gateway.exec('kong', 'config', 'db_import', '/kong/kong.yml')
+      await waitForKey()
       await expectOrders()
       expect(await gateway.stop()).to.equal(0)
       expect(await database.query('used', publicSchema)).to.deep.equal(before)
     })
   })
 
-  it('finishes an open request at a stop, and keeps its data in a volume for the next container', async () => {
+  it('finishes an open request at a stop, and keeps its data in a volume, also after a kill', async () => {
     const service = {
       command: ['troop', 'start', '--foreground'],
       volumes: { '/var/lib/troop': await engine.volume() },
@@ -265,8 +273,16 @@ describe('the image', () => {
     await engine.curl('http://127.0.0.1:3000/release')
     expect((await open).status).to.equal(200)
     expect(await stopped).to.equal(0)
+    // The killed container leaves files with process ids, which exist in the next one too.
+    await (await startGateway(service)).kill()
     await startGateway(service)
     await expectOrders()
+  })
+
+  it("runs README's check of a file", async () => {
+    const command = ['troop', 'config', 'validate', '/kong/kong.yml']
+    const check = await start({ command, files: mountedFile })
+    expect(await check.exited).to.equal(0)
   })
 
   it('is unhealthy while no node runs', async () => {
@@ -295,6 +311,12 @@ describe('the image', () => {
     await gateway.waitForOutput(/\[OK\] Started/)
     await gateway.checkHealth()
     return gateway
+  }
+
+  /** A changed file and `kong config db_import` take effect a moment later. */
+  async function waitForKey(): Promise<void> {
+    while ((await engine.curl(orders, '--header', `apikey: ${key}`)).status !== 200)
+      await systemClock.sleep(pollMs)
   }
 
   /** Checks that the file's route reaches the backend with the file's key, and only with it. */
