@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { RE2JS } from 're2js'
+import { loadRe2 } from '../../../../src/base/packages.ts'
 import type { Route } from '../../../../src/proxy/routing/route.ts'
 import { RouteIndex, type RouteMatch } from '../../../../src/proxy/routing/route-index.ts'
 import { makeRoute, type RequestText, requestOf } from '../../../support/routing.ts'
@@ -172,6 +172,7 @@ describe('RouteIndex', () => {
       makeRoute(`${i + 1}`, { paths: [`~/users/\\d+/[a-z]+/Report${i}$`] }),
       makeRoute(`${i + 2001}`, { headers: { tenant: [`~*^[a-z]+-T${i}$`] } }),
     ])
+    const { RE2JS } = loadRe2()
     const { compile } = RE2JS
     const compiled: string[] = []
     RE2JS.compile = (...input) => {
