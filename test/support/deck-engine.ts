@@ -1,10 +1,8 @@
 // Builds and runs test/clients/programs/deck, a command line around the library that does the work of today's decK.
-import { execFile } from 'node:child_process'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { buildGoProgram } from './go-program.ts'
 import { runProgram } from './run-program.ts'
-import { root } from './sources.ts'
 
 export interface DeckChange {
   /** The action and decK's word for the entity, e.g. `updating key-auth`. */
@@ -19,17 +17,12 @@ export class DeckEngine {
   readonly #origin: string
 
   /**
-   * The first build on a machine downloads the modules and takes minutes. Later ones use Go's cache.
    * @param go      path of the Go command
    * @param folder  takes the program and its files
    * @param origin  of the Admin API
    */
   static async build(go: string, folder: string, origin: string): Promise<DeckEngine> {
-    const program = join(folder, 'deck-engine')
-    await promisify(execFile)(go, ['build', '-buildvcs=false', '-o', program], {
-      cwd: join(root, 'test', 'clients', 'programs', 'deck'),
-      env: { ...process.env, CGO_ENABLED: '0' },
-    })
+    const program = await buildGoProgram(go, 'deck', folder)
     return new DeckEngine(program, join(folder, 'deck-engine.yaml'), origin)
   }
 

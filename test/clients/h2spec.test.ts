@@ -1,0 +1,94 @@
+// h2spec, the conformance test of HTTP/2 servers, against both ports. It follows RFC 7540, which RFC 9113 has replaced.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { TestGateway } from '../support/gateway.ts'
+import { buildGoProgram } from '../support/go-program.ts'
+import { requireProgram } from '../support/program.ts'
+import { runProgram } from '../support/run-program.ts'
+
+type Result = readonly [id: string, description: string, fault: string]
+
+/** A bare server of node:http2 fails these cases too, and has no option for them. docs/proxying.md has the reasons. */
+const failedByNode = {
+  'http2/5.1/8': 'closed: Sends a DATA frame after sending RST_STREAM frame',
+  'http2/5.1/9': 'closed: Sends a HEADERS frame after sending RST_STREAM frame',
+  'http2/5.1/11': 'closed: Sends a DATA frame',
+  'http2/5.1/12': 'closed: Sends a HEADERS frame',
+  'http2/5.1.1/2': 'Sends stream identifier that is numerically smaller than previous',
+  'http2/5.3.1/2': 'Sends PRIORITY frame that depend on itself',
+  'http2/6.3/1': 'Sends a PRIORITY frame with 0x0 stream identifier',
+  'http2/6.7/2': 'Sends a PING frame with ACK',
+  'http2/6.9.1/3':
+    'Sends multiple WINDOW_UPDATE frames increasing the flow control window to above 2^31-1 on a stream',
+}
+
+/** The plain port also serves HTTP/1.1, so it answers an invalid preface with 400, which h2spec reads as a frame. */
+const invalidPreface = 'http2/3.5/2'
+
+/** These cases send a frame to a stream that must still be open, so their upstream never responds. */
+const needOpenStream = ['http2/5.1/5', 'http2/5.1/6', 'http2/6.1/2']
+
+/** Some cases skip frames while they wait for another, so an unusual order fails them. A real fault fails every try. */
+const tries = 4
+
+describe('h2spec', () => {
+  let dir: string
+  let h2spec: string
+  let upstream: Upstream
+  let gateway: TestGateway
+
+  before(async function () {
+    const go = requireProgram(this, 'go')
+    dir = await mkdtemp(join(tmpdir(), 'troop-h2spec-'))
+    h2spec = await buildGoProgram(go, 'h2spec', dir)
+    upstream = await new Upstream().start()
+    upstream.answer = (request, response) => {
+      if (request.url === '/silent') return
+      request.resume().on('end', () => response.end('long enough for the cases about windows'))
+    }
+    gateway = await new TestGateway().start()
+    gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+  })
+  after(async () => {
+    await gateway?.stop()
+    await upstream?.stop()
+    if (dir) await rm(dir, { recursive: true })
+  })
+
+  async function run(...words: readonly string[]): Promise<readonly Result[]> {
+    const lines = (await runProgram(h2spec, ...words)).trim().split('\n')
+    return lines.map((line) => JSON.parse(line))
+  }
+
+  async function failuresOf(url: string, ids: readonly string[], left = tries): Promise<readonly Result[]> {
+    const results = await run(url, ...ids)
+    expect(results.map(idOf)).members([...ids])
+    const failures = results.filter(([, , fault]) => fault !== '')
+    return failures.length === 0 || left === 1 ? failures : failuresOf(url, failures.map(idOf), left - 1)
+  }
+
+  async function expectConformance(origin: string, leftOut: readonly string[]): Promise<void> {
+    const special = [...Object.keys(failedByNode), ...leftOut, ...needOpenStream]
+    const usual = (await run('list')).map(idOf).filter((id) => !special.includes(id))
+    expect(await failuresOf(`${origin}/`, usual)).deep.equal([])
+    expect(await failuresOf(`${origin}/silent`, needOpenStream)).deep.equal([])
+  }
+
+  it('has 146 cases, with the nine that node:http2 fails', async () => {
+    const cases = await run('list')
+    expect(cases).length(146)
+    expect(Object.fromEntries(cases)).include(failedByNode)
+  })
+
+  it('passes all other cases over TLS', () => expectConformance(`https://127.0.0.1:${gateway.tlsPort}`, []))
+
+  it('passes them without TLS, except for the invalid preface', () =>
+    expectConformance(`http://127.0.0.1:${gateway.port}`, [invalidPreface]))
+})
+
+function idOf([id]: Result): string {
+  return id
+}
