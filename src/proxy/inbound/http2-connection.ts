@@ -54,7 +54,8 @@ export class Http2Connection {
   readonly #socket: Socket
   readonly #session: ServerHttp2Session
   readonly #window: FlowWindow
-  readonly #replies = new Set<Http2Reply>()
+  /** Not a Set: its discarded tables would keep finished requests alive until the next full garbage collection. */
+  readonly #replies: Http2Reply[] = []
   #state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
   /** True once the client gets GOAWAY, or is about to. */
   #isLeaving = false
@@ -98,7 +99,7 @@ export class Http2Connection {
    */
   drain(): void {
     if (this.#session.closed || this.#session.destroyed) return
-    if (this.#replies.size === 0) {
+    if (this.#replies.length === 0) {
       this.#close()
       return
     }
@@ -113,11 +114,12 @@ export class Http2Connection {
   checkTimeouts(now: number): void {
     const { limits, open } = this.#deps
     this.#window.adjust(open.uploads)
-    for (const reply of this.#replies) {
+    // A refusal can remove its reply from the list.
+    for (const reply of [...this.#replies]) {
       const expired = reply.expiredTimeout(now, limits)
       if (expired) this.#refuse(reply, expired)
     }
-    if (this.#replies.size > 0) return
+    if (this.#replies.length > 0) return
     this.#idleSince ??= now
     if (now - this.#idleSince >= this.#idleMs) this.#close()
   }
@@ -128,7 +130,7 @@ export class Http2Connection {
     if (!this.#session.closed && !this.#session.destroyed) {
       this.#session.close()
       this.#closeTimer = this.#deps.clock.after(goawayMs, () => this.#close())
-    } else if (this.#replies.size === 0) this.#socket.destroy()
+    } else if (this.#replies.length === 0) this.#socket.destroy()
   }
 
   get #idleMs(): number {
@@ -171,16 +173,16 @@ export class Http2Connection {
   }
 
   #begin(reply: Http2Reply): void {
-    this.#replies.add(reply)
+    this.#replies.push(reply)
     this.#idleSince = undefined
     this.#enter('writing')
   }
 
   #onReplyClose(reply: Http2Reply): void {
-    this.#replies.delete(reply)
+    this.#replies.splice(this.#replies.indexOf(reply), 1)
     this.#deps.open.requests--
     if (reply.hasRequestBody) this.#deps.open.uploads--
-    if (this.#replies.size > 0) return
+    if (this.#replies.length > 0) return
     this.#idleSince = this.#deps.clock.monotonic()
     this.#enter('waiting')
   }

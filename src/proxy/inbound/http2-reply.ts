@@ -233,6 +233,8 @@ export class Http2Reply implements Reply {
     if (this.#state === 'closed') return
     this.#state = 'closed'
     this.observer.onClose(isComplete)
+    // The stream and its listeners can outlive several garbage collections, and must not keep the request alive.
+    this.observer = noObserver
     this.#onClose()
   }
 }
