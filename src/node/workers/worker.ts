@@ -9,6 +9,7 @@ import type { Listener } from '../../base/listener.ts'
 import type { Logger } from '../../base/logger.ts'
 import { currentThread } from '../../base/os/process.ts'
 import { releaseStartGarbage } from '../../base/os/start-garbage.ts'
+import { keepTickShape } from '../../base/os/tick-shape.ts'
 import { systemRandom } from '../../base/random.ts'
 import { SharedCache } from '../../base/shared-cache.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
@@ -294,4 +295,5 @@ function clientLimits(config: PublicConfig): ClientLimits {
   }
 }
 
+keepTickShape()
 new ProxyWorker(workerData as WorkerSetup, parentPort as MessagePort)
