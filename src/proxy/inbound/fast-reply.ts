@@ -99,6 +99,10 @@ export class FastReply extends SocketReply implements Reply {
     } else this.scheduleEnd()
   }
 
+  protected get isBatched(): boolean {
+    return true
+  }
+
   protected writeWaiting(): void {
     if (this.state === 'headed') this.#writePending()
     else if (this.state === 'ended') this.#writeLast()
@@ -113,18 +117,16 @@ export class FastReply extends SocketReply implements Reply {
 
   /** Writes the remaining text, and completes the reply when the system has all of it. */
   #writeLast(): void {
-    // TLS never writes synchronously.
-    if (!this.isEncrypted) this.#writePending()
-    if (this.#pending === '' && this.socket.writableLength === 0) {
-      this.#complete()
-      return
-    }
-    const text = this.#pending
-    this.#pending = ''
-    this.#bytesSent += text.length
-    this.socket.write(text, 'latin1', (error) => {
-      if (!error) this.#complete()
-    })
+    const { socket } = this
+    // TLS reports a write one turn later, possibly after the client's next request. So text that an empty TLS socket
+    // takes counts as sent.
+    const isTaken = 'encrypted' in socket && socket.writableLength === 0
+    this.#writePending()
+    if (isTaken || socket.writableLength === 0) this.#complete()
+    else
+      socket.write('', 'latin1', (error) => {
+        if (!error) this.#complete()
+      })
   }
 
   abort(): void {

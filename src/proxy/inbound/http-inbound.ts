@@ -183,7 +183,7 @@ export class HttpInbound implements Inbound {
     this.#keepsAlive = false
     this.#isDraining = true
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    for (const [socket, { reply }] of this.#connections) if (!reply) socket.destroy()
+    for (const [socket, { reply }] of this.#connections) if (!reply) closeIdle(socket)
     this.#http2Connections.drain()
     this.#proxyProtocol?.stop()
     await closed
@@ -513,6 +513,12 @@ export class HttpInbound implements Inbound {
 function sweepMs({ headMs, idleMs, upload, download }: ClientLimits): number {
   const shortestMs = Math.min(headMs, idleMs, upload.graceMs, download.graceMs)
   return Math.min(5000, Math.max(10, shortestMs / 8))
+}
+
+/** A TLS socket can still hold the end of its last response. */
+function closeIdle(socket: Socket): void {
+  if (socket.writableLength > 0) socket.destroySoon()
+  else socket.destroy()
 }
 
 function incomingOf(

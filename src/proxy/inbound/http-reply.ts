@@ -74,6 +74,14 @@ export class HttpReply extends SocketReply implements Reply {
     this.scheduleFlush()
   }
 
+  /**
+   * TLS reports a write one turn later, and node:http ends the response only then. If the write waited as well, the
+   * client's next request would find this one still open.
+   */
+  protected get isBatched(): boolean {
+    return !('encrypted' in this.socket)
+  }
+
   protected writeWaiting(): void {
     if (!this.#isEnded) this.#sendHead()
     else if (!this.#isHalfClosed) this.#sendEnd()

@@ -35,6 +35,9 @@ export abstract class SocketReply implements Flushable {
 
   abstract get isOpen(): boolean
 
+  /** True if writes may wait for the end of this iteration of the event loop. */
+  protected abstract get isBatched(): boolean
+
   /** Writes what waits: the head with the chunks of this turn, or the end of the response. */
   protected abstract writeWaiting(): void
 
@@ -61,23 +64,17 @@ export abstract class SocketReply implements Flushable {
   protected scheduleFlush(): void {
     if (this.isFlushScheduled) return
     this.isFlushScheduled = true
-    // TLS reports a write one turn later. If the write waited as well, the report would come after the client's next
-    // request.
-    if (this.isEncrypted) queueMicrotask(() => this.flush())
-    else this.context.writes.add(this)
+    if (this.isBatched) this.context.writes.add(this)
+    else queueMicrotask(() => this.flush())
   }
 
   /** As `scheduleFlush`, when the response is complete. */
   protected scheduleEnd(): void {
-    if (!this.isEncrypted) {
+    if (this.isBatched) {
       this.scheduleFlush()
       return
     }
     this.isFlushScheduled = false
     this.writeWaiting()
-  }
-
-  protected get isEncrypted(): boolean {
-    return 'encrypted' in this.socket
   }
 }
