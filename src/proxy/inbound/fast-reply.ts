@@ -82,11 +82,15 @@ export class FastReply extends SocketReply implements Reply {
 
   write(chunk: Uint8Array): boolean {
     if (!this.isOpen || chunk.length === 0 || this.#isBodiless) return true
-    if (this.#pending.length + chunk.length > textMax) return this.#writeLarge(chunk)
+    if (!this.copiesChunk(chunk.length)) return this.#writeLarge(chunk)
     if (this.#pending !== '') this.#pending += this.#frame(chunk)
-    else if (this.#hasLength) return this.#writeLarge(chunk)
     else this.#writeText(this.#frame(chunk))
     return this.#hasRoom
+  }
+
+  /** A small chunk becomes text if the head or its framing is written with it. */
+  copiesChunk(bytes: number): boolean {
+    return this.#pending.length + bytes <= textMax && (this.#pending !== '' || !this.#hasLength)
   }
 
   end(trailers: readonly string[] = []): void {

@@ -28,6 +28,8 @@ export interface Reply {
   writeHead(status: number, reason: string | undefined, headers: Headers): void
   /** Sends a chunk, which the caller must not change afterwards. Returns false to pause until `onDrain`. */
   write(chunk: Uint8Array): boolean
+  /** True if the next `write` would copy a chunk of this size, so that the caller may change it afterwards. */
+  copiesChunk?(bytes: number): boolean
   /** @param trailers  names and values in turn, dropped if the framing doesn't support them */
   end(trailers?: readonly string[]): void
   /**

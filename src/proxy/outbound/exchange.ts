@@ -262,8 +262,8 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
 
   onData(bytes: Buffer, from: number, to: number): void {
     if (this.#waiting === 'none') return
-    const isShared = this.#connection?.sharesBuffer !== false
-    if (this.#receiver.onData(isShared ? copyOf(bytes, from, to) : bytes.subarray(from, to))) {
+    const needsCopy = this.#connection?.sharesBuffer !== false && !this.#receiver.copiesChunk?.(to - from)
+    if (this.#receiver.onData(needsCopy ? copyOf(bytes, from, to) : bytes.subarray(from, to))) {
       // `onData` can have ended the exchange.
       if (this.#waiting === 'read') this.#since = undefined
       return

@@ -46,6 +46,8 @@ export interface ResponseReceiver {
   onHead(status: number, reason: string, headers: Headers): void
   /** Returns false to pause until `resume`. */
   onData(chunk: Uint8Array): boolean
+  /** True if `onData` would not keep a chunk of this size, so that its memory can be reused after the call. */
+  copiesChunk?(bytes: number): boolean
   onEnd(trailers: readonly string[]): void
   /**
    * Called instead of `onHead` when the upstream switches protocols. Nothing else is called afterwards.

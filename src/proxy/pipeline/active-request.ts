@@ -271,6 +271,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     }
   }
 
+  copiesChunk(bytes: number): boolean {
+    return this.#observers.length === 0 && !this.#bodyTransform && this.#reply.copiesChunk?.(bytes) === true
+  }
+
   onDrain(): void {
     this.#guard(() => (this.#bodyTransform ? this.#bodyTransform.onDrain() : this.#exchange?.resume()))
   }
