@@ -8,13 +8,14 @@ export class HeaderField {
   readonly header: HeaderName
   /** `Name: value\r\n`; written as latin1, since each character is a byte. */
   readonly line: string
-  /** Undefined until first read. */
+  /** A line that was received whole is sliced only when its value is read. */
   #value: string | undefined
 
   /** Use `makeHeaderField`, or `sliceHeaderField` for a line that a parser has validated. */
-  constructor(of: HeaderName, line: string) {
+  constructor(of: HeaderName, line: string, value?: string) {
     this.header = of
     this.line = line
+    this.#value = value
   }
 
   /** With its original spelling. */
@@ -48,14 +49,14 @@ export function makeNamedField(of: HeaderName, given: string): HeaderField {
   if (of.lastValue === value) {
     // V8 keeps a joined text as its pieces, and would go through them for each head.
     of.lastLine ??= detachText(lineOf(of, value))
-    return new HeaderField(of, of.lastLine)
+    return new HeaderField(of, of.lastLine, value)
   }
   requireValid(of, value)
   if (value.length <= lastCharsMax) {
     of.lastValue = value
     of.lastLine = undefined
   }
-  return new HeaderField(of, lineOf(of, value))
+  return new HeaderField(of, lineOf(of, value), value)
 }
 
 function lineOf({ text }: HeaderName, value: string): string {
@@ -94,8 +95,9 @@ export function sliceHeaderField(
 export function parsedFields(raw: readonly string[]): HeaderField[] {
   const fields: HeaderField[] = []
   for (let i = 0; i < raw.length; i += 2) {
-    const name = raw[i] as string
-    fields.push(new HeaderField(headerNameOf(name), `${name}${separator}${raw[i + 1]}${lineEnd}`))
+    const of = headerNameOf(raw[i] as string)
+    const value = raw[i + 1] as string
+    fields.push(new HeaderField(of, lineOf(of, value), value))
   }
   return fields
 }

@@ -12,3 +12,9 @@ export function http2Fields(raw: readonly string[]): OutgoingHttpHeaders {
   }
   return fields
 }
+
+/** Returns the first value of `name`. @param raw  names and values in turn; HTTP/2 has names in lower case only */
+export function findValue(raw: readonly string[], name: string): string | undefined {
+  for (let i = 0; i < raw.length; i += 2) if (raw[i] === name) return raw[i + 1]
+  return undefined
+}

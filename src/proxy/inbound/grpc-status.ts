@@ -2,6 +2,7 @@
 // (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
 import { http } from '../../base/http.ts'
 import { flagsOf, headerFlags } from '../http/field-names.ts'
+import { findValue } from '../http/http2-fields.ts'
 
 /**
  * gRPC statuses by HTTP status, as in Google's APIs. 404 and 502 follow
@@ -27,15 +28,14 @@ export const grpcCodes: Readonly<Record<number, number>> = {
 }
 const unknown = 2
 
-/** @param raw  as for `isGrpc`, in lower case */
+/** @param raw  as for `isGrpc` */
 export function isGrpcResponse(raw: readonly string[]): boolean {
-  return isGrpc(raw) || raw.some((name, i) => i % 2 === 0 && name === 'grpc-status')
+  return isGrpc(raw) || findValue(raw, 'grpc-status') !== undefined
 }
 
-/** @param raw  headers of a request or response, names and values in turn */
+/** @param raw  headers of a request or response, lower-case names and values in turn */
 export function isGrpc(raw: readonly string[]): boolean {
-  const at = raw.findIndex((name, i) => i % 2 === 0 && name.toLowerCase() === 'content-type')
-  return at >= 0 && /^application\/grpc(?:$|[+;])/i.test(raw[at + 1] as string)
+  return /^application\/grpc(?:$|[+;])/i.test(findValue(raw, 'content-type') ?? '')
 }
 
 /**

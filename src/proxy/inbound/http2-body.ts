@@ -9,6 +9,7 @@ export class Http2Body extends Readable {
   readonly #onFirstRead: () => void
   #isBegun = false
   #bytes = 0
+  #trailers: readonly string[] = []
 
   /** @param onFirstRead  called once, before the first read */
   constructor(stream: ServerHttp2Stream, onFirstRead: () => void) {
@@ -17,8 +18,16 @@ export class Http2Body extends Readable {
     this.#onFirstRead = onFirstRead
     // `Reply` reports an aborted upload. Without a listener, the error would end the process.
     this.on('error', () => {})
-    stream.once('aborted', this.#onAbort)
-    stream.once('close', this.#onAbort)
+    stream.on('aborted', this.#onAbort)
+    stream.on('close', this.#onAbort)
+    stream.on('trailers', (_headers, _flags, ...[raw]: [raw?: readonly string[]]) => {
+      this.#trailers = raw ?? []
+    })
+  }
+
+  /** Names and values in turn, once the body has ended. */
+  get trailers(): readonly string[] {
+    return this.#trailers
   }
 
   /** Bytes received. */

@@ -15,6 +15,7 @@ import { clientClosedRequest } from '../access-log/line-formats.ts'
 import { http2Head } from '../access-log/request-head.ts'
 import type { RefusalPage, RefusalReason } from '../http/errors.ts'
 import { FlowWindow, streamWindow } from '../http/flow-window.ts'
+import { findValue } from '../http/http2-fields.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
 import { encodeResponse } from '../http/response-encoding.ts'
 import type { Counter, ProxyCounters } from '../stats/proxy-counters.ts'
@@ -142,7 +143,7 @@ export class Http2Connection {
   #onStream(stream: ServerHttp2Stream, raw: readonly string[]): void {
     const { clock, limits, counters, handler, open } = this.#deps
     // Without a listener, an error would end the process.
-    stream.on('error', () => {})
+    stream.on('error', ignore)
     // Clients can reset a stream at once.
     if (stream.closed) {
       this.#logUnserved(raw, clientClosedRequest)
@@ -158,7 +159,7 @@ export class Http2Connection {
     const hasBody = !stream.endAfterHeaders
     if (hasBody) this.#window.adjust(++open.uploads)
     const head = readHead(raw, limits)
-    const method = raw[raw.indexOf(':method') + 1] as string
+    const method = findValue(raw, ':method') as string
     const body = hasBody ? new Http2Body(stream, () => this.#sendContinue(stream, raw)) : null
     const request = { method, body, isGrpc: isGrpc(raw) }
     const reply: Http2Reply = new Http2Reply(stream, request, clock, () => this.#onReplyClose(reply))
@@ -169,7 +170,7 @@ export class Http2Connection {
     }
     counters.add('requests', 1)
     counters.add('http2', 1)
-    handler(this.#incomingOf(stream, head, body), reply)
+    handler(this.#incomingOf(head, body), reply)
   }
 
   #begin(reply: Http2Reply): void {
@@ -187,15 +188,7 @@ export class Http2Connection {
     this.#enter('waiting')
   }
 
-  #incomingOf(
-    stream: ServerHttp2Stream,
-    { method, target, headers }: Http2Head,
-    body: Http2Body | null,
-  ): IncomingRequest {
-    let trailers: readonly string[] = []
-    stream.once('trailers', (_headers, _flags, ...[raw]: [raw?: readonly string[]]) => {
-      trailers = raw ?? []
-    })
+  #incomingOf({ method, target, headers }: Http2Head, body: Http2Body | null): IncomingRequest {
     const { remoteAddress = '', localPort = 0 } = this.#socket
     return {
       method,
@@ -203,7 +196,7 @@ export class Http2Connection {
       httpVersion: http2Version,
       headers,
       body,
-      trailers: () => trailers,
+      trailers: () => body?.trailers ?? [],
       remoteAddress,
       localPort,
       encrypted: 'encrypted' in this.#socket,
@@ -214,7 +207,7 @@ export class Http2Connection {
   }
 
   #sendContinue(stream: ServerHttp2Stream, raw: readonly string[]): void {
-    const isExpected = raw.some((name, i) => i % 2 === 0 && name === 'expect')
+    const isExpected = findValue(raw, 'expect') !== undefined
     if (isExpected && !stream.headersSent && !stream.destroyed) stream.additionalHeaders({ ':status': 100 })
   }
 
@@ -246,6 +239,8 @@ export class Http2Connection {
     this.#state = state
   }
 }
+
+function ignore(): void {}
 
 /** Maps nghttp2's error codes. */
 function reasonOf(error: Error): RefusalReason {

@@ -3,6 +3,7 @@
 // 8.2 and 8.3).
 import type { RefusalReason } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
+import { findValue } from '../http/http2-fields.ts'
 import { http2Version } from '../http/request.ts'
 import { validateRequestHead } from './head-validation.ts'
 import type { HeadBounds } from './limits.ts'
@@ -20,26 +21,14 @@ export interface Http2Head {
  * @returns  the head, or why it is refused
  */
 export function readHead(raw: readonly string[], bounds: HeadBounds): Http2Head | RefusalReason {
-  const pseudo: Record<string, string> = Object.create(null)
-  const rawHeaders: string[] = []
-  let cookieAt = -1
-  for (let i = 0; i < raw.length; i += 2) {
-    const name = raw[i] as string
-    const value = raw[i + 1] as string
-    if (name.startsWith(':')) pseudo[name] = value
-    else if (name === 'cookie' && cookieAt >= 0) rawHeaders[cookieAt] += `; ${value}`
-    else {
-      if (name === 'cookie') cookieAt = rawHeaders.length + 1
-      rawHeaders.push(name, value)
-    }
-  }
-  const { ':method': method = '', ':path': path = '', ':scheme': scheme, ':authority': authority } = pseudo
-  const target = encodeHighBytes(path)
-  const own = takeHost(rawHeaders)
-  const host = authority ?? own
+  const method = findValue(raw, ':method') ?? ''
+  const target = encodeHighBytes(findValue(raw, ':path') ?? '')
+  const scheme = findValue(raw, ':scheme')
+  const own = findValue(raw, 'host')
+  const host = findValue(raw, ':authority') ?? own
   // With two different hosts, a plugin and the upstream could see different requests.
   if (own !== undefined && own.toLowerCase() !== host?.toLowerCase()) return 'host'
-  if (host !== undefined) rawHeaders.unshift('host', host)
+  const rawHeaders = http1Fields(raw, host)
   const reason = validateRequestHead({ method, url: target, httpVersion: http2Version, rawHeaders }, bounds)
   if (reason) return reason
   const isOfHttp = scheme === 'https' || scheme === 'http'
@@ -47,8 +36,20 @@ export function readHead(raw: readonly string[], bounds: HeadBounds): Http2Head 
   return { method, target, headers: Headers.read(rawHeaders) }
 }
 
-/** Removes the field `host` and returns its value. */
-function takeHost(rawHeaders: string[]): string | undefined {
-  const at = rawHeaders.findIndex((name, i) => i % 2 === 0 && name === 'host')
-  return at < 0 ? undefined : rawHeaders.splice(at, 2)[1]
+/** Puts `host` first, in place of the first such field, joins cookies, and drops pseudo-header fields. */
+function http1Fields(raw: readonly string[], host: string | undefined): string[] {
+  const fields = host === undefined ? [] : ['host', host]
+  let hosts = 0
+  let cookieAt = -1
+  for (let i = 0; i < raw.length; i += 2) {
+    const name = raw[i] as string
+    const value = raw[i + 1] as string
+    if (name.startsWith(':') || (name === 'host' && ++hosts === 1)) continue
+    if (name === 'cookie' && cookieAt >= 0) fields[cookieAt] += `; ${value}`
+    else {
+      if (name === 'cookie') cookieAt = fields.length + 1
+      fields.push(name, value)
+    }
+  }
+  return fields
 }

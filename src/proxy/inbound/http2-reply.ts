@@ -59,10 +59,9 @@ export class Http2Reply implements Reply {
     stream.on('drain', () => {
       if (this.isOpen) this.observer.onDrain()
     })
-    stream.once('wantTrailers', () => this.#sendTrailers())
     // `close` comes later: it waits until the received part of the body is read.
-    stream.once('aborted', () => this.#close(false))
-    stream.once('close', () => this.#close(this.#isComplete))
+    stream.on('aborted', () => this.#close(false))
+    stream.on('close', () => this.#close(this.#isComplete))
   }
 
   get isOpen(): boolean {
@@ -94,7 +93,7 @@ export class Http2Reply implements Reply {
     this.#isBodiless = method === 'HEAD' || isBodilessStatus(status)
     const length = headers.get('Content-Length')
     this.#length = length === undefined ? undefined : Number(length)
-    this.#head = [':status', String(status), ...fieldsOf(headers, this.#canHaveTrailers)]
+    this.#head = fieldsOf(headers, this.#canHaveTrailers, [':status', String(status)])
     this.#state = 'headed'
     if (status >= 300 && this.#request.body && !this.#isRequestComplete) this.#bufferError()
     else queueMicrotask(() => this.#sendHead(undefined, this.#isBodiless))
@@ -208,6 +207,7 @@ export class Http2Reply implements Reply {
     // Without `waitForTrailers`, node:http2 ends an aborted stream normally before it resets it, and the client would
     // take the part for the whole.
     const waitForTrailers = !isAll && (this.#length === undefined || this.#length > (first?.length ?? 0))
+    if (waitForTrailers) this.#stream.on('wantTrailers', () => this.#sendTrailers())
     this.#stream.respond(raw, isAll && !first ? { endStream: true } : { waitForTrailers })
   }
 
@@ -239,10 +239,9 @@ export class Http2Reply implements Reply {
   }
 }
 
-/** Returns HTTP/2 fields: lower-case names, without hop-by-hop fields (RFC 9113, 8.2). */
-function fieldsOf({ fields }: Headers, withTrailer = false): string[] {
+/** Adds HTTP/2 fields to `raw` and returns it: lower-case names, without hop-by-hop fields (RFC 9113, 8.2). */
+function fieldsOf({ fields }: Headers, withTrailer = false, raw: string[] = []): string[] {
   const dropped = withTrailer ? headerFlags.hop : headerFlags.hop | headerFlags.trailer
-  const raw: string[] = []
   for (const { header, value } of fields) if ((header.flags & dropped) === 0) raw.push(header.lower, value)
   return raw
 }
