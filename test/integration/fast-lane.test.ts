@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
+import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { SharedBufferSocket } from '../../src/proxy/inbound/shared-buffer-socket.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
@@ -131,6 +132,40 @@ describe('fast HTTP/1.1 parser', () => {
     expect(String((await once(socket, 'data'))[0])).equal('early bytes')
     client.destroy()
     server.close()
+  })
+
+  it('gives plugins chunks that later responses do not overwrite', async () => {
+    const chunks: Uint8Array[] = []
+    const observer = { onHead() {}, onData: (chunk: Uint8Array) => void chunks.push(chunk), onEnd() {} }
+    const keeping = definePlugin({
+      name: 'keeping',
+      phases: { access: (request) => void request.observeResponse(observer) },
+    })
+    await start({ plugins: [keeping] })
+    gateway.addPlugin(null, 'keeping')
+    upstream.answer = (request, response) => response.end(request.url)
+    for (const path of ['/one', '/two']) await ask(gateway.port, path)
+    expect(Buffer.concat(chunks).toString()).equal('/one/two')
+  })
+
+  it('sends the end of a complete TLS response before a drain closes its connection', async () => {
+    const logged = Promise.withResolvers<void>()
+    const stalling = definePlugin({
+      name: 'stalling',
+      phases: {
+        // A corked socket keeps its writes, as one does whose client reads slowly.
+        access: ({ incoming }) => void (incoming.connection as Socket).cork(),
+        log: () => logged.resolve(),
+      },
+    })
+    await start({ plugins: [stalling] })
+    gateway.addPlugin(null, 'stalling')
+    upstream.answer = (_request, response) => response.end('whole')
+    const socket = await connectTls(gateway.tlsPort)
+    socket.write(get)
+    await logged.promise
+    const [received] = await Promise.all([buffer(socket), gateway.tlsInbound.drain()])
+    expect(String(received)).match(/\r\n\r\nwhole$/)
   })
 
   it('forwards a short body that comes after its head', async () => {
