@@ -355,6 +355,26 @@ function suite(isEncrypted: boolean): void {
     })
   })
 
+  it('does not serve a request that crosses the GOAWAY of a drain, and says so', async () => {
+    const answer = Promise.withResolvers<() => void>()
+    upstream.answer = (_request, response) => answer.resolve(() => response.end())
+    client.send(request(1))
+    const respond = await answer.promise
+    const drained = (isEncrypted ? gateway.tlsInbound : gateway.inbound).drain()
+    await client.until(({ type }) => type === types.goaway)
+    const ping = await client.until(({ type }) => type === types.ping)
+    client.send(request(3), frame('ping', 1, 0, ping?.payload))
+    const last = await client.until(
+      ({ type, payload }) => type === types.goaway && payload.readUInt32BE() < 2 ** 31 - 1,
+    )
+    expect(last?.payload.readUInt32BE()).equal(1)
+    respond()
+    await client.until(({ stream, flags }) => stream === 1 && (flags & endStream) !== 0)
+    client.close()
+    await drained
+    expect(upstream.requests).equal(1)
+  })
+
   it('treats a half-closed connection as disconnected', async () => {
     upstream.answer = () => {}
     client.send(request(1))

@@ -480,7 +480,7 @@ function suite(isEncrypted: boolean): void {
   })
 
   describe('HTTP/2 shutdown', () => {
-    it('completes open requests in a drain, accepts those on their way, and names the last one', async () => {
+    it('completes open requests in a drain, and names the last one', async () => {
       addApi()
       const answers: (() => void)[] = []
       upstream.answer = (_request, response) => void answers.push(() => response.end('x'))

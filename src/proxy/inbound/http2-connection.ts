@@ -93,10 +93,10 @@ export class Http2Connection {
   }
 
   /**
-   * Closes the connection gracefully (RFC 9113, 6.8): a first GOAWAY still allows requests that are on their way, and a
-   * second one, after the client has answered a PING, names the last.
-   * Without open requests, the second is sent at once, since nghttp2 reads nothing more after the first: neither such
-   * requests nor the PING's answer.
+   * Closes the connection gracefully (RFC 9113, 6.8): a first GOAWAY tells the client to send no more requests, and a
+   * second one, after the client has answered a PING, names the last. node:http2 ignores requests that cross the first,
+   * although the RFC would allow them, so the client learns from the second that it can repeat them.
+   * Without open requests, the second is sent at once, since nghttp2 would not read the PING's answer.
    */
   drain(): void {
     if (this.#session.closed || this.#session.destroyed) return
