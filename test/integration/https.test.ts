@@ -226,8 +226,8 @@ describe('HTTPS listener', () => {
 
     it('closes a connection whose handshake exceeds the timeout', async () => {
       await restart({ tls: { handshakeTimeoutMs: 100 } })
-      const socket = await connect(gateway.tlsPort)
       const since = performance.now()
+      const socket = await connect(gateway.tlsPort)
       socket.write('\x16\x03\x01\x02\x00\x01')
       await once(socket.resume(), 'close')
       expect(performance.now() - since).least(90)
