@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
 import type { SeriesMetric, SeriesWriter } from '../../plugin-api/plugin.ts'
 
-/** Some 15 MB in the agent, if most are histograms. Prometheus would take minutes for many more. */
+/** Some 20 MB in the agent, if most are histograms. Prometheus would take minutes for many more. */
 const seriesMax = 10_000
 
 /** Series that have not grown for so long make room for others. Prometheus sees a restart of the counter if they come back. */
@@ -25,15 +25,22 @@ interface CountedSeries extends SeriesGrowth {
 
 /** A metric whose declaration changes at a reload is another one, since its old numbers may not fit its buckets. */
 interface KnownMetric {
-  readonly id: number
+  /** Its series, by their labels. */
+  index: Branch
   /** A copy of the declaration that can be sent to another thread. */
   readonly metric: SeriesMetric
+}
+
+/** A tree with a level for each label. Walking it is several times faster than joining the labels to a key. */
+interface Branch {
+  series: CountedSeries | undefined
+  byLabel: Map<string, Branch> | undefined
 }
 
 export class SeriesTable implements SeriesWriter {
   readonly #clock: Clock
   readonly #max: number
-  readonly #series = new Map<string, CountedSeries>()
+  #series: CountedSeries[] = []
   readonly #metricsByText = new Map<string, KnownMetric>()
   readonly #metricsByObject = new WeakMap<SeriesMetric, KnownMetric>()
   #sweptAt = Number.NEGATIVE_INFINITY
@@ -58,8 +65,8 @@ export class SeriesTable implements SeriesWriter {
 
   /** Returns all series and resets them. */
   take(): readonly SeriesGrowth[] {
-    const taken = [...this.#series.values()]
-    this.#series.clear()
+    const taken = this.#series
+    this.#keepOnly([])
     return taken
   }
 
@@ -75,29 +82,31 @@ export class SeriesTable implements SeriesWriter {
 
   read(declared: SeriesMetric): readonly SeriesGrowth[] {
     const known = this.#identify(declared)
-    return [...this.#series.values()].filter(({ metric }) => metric === known.metric)
+    return this.#series.filter(({ metric }) => metric === known.metric)
   }
 
   #identify(metric: SeriesMetric): KnownMetric {
     const seen = this.#metricsByObject.get(metric)
     if (seen) return seen
     const text = JSON.stringify(metric)
-    const known = this.#metricsByText.get(text) ?? { id: this.#metricsByText.size, metric: JSON.parse(text) }
+    const known = this.#metricsByText.get(text) ?? { index: emptyBranch(), metric: JSON.parse(text) }
     this.#metricsByText.set(text, known)
     this.#metricsByObject.set(metric, known)
     return known
   }
 
   #find(known: KnownMetric, labels: readonly string[]): CountedSeries | undefined {
-    return this.#series.get(keyOf(known, labels))
+    let branch: Branch | undefined = known.index
+    for (const label of labels) branch = branch?.byLabel?.get(String(label))
+    return branch?.series
   }
 
   #insert(known: KnownMetric, labels: readonly string[]): CountedSeries {
     const { metric } = known
     const now = this.#clock.monotonic()
-    if (this.#series.size >= this.#max) this.#sweep(now)
+    if (this.#series.length >= this.#max) this.#sweep(now)
     let kept = labels.map(String)
-    if (this.#series.size >= this.#max) {
+    if (this.#series.length >= this.#max) {
       this.#summed++
       kept = kept.map((label, i) =>
         metric.keptLabels?.includes(metric.labels[i] as string) ? label : 'other',
@@ -107,18 +116,38 @@ export class SeriesTable implements SeriesWriter {
     }
     const length = metric.bounds ? Histogram.lengthFor(metric.bounds) : 1
     const series = { metric, labels: kept, numbers: new Float64Array(length), grownAt: now }
-    this.#series.set(keyOf(known, kept), series)
+    this.#keep(series)
     return series
+  }
+
+  #keep(series: CountedSeries): void {
+    this.#series.push(series)
+    series.labels.reduce(branchOf, this.#identify(series.metric).index).series = series
+  }
+
+  #keepOnly(kept: readonly CountedSeries[]): void {
+    this.#series = []
+    for (const known of this.#metricsByText.values()) known.index = emptyBranch()
+    for (const series of kept) this.#keep(series)
   }
 
   /** Removes idle series, at most once a minute: a full table would be searched for each new series. */
   #sweep(now: number): void {
     if (now - this.#sweptAt < 60_000) return
     this.#sweptAt = now
-    for (const [key, { grownAt }] of this.#series) if (now - grownAt >= idleMs) this.#series.delete(key)
+    const busy = this.#series.filter(({ grownAt }) => now - grownAt < idleMs)
+    if (busy.length < this.#series.length) this.#keepOnly(busy)
   }
 }
 
-function keyOf({ id }: KnownMetric, labels: readonly string[]): string {
-  return `${id}\0${labels.join('\0')}`
+function emptyBranch(): Branch {
+  return { series: undefined, byLabel: undefined }
+}
+
+/** Adds the branch if it is missing. */
+function branchOf(parent: Branch, label: string): Branch {
+  parent.byLabel ??= new Map()
+  const branch = parent.byLabel.get(label) ?? emptyBranch()
+  parent.byLabel.set(label, branch)
+  return branch
 }

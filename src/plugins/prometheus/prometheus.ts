@@ -2,7 +2,6 @@
 import { described, record } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
 import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
-import { recordMember } from '../../plugin-kit/logging/record-member.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { bandwidthBytes, latencies, requestsTotal, seriesMetrics } from './metrics.ts'
 
@@ -29,35 +28,38 @@ export const prometheus = definePlugin({
   },
   metrics: seriesMetrics,
   open: ({ series }) => ({
-    log(record, config) {
+    log(logged, config) {
+      const record = logged as Counted
       if (!series || !record.route) return
-      const subject = [nameOf(record, 'service', 'host'), nameOf(record, 'route', 'id')]
-      const username = config.per_consumer ? recordMember(record, 'consumer', 'username') : undefined
-      const common = [workspace.name, typeof username === 'string' ? username : '']
+      const service = String(record.service?.name ?? record.service?.host ?? '')
+      const route = String(record.route.name ?? record.route.id ?? '')
+      const username = config.per_consumer ? record.consumer?.username : undefined
+      const consumer = typeof username === 'string' ? username : ''
+      const { name: space } = workspace
       if (config.status_code_metrics) {
-        const code = String(recordMember(record, 'response', 'status'))
+        const code = String(record.response?.status)
         const source = record.source === 'upstream' ? 'service' : 'kong'
-        series.add(requestsTotal, [...subject, code, source, ...common], 1)
+        series.add(requestsTotal, [service, route, code, source, space, consumer], 1)
       }
       if (config.bandwidth_metrics) {
-        for (const [direction, message] of [['ingress', 'request'] as const, ['egress', 'response'] as const])
-          series.add(
-            bandwidthBytes,
-            [...subject, direction, ...common],
-            Number(recordMember(record, message, 'size')),
-          )
+        series.add(bandwidthBytes, [service, route, 'ingress', space, consumer], Number(record.request?.size))
+        series.add(bandwidthBytes, [service, route, 'egress', space, consumer], Number(record.response?.size))
       }
       if (config.latency_metrics) {
-        for (const [name, metric] of Object.entries(latencies)) {
-          const ms = Number(recordMember(record, 'latencies', name))
+        const labels = [service, route, space]
+        for (const [name, metric] of latencyMetrics) {
+          const ms = Number(record.latencies?.[name])
           // -1 if no service was asked.
-          if (ms >= 0) series.add(metric, [...subject, workspace.name], ms)
+          if (ms >= 0) series.add(metric, labels, ms)
         }
       }
     },
   }),
 })
 
-function nameOf(record: LogRecord, entity: string, otherwise: string): string {
-  return String(recordMember(record, entity, 'name') ?? recordMember(record, entity, otherwise) ?? '')
+/** The members of a record that are counted. Plugins that log earlier can have changed or removed each. */
+type Counted = LogRecord & {
+  readonly [Name in 'service' | 'route' | 'consumer' | 'request' | 'response' | 'latencies']?: LogRecord
 }
+
+const latencyMetrics = Object.entries(latencies)
