@@ -17,6 +17,7 @@ export function parseQuery(query: string | undefined): { [name: string]: Json } 
 
 /** Decodes a name or a value. Text that is no valid percent-encoding stays as it is. */
 export function decodeParameter(text: string): string {
+  if (!text.includes('%') && !text.includes('+')) return text
   try {
     return decodeURIComponent(text.replaceAll('+', ' '))
   } catch {

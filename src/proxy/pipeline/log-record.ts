@@ -1,5 +1,4 @@
 // What the log records of all models say about a request.
-import type { JsonObject } from '../../base/json.ts'
 import { parseQuery } from '../../base/query.ts'
 import type { Headers } from '../http/headers.ts'
 import { readableText } from '../http/readable-text.ts'
@@ -53,7 +52,7 @@ export function recordParts(completed: CompletedRequest) {
 export const defaultPorts = { http: '80', https: '443' } as const
 
 /** Returns lower-case names with repeated fields joined. */
-function readable(headers: Headers): JsonObject {
+function readable(headers: Headers): Record<string, string> {
   const object: Record<string, string> = {}
   for (const { header, value } of headers.fields) {
     const name = header.lower
@@ -97,7 +96,7 @@ function headBytes({ request: { incoming } }: CompletedRequest): number {
 }
 
 /** Whole milliseconds, rounded down, so that the parts never exceed the sum. */
-function latencies({ startedAt, sentAt, headAt, endedAt }: CompletedRequest): JsonObject {
+function latencies({ startedAt, sentAt, headAt, endedAt }: CompletedRequest) {
   const answeredAt = headAt ?? endedAt
   const waited = sentAt === undefined ? 0 : answeredAt - sentAt
   return {

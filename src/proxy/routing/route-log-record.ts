@@ -1,56 +1,75 @@
 // The record of one request to a service, in the form of Kong 3.9.
 import { TLSSocket } from 'node:tls'
-import type { JsonObject } from '../../base/json.ts'
+import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { loggedRow, loggedSubject, workspace } from '../../model/logged-row.ts'
 import { statusOf } from '../http/errors.ts'
-import type { IncomingRequest } from '../http/request.ts'
 import { type CompletedRequest, recordParts } from '../pipeline/log-record.ts'
 
 /** Records get copies, which plugins may change. */
 const subjectOf = memoize(loggedSubject)
 const rowOf = memoize(loggedRow)
 
+/** Asking OpenSSL for each request would cost a tenth of the record. */
+const tlsOf = memoize((socket: TLSSocket) => ({
+  version: socket.getProtocol(),
+  cipher: socket.getCipher()?.name ?? null,
+  client_verify: 'NONE',
+}))
+
+const credentialHeaders = ['authorization', 'proxy-authorization']
+
+type Members = Record<string, Json>
+
+/** Members are assigned in the order of the record, since spreading the optional ones would take twice as long. */
 export function routeLogRecord(completed: CompletedRequest): JsonObject {
-  const { route, service, consumer, credential, id, clientAddress, incoming, path, query } = completed.request
+  const { route, service, consumer, credential, clientAddress, incoming, path, query } = completed.request
   const { request, response, latencies } = recordParts(completed)
   const { upstreamStatus, startedAt, sentAt, headAt, endedAt } = completed
-  const tls = tlsOf(incoming)
-  return {
-    request: {
-      id: id ?? null,
-      ...request,
-      headers: withoutCredentials(request.headers),
-      ...(tls && { tls }),
-    },
+  const record: Members = {
+    request: requestOf(completed, request),
     response,
     latencies: {
-      ...latencies,
       // The time of a long download or of a stream is not the gateway's.
       kong: Math.floor((sentAt ?? endedAt) - startedAt),
+      proxy: latencies.proxy,
+      request: latencies.request,
       receive: Math.floor(endedAt - (headAt ?? endedAt)),
     },
-    ...(service && { upstream_uri: query === undefined ? path : `${path}?${query}` }),
-    upstream_status: statusesOf(completed).join(', '),
-    tries: triesOf(completed),
-    ...(route && { route: { ...subjectOf(route) } }),
-    ...(service && { service: { ...subjectOf(service) } }),
-    ...(consumer && { consumer: { ...rowOf(consumer) } }),
-    ...(credential && { authenticated_entity: { id: credential.id ?? null } }),
-    client_ip: clientAddress,
-    started_at: incoming.receivedAt,
-    source: upstreamStatus === undefined ? 'kong' : 'upstream',
-    workspace: workspace.id,
-    workspace_name: workspace.name,
   }
+  if (service) record.upstream_uri = query === undefined ? path : `${path}?${query}`
+  record.upstream_status = statusesOf(completed)
+  record.tries = triesOf(completed)
+  if (route) record.route = { ...subjectOf(route) }
+  if (service) record.service = { ...subjectOf(service) }
+  if (consumer) record.consumer = { ...rowOf(consumer) }
+  if (credential) record.authenticated_entity = { id: credential.id ?? null }
+  record.client_ip = clientAddress
+  record.started_at = incoming.receivedAt
+  record.source = upstreamStatus === undefined ? 'kong' : 'upstream'
+  record.workspace = workspace.id
+  record.workspace_name = workspace.name
+  return record
 }
 
-/** Returns a status for each attempt. The last one can fail after the upstream has sent one. */
-function statusesOf({ exchange, upstreamStatus }: CompletedRequest): number[] {
-  const failures = (exchange?.attempts ?? []).flatMap(({ failure }) => failure ?? [])
-  const statuses = failures.map(({ error }) => statusOf(error))
-  if (upstreamStatus === undefined) return statuses
-  return [...statuses.slice(0, (exchange?.attempts.length ?? 1) - 1), upstreamStatus]
+function requestOf(
+  { request: { id, incoming } }: CompletedRequest,
+  { uri, url, querystring, method, headers, size }: ReturnType<typeof recordParts>['request'],
+): JsonObject {
+  for (const name of credentialHeaders) if (headers[name] !== undefined) headers[name] = 'REDACTED'
+  const request: Members = { id: id ?? null, uri, url, querystring, method, headers, size }
+  const { encrypted, connection } = incoming
+  if (encrypted && connection instanceof TLSSocket) request.tls = { ...tlsOf(connection) }
+  return request
+}
+
+/** Lists a status for each attempt. The last one can fail after the upstream has sent one. */
+function statusesOf({ exchange, upstreamStatus }: CompletedRequest): string {
+  const attempts = exchange?.attempts ?? []
+  let list = ''
+  for (const { failure } of upstreamStatus === undefined ? attempts : attempts.slice(0, -1))
+    if (failure) list += `${statusOf(failure.error)}, `
+  return upstreamStatus === undefined ? list.slice(0, -', '.length) : `${list}${upstreamStatus}`
 }
 
 function triesOf({ exchange, request, startedAt, sentAt = startedAt }: CompletedRequest): JsonObject[] {
@@ -68,19 +87,4 @@ function triesOf({ exchange, request, startedAt, sentAt = startedAt }: Completed
       ...(failure && { state: 'failed', code: statusOf(failure.error) }),
     }
   })
-}
-
-function withoutCredentials(headers: JsonObject): JsonObject {
-  const secret = ['authorization', 'proxy-authorization'].filter((name) => name in headers)
-  if (secret.length === 0) return headers
-  return { ...headers, ...Object.fromEntries(secret.map((name) => [name, 'REDACTED'])) }
-}
-
-function tlsOf({ encrypted, connection }: IncomingRequest): JsonObject | undefined {
-  if (!encrypted || !(connection instanceof TLSSocket)) return undefined
-  return {
-    version: connection.getProtocol(),
-    cipher: connection.getCipher()?.name ?? null,
-    client_verify: 'NONE',
-  }
 }
