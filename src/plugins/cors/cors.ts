@@ -67,10 +67,12 @@ export const cors = definePlugin({
     headers({ headers }, config, request) {
       if (isPreflight(request)) return
       decideOrigin(request)
-      const { Vary: vary, ...others } = originHeaders(request, config)
+      const added = originHeaders(request, config)
       headers.remove('Access-Control-Allow-Origin')
-      for (const [name, value] of Object.entries(others)) headers.set(name, value)
-      if (vary !== undefined) headers.append('Vary', vary)
+      for (const name in added) {
+        if (name === 'Vary') headers.append(name, added[name] as string)
+        else headers.set(name, added[name] as string)
+      }
       exposeHeaders(headers, config)
     },
   },
@@ -92,11 +94,11 @@ function originHeaders(request: PluginRequest, config: OriginConfig): Record<str
     return { 'Access-Control-Allow-Origin': '*' }
   // Browsers ignore `*` for requests with credentials.
   const named = allowed === '*' ? sent : allowed
-  return {
-    ...(named !== undefined && { 'Access-Control-Allow-Origin': named }),
-    ...(config.credentials && { 'Access-Control-Allow-Credentials': 'true' }),
-    Vary: 'Origin',
-  }
+  const headers: Record<string, string> = {}
+  if (named !== undefined) headers['Access-Control-Allow-Origin'] = named
+  if (config.credentials) headers['Access-Control-Allow-Credentials'] = 'true'
+  headers.Vary = 'Origin'
+  return headers
 }
 
 const originChoice = memoize(({ origins }: OriginConfig) => chooseOrigin(origins ?? []))
