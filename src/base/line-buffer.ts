@@ -17,8 +17,11 @@ export type WriteLines = (target: LogTarget, bytes: Uint8Array) => void
 /** Time to gather lines between writes. Higher values cost less and lose more lines if the process is killed. */
 const gatherMs = 20
 
-/** Some hundred lines of an access log, or fifty records of file-log. */
-const bufferBytes = 64 * 1024
+/**
+ * The buffer doubles when it fills up between two writes. A write wakes two other threads, which costs as much as a hundred
+ * lines. The largest buffer takes some 200 records of file-log.
+ */
+const bufferBytes = { initial: 16 * 1024, max: 512 * 1024 }
 
 /** UTF-8 takes at most so many bytes for a unit of UTF-16. */
 const bytesPerUnitMax = 3
@@ -27,7 +30,7 @@ export class LineBuffer {
   readonly #target: LogTarget
   readonly #write: WriteLines
   readonly #throttle: Throttle
-  readonly #buffer = Buffer.allocUnsafeSlow(bufferBytes)
+  #buffer = Buffer.allocUnsafeSlow(bufferBytes.initial)
   #length = 0
 
   constructor(target: LogTarget, write: WriteLines, clock: Clock) {
@@ -39,8 +42,8 @@ export class LineBuffer {
   /** @param line  without a line break */
   append(line: string): void {
     const bytesMax = line.length * bytesPerUnitMax + 1
-    if (this.#length + bytesMax > bufferBytes) this.flush()
-    if (bytesMax > bufferBytes) {
+    if (this.#length + bytesMax > this.#buffer.length) this.#makeRoom()
+    if (bytesMax > this.#buffer.length) {
       this.#write(this.#target, Buffer.from(`${line}\n`))
       return
     }
@@ -54,5 +57,10 @@ export class LineBuffer {
     const bytes = new Uint8Array(this.#buffer.subarray(0, this.#length))
     this.#length = 0
     this.#write(this.#target, bytes)
+  }
+
+  #makeRoom(): void {
+    this.flush()
+    if (this.#buffer.length < bufferBytes.max) this.#buffer = Buffer.allocUnsafeSlow(2 * this.#buffer.length)
   }
 }

@@ -97,6 +97,7 @@ describe('the access log', () => {
       'API-Key=X&api_key[]=X&%61pi%5Fkey=X',
       'access_token=X&code=X&client_secret=X&provision_key=X&refresh_token=X&state=1',
       'a=1;token=X',
+      'a=key=1&token=X&=1&&key=X',
       'next=/login?jwt=X&monkey=1&%zz=1',
     ])
       expect(await lineWithoutMatch(`/?${query}`)).include(`/?${query.replaceAll('X', 'REDACTED')} HTTP`)

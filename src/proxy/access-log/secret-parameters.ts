@@ -25,8 +25,6 @@ const namingFields = ['key_names', 'uri_param_names']
 /** Names are never forgotten: clients go on sending a key after its plugin has changed. */
 export class SecretParameters {
   readonly #names = new Set(usualNames.map(comparable))
-  /** Also finds the parameters of a fragment, and of a URL that is the value of another parameter. */
-  readonly #parameter = /[?&;#]([^?&;#=]*)=/g
 
   addFrom(config: unknown): void {
     if (!isObject(config)) return
@@ -67,17 +65,14 @@ export class SecretParameters {
    */
   mask(url: string, isAll = false): string {
     const text = url.includes('@') ? url.replace(/^([a-z]+:\/\/)[^/?#]*@/i, `$1${redacted}@`) : url
-    if (!text.includes('=')) return text
-    const parameter = this.#parameter
     let masked = ''
     let copied = 0
-    parameter.lastIndex = 0
-    for (let found = parameter.exec(text); found; found = parameter.exec(text)) {
-      if (!isAll && !this.#isSecret(found[1] as string)) continue
-      masked += text.slice(copied, parameter.lastIndex) + redacted
-      const end = text.indexOf('&', parameter.lastIndex)
+    for (let at = text.indexOf('='); at >= 0; at = text.indexOf('=', Math.max(at + 1, copied))) {
+      const name = nameBefore(text, at)
+      if (name === undefined || !(isAll || this.#isSecret(name))) continue
+      masked += text.slice(copied, at + 1) + redacted
+      const end = text.indexOf('&', at)
       copied = end < 0 ? text.length : end
-      parameter.lastIndex = copied
     }
     return masked + text.slice(copied)
   }
@@ -86,6 +81,18 @@ export class SecretParameters {
     const isPlain = /^[a-z\d]*$/.test(name)
     return this.#names.has(isPlain ? name : comparable(/[%+]/.test(name) ? decodeParameter(name) : name))
   }
+}
+
+/**
+ * Returns the name of the parameter with the `=` at `end`. It also finds the parameters of a fragment, and of a URL that is
+ * the value of another parameter.
+ */
+function nameBefore(text: string, end: number): string | undefined {
+  for (let at = end - 1; at >= 0 && text[at] !== '='; at--) {
+    const char = text[at]
+    if (char === '?' || char === '&' || char === ';' || char === '#') return text.slice(at + 1, end)
+  }
+  return undefined
 }
 
 /** A client that misspells the name, as `API-Key` or `api_key[]`, has still sent its key. */

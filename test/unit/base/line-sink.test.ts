@@ -87,6 +87,13 @@ describe('a line buffer', () => {
     expect(texts()).deep.equal(['a\n', 'b\nc\n'])
   })
 
+  it('takes more lines into one write while it is busy, up to 512 KiB', () => {
+    for (let n = 0; n < 2000; n++) buffer.append('x'.repeat(1023))
+    expect(writes.at(-1)?.length).within(500 * 1024, 512 * 1024)
+    buffer.flush()
+    expect(texts().join('').length).equal(2000 * 1024)
+  })
+
   it('keeps lines of any length whole and in order', () => {
     const lines = [1, 20_000, 20_000, 21_845, 100_000, 1].map((length) => '€'.repeat(length))
     for (const line of lines) buffer.append(line)
