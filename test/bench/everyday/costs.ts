@@ -22,6 +22,8 @@ interface Result {
   tookMs: readonly number[]
 }
 
+/** In one piece, the warm-up of a node on a busy machine would outlast the idle connections of the other proxies. */
+const warmUpRounds = 5
 const turnMs = 50
 const roundsPerBatch = 8
 const pacedTurnMs = 250
@@ -53,11 +55,9 @@ async function measure(
   plan: Plan,
 ): Promise<void> {
   const entries = contenders.map((contender, i) => ({ ...contender, result: results[i] as Result }))
-  for (const { client, isCompiled } of entries) {
-    await client.repeat(isCompiled ? plan.warmUps / 10 : plan.warmUps)
-    // Otherwise the waiting proxies would close their connections as idle.
-    for (const other of entries) await other.client.saturate(0)
-  }
+  for (let round = 0; round < warmUpRounds; round++)
+    for (const { client, isCompiled } of entries)
+      await client.repeat((isCompiled ? plan.warmUps / 10 : plan.warmUps) / warmUpRounds)
   for (let batch = 0; batch < plan.batches; batch++) {
     const turns = entries.map((): Work[] => [])
     for (let round = 0; round < roundsPerBatch; round++)
