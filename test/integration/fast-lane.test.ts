@@ -10,6 +10,7 @@ import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 import { ask, connect, connectTls, exchange } from '../support/raw-http.ts'
 
 const get = 'GET / HTTP/1.1\r\nHost: test\r\n\r\n'
@@ -148,24 +149,51 @@ describe('fast HTTP/1.1 parser', () => {
     expect(Buffer.concat(chunks).toString()).equal('/one/two')
   })
 
-  it('sends the end of a complete TLS response before a drain closes its connection', async () => {
-    const logged = Promise.withResolvers<void>()
-    const stalling = definePlugin({
-      name: 'stalling',
-      phases: {
-        // A corked socket keeps its writes, as one does whose client reads slowly.
-        access: ({ incoming }) => void (incoming.connection as Socket).cork(),
-        log: () => logged.resolve(),
-      },
+  describe('a TLS socket that still holds the end of a complete response', () => {
+    const limits = { idleMs: 1000, download: { graceMs: 20_000, bytesPerSecond: 500 } }
+    let clock: ManualClock
+    let held: Socket
+    let received: Promise<string>
+
+    beforeEach(async () => {
+      const logged = Promise.withResolvers<void>()
+      const stalling = definePlugin({
+        name: 'stalling',
+        phases: {
+          access({ incoming }) {
+            // A corked socket keeps its writes, as one does whose client reads slowly.
+            held = incoming.connection as Socket
+            held.cork()
+          },
+          log: () => logged.resolve(),
+        },
+      })
+      clock = new ManualClock()
+      await start({ plugins: [stalling], clock, limits })
+      gateway.addPlugin(null, 'stalling')
+      upstream.answer = (_request, response) => response.end('whole')
+      const socket = await connectTls(gateway.tlsPort)
+      received = buffer(socket).then(String)
+      socket.write(get)
+      await logged.promise
     })
-    await start({ plugins: [stalling] })
-    gateway.addPlugin(null, 'stalling')
-    upstream.answer = (_request, response) => response.end('whole')
-    const socket = await connectTls(gateway.tlsPort)
-    socket.write(get)
-    await logged.promise
-    const [received] = await Promise.all([buffer(socket), gateway.tlsInbound.drain()])
-    expect(String(received)).match(/\r\n\r\nwhole$/)
+
+    it('sends it before a drain closes the connection', async () => {
+      await gateway.tlsInbound.drain()
+      expect(await received).match(/\r\n\r\nwhole$/)
+    })
+
+    it('is not closed as idle', async () => {
+      clock.advance(10_000)
+      held.end()
+      expect(await received).match(/\r\n\r\nwhole$/)
+    })
+
+    it('is closed as a slow download after the grace period', async () => {
+      clock.advance(21_000)
+      expect(await received).equal('')
+      expect(gateway.lines.map(({ fields }) => fields.reason)).deep.equal(['slow-download'])
+    })
   })
 
   it('forwards a short body that comes after its head', async () => {

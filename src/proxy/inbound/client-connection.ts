@@ -14,8 +14,6 @@ export interface ClientReply extends Reply {
   readonly lingersSince: number
   /** True while the gateway waits for the client's body. */
   readonly isUploading: boolean
-  /** True while the client has to read more. */
-  readonly isDownloading: boolean
   /** True once the whole request has arrived. */
   readonly isRequestComplete: boolean
   /** The rest of the request will not arrive, or is invalid. */
@@ -104,7 +102,7 @@ export class ClientConnection {
     const endedSince = this.#endedSince ?? this.reply?.lingersSince ?? Number.POSITIVE_INFINITY
     if (now - endedSince >= limits.upload.graceMs / 2) return 'expired'
     if (this.refusal) return undefined
-    return this.reply ? this.#slowBody(this.reply, now, limits) : this.#slowHead(now, limits)
+    return this.reply || this.#isDownloading ? this.#slowBody(now, limits) : this.#slowHead(now, limits)
   }
 
   #slowHead(now: number, { headMs, idleMs }: ClientLimits): RefusalReason | 'expired' | undefined {
@@ -121,16 +119,21 @@ export class ClientConnection {
     return isSilent ? 'expired' : 'slow-head'
   }
 
-  #slowBody(reply: ClientReply, now: number, limits: ClientLimits): RefusalReason | 'expired' | undefined {
+  #slowBody(now: number, limits: ClientLimits): RefusalReason | 'expired' | undefined {
     const { bytesRead } = this.socket
     // Rates are measured from the first sweep on. Most requests end before it, and cost nothing.
     const isNew = this.#isNew
     this.#isNew = false
-    if (isNew || !reply.isUploading) this.#upload.restart(bytesRead, now)
+    if (isNew || !this.reply?.isUploading) this.#upload.restart(bytesRead, now)
     else if (this.#upload.isTooSlow(bytesRead, now, limits.upload)) return 'slow-upload'
-    if (isNew || !reply.isDownloading) this.#download.restart(this.#bytesTaken, now)
+    if (isNew || !this.#isDownloading) this.#download.restart(this.#bytesTaken, now)
     else if (this.#download.isTooSlow(this.#bytesTaken, now, limits.download)) return 'slow-download'
     return undefined
+  }
+
+  /** True while the client has to read more. With TLS, that can outlast the reply. */
+  get #isDownloading(): boolean {
+    return this.socket.writableLength > 0
   }
 
   /** Bytes that the system has accepted for the client. */

@@ -181,7 +181,7 @@ export class FastReply extends SocketReply implements Reply {
     this.socket.write(text, 'latin1')
   }
 
-  /** The system has the whole response. */
+  /** The system, or a TLS socket that was empty, has the rest of the response. */
   #complete(): void {
     if (this.#isLast) this.socket.destroySoon()
     this.#close(true)

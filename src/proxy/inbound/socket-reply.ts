@@ -41,10 +41,6 @@ export abstract class SocketReply implements Flushable {
   /** Writes what waits: the head with the chunks of this turn, or the end of the response. */
   protected abstract writeWaiting(): void
 
-  get isDownloading(): boolean {
-    return this.socket.writableLength > 0
-  }
-
   upgrade(_protocol: string, _headers: Headers): Duplex | undefined {
     return undefined
   }
