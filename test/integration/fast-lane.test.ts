@@ -149,6 +149,29 @@ describe('fast HTTP/1.1 parser', () => {
     expect(Buffer.concat(chunks).toString()).equal('/one/two')
   })
 
+  it('keeps the beginning of a body that a plugin changes while the rest is read', async () => {
+    const hasHead = Promise.withResolvers<void>()
+    const changing = definePlugin({
+      name: 'changing',
+      phases: {
+        headers(response) {
+          response.changeBody((body) => body)
+          hasHead.resolve()
+        },
+      },
+    })
+    await start({ plugins: [changing] })
+    gateway.addPlugin(null, 'changing')
+    // The rest is longer than the head, so it takes the place of the beginning in the shared buffer.
+    const rest = 'x'.repeat(1000)
+    upstream.answer = async (_request, response) => {
+      response.write('beginning')
+      await hasHead.promise
+      response.end(rest)
+    }
+    expect((await ask(gateway.port, '/')).body).equal(`beginning${rest}`)
+  })
+
   describe('a TLS socket that still holds the end of a complete response', () => {
     const limits = { idleMs: 1000, download: { graceMs: 20_000, bytesPerSecond: 500 } }
     let clock: ManualClock
