@@ -15,7 +15,8 @@ export interface AgentMethods extends RowWriter {
 }
 
 export interface AgentClient {
-  /** Resolves once the agent has taken the lines. */
+  readonly postLines: WriteLines
+  /** Like `postLines`, and resolves once the agent has taken these lines and all earlier ones. */
   readonly sendLines: (target: LogTarget, bytes: Uint8Array) => Promise<void>
   readonly count: CountBatch
   readonly writer: Writer
@@ -29,6 +30,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
   return {
     count: (requests) => agent.call('count', requests),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
+    postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),
   }

@@ -1,30 +1,39 @@
 // Sends a worker's lines to the agent, which writes them.
-import type { LogTarget, WriteLines } from '../../base/line-buffer.ts'
+import type { WriteLines } from '../../base/line-buffer.ts'
 import { countLines } from '../../base/line-sink.ts'
 import type { PluginHost } from '../../plugin-api/plugin.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { waitingBytesMax } from '../../plugin-kit/logging/log-writer.ts'
 import { droppedSentence } from '../../plugin-kit/logging/record-queue.ts'
+import type { AgentClient } from './agent-client.ts'
 
-/**
- * Returns a function that drops lines while the agent is too far behind, since a message port has no limit.
- * @param send  resolves once the agent has taken the lines
- */
+/** The agent confirms lines only after so many bytes, since each reply wakes the worker. */
+const confirmEveryBytes = 1024 * 1024
+
+/** Returns a function that drops lines while the agent is too far behind, since a message port has no limit. */
 export function lineRelay(
-  send: (target: LogTarget, bytes: Uint8Array) => Promise<void>,
+  agent: Pick<AgentClient, 'postLines' | 'sendLines'>,
   services: Pick<PluginHost, 'clock' | 'logger'>,
 ): WriteLines {
   const dropped = new FailureLog(services, droppedSentence, (dropped) => ({ dropped }))
   let sentBytes = 0
+  let askedBytes = 0
+  let confirmedBytes = 0
   return (target, bytes) => {
-    if (sentBytes + bytes.length > waitingBytesMax) {
+    if (sentBytes - confirmedBytes + bytes.length > waitingBytesMax) {
       dropped.add(countLines(bytes), 'the main thread is too busy')
       return
     }
-    const release = () => {
-      sentBytes -= bytes.length
-    }
     sentBytes += bytes.length
-    send(target, bytes).then(release, release)
+    if (sentBytes - askedBytes < confirmEveryBytes) {
+      agent.postLines(target, bytes)
+      return
+    }
+    const asked = sentBytes
+    const confirm = () => {
+      confirmedBytes = asked
+    }
+    askedBytes = asked
+    agent.sendLines(target, bytes).then(confirm, confirm)
   }
 }

@@ -107,7 +107,7 @@ class ProxyWorker implements WorkerMethods {
       cluster: new ClusterCounters({ count: agent.count, ...common }),
     }
     this.#writer = agent.writer
-    this.#writeLines = lineRelay(agent.sendLines, common)
+    this.#writeLines = lineRelay(agent, common)
     this.#accessLog = this.#openAccessLog(config)
     const projections = { [api.name]: this.#router, ...this.#routes.projections }
     new LoopDelay(systemClock, new Histogram(loopDelayBoundsMs, new Float64Array(stats.loopDelay))).start()

@@ -111,7 +111,10 @@ describe("the relay of a worker's lines", () => {
       sent++
       return taken.promise
     }
-    const write = lineRelay(send, { clock: new ManualClock(), logger: collect(reports) })
+    const write = lineRelay(
+      { postLines: send, sendLines: send },
+      { clock: new ManualClock(), logger: collect(reports) },
+    )
     const line = Buffer.from(`${'x'.repeat(6 * 2 ** 20)}\n`)
     for (let n = 0; n < 3; n++) write({ path: 'file' }, line)
     expect([sent, reports[0]?.fields.dropped]).deep.equal([2, 1])
@@ -119,5 +122,14 @@ describe("the relay of a worker's lines", () => {
     await taken.promise
     write({ path: 'file' }, line)
     expect(sent).equal(3)
+  })
+
+  it('asks for a reply once for each MiB, which confirms the earlier lines too', async () => {
+    let [posted, sent] = [0, 0]
+    const agent = { postLines: () => void posted++, sendLines: async () => void sent++ }
+    const write = lineRelay(agent, { clock: new ManualClock(), logger: collect([]) })
+    const lines = Buffer.alloc(2 ** 18, '\n')
+    for (let n = 0; n < 100; n++) await write({ path: 'file' }, lines)
+    expect([posted, sent]).deep.equal([75, 25])
   })
 })
