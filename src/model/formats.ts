@@ -118,7 +118,7 @@ export function literalSecret(value: Json): Fault | undefined {
   return isMeantAsReference(value) ? new Fault('secret-reference') : unmaskedSecret(value)
 }
 
-/** A tool may write back a row that it has read with masks. Everybody could guess such a secret. */
+/** A tool may write back a row that it has read with masks. Such a secret is easy to guess. */
 export function unmaskedSecret(value: Json): Fault | undefined {
   return value === mask ? new Fault('secret-mask') : undefined
 }

@@ -1,4 +1,4 @@
-// Limits what the plans of tokens that can only read may cost. Even a short file can take hours to read, so each plan has
+// Limits the cost of the plans that read tokens ask for. Even a short file can take hours to read, so each plan has
 // a process of its own, which ends at a time limit.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'

@@ -1,4 +1,4 @@
-// What `status_listen` serves: probes and metrics, for any Host and without a token. None of them changes anything.
+// The routes of `status_listen`: probes and metrics, for any Host and without a token. They only read.
 import type Koa from 'koa'
 import { createOpenServer, dispatch, type OpenServerOptions, routerOf } from '../server/admin-server.ts'
 import { AdminError } from '../server/errors.ts'

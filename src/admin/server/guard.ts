@@ -94,7 +94,7 @@ export function createGuard(options: GuardOptions): Middleware {
   }
 }
 
-/** Returns a listener that other machines can reach, unless a token or `insecure` says who may use it. */
+/** Returns a listener that other machines can reach, unless it has a token or `insecure` is set. */
 export function findExposed(
   options: Pick<GuardOptions, 'listens' | 'tokens' | 'readTokens' | 'insecure'>,
 ): Address | undefined {

@@ -1,4 +1,4 @@
-// What the token of a request allows: everything, or reading with masked secrets.
+// The rights of a request's token: everything, or reading with masked secrets.
 import type { ParameterizedContext } from 'koa'
 import { forbidden } from './errors.ts'
 

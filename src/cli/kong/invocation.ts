@@ -1,4 +1,4 @@
-// Parses the words after `kong`. The flags are those of Kong 3.9, and every command accepts all of them.
+// Parses the words after `kong`. The flags are Kong 3.9's, and every command accepts all of them.
 import { parseArgs } from 'node:util'
 import { describeError } from '../../base/errors.ts'
 import { KongCommandRefused } from '../errors.ts'

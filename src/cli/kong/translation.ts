@@ -82,7 +82,7 @@ export async function translate(
   return (commands[name] as Translate)({ file: words[2], flags }, surroundings)
 }
 
-/** The variables that make the loader of the settings read what Kong would read. */
+/** The variables that make the loader of the settings read the same sources as Kong. */
 export function variablesOf({ words, flags }: Invocation): Record<string, string> {
   const conf = (words[0] === 'check' && words[1]) || flags.conf
   return {

@@ -1,4 +1,4 @@
-// Translates Kong's variables into settings. Pure functions; table.ts says what each variable means.
+// Translates Kong's variables into settings. Pure functions; table.ts has the meaning of each variable.
 import { joinWithAnd } from '../../base/list.ts'
 import type { ConfigIssue } from '../errors.ts'
 import { isServiceLink, type ParsedSource, type RawSetting } from '../parse.ts'

@@ -13,7 +13,7 @@ import { AdminServer, type AdminSetup } from './admin-server.ts'
 
 export interface StatusListenerOptions extends OpenServerOptions {
   readonly config: Config
-  /** Says what the start waits for; undefined if it does not. */
+  /** Returns the reason why the start waits; undefined if it does not. */
   readonly delay: () => string | undefined
 }
 

@@ -1,4 +1,4 @@
-// What the token of this tab allows. The Admin API decides; the page only hides what it would refuse.
+// The rights of this tab's token. The Admin API decides; the page only hides the actions that it would refuse.
 import { signal } from '@preact/signals'
 
 /** Follows the last response. Views wait for one before they show anything. */

@@ -32,7 +32,7 @@ export interface AccessEntry {
   readonly plugins?: readonly { readonly config: unknown }[] | undefined
 }
 
-/** Target and referer are masked, and replace those of the entry. */
+/** Target and referer are masked, and replace the entry's own. */
 export type LineFormat = (
   entry: AccessEntry,
   target: string | undefined,

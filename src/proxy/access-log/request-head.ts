@@ -1,4 +1,4 @@
-// Reads what the access log says about a request from a head that the gateway has refused, or that node:http has parsed.
+// Reads the fields of the access log from a request head that the gateway has refused, or that node:http has parsed.
 import type { IncomingMessage } from 'node:http'
 import { http2Version } from '../http/request.ts'
 import type { AccessEntry } from './line-formats.ts'

@@ -77,7 +77,7 @@ export class Http2Connection {
     this.#window = new FlowWindow(this.#session, window)
     this.#session.on('stream', (stream, _headers, _flags, raw) => {
       this.#onStream(stream, raw)
-      // GOAWAY names the last request, so the client knows that it can repeat those that were on their way.
+      // GOAWAY names the last request, so the client knows that it can repeat later ones.
       if (!deps.keepsAlive() && !this.#isLeaving) this.#close()
     })
     this.#session.on('error', (error) => {
