@@ -111,7 +111,7 @@ export class Matching {
     const masked = entries.filter(({ fields }) => unique.some((name) => fields[name] === mask))
     if (masked.length === 0) return
     for (const entry of masked) take(entry, free.get(derived.get(entry) ?? ''))
-    const byConsumer = Map.groupBy(free.values(), ({ consumer }) => consumer)
+    const byConsumer = Map.groupBy(free.values(), ({ consumer }) => consumer as string | undefined)
     for (const entry of masked) {
       const rows = byConsumer.get(this.#storedReference(entry, 'consumer'))
       take(
