@@ -127,6 +127,7 @@ type ListenersSetting = Extract<Setting, { type: 'listeners' }>
 
 export function parseListeners(raw: unknown, setting: ListenersSetting): ParseResult<Listener[]> {
   if (typeof raw !== 'string' && !Array.isArray(raw)) return notText
+  if (Array.isArray(raw) && raw.some((entry) => entry instanceof Object)) return notText
   if (/^\s*off\s*$/i.test(String(raw))) return { value: [] }
   const entries = typeof raw === 'string' ? splitList(raw) : raw.map(String)
   const listeners: Listener[] = []
@@ -192,7 +193,7 @@ function parsePath(raw: unknown, { home, cwd }: BaseDirs): ParseResult {
 }
 
 function parseOutput(raw: unknown, bases: BaseDirs): ParseResult {
-  const isOff = /^(off|false)$/i.test(String(raw).trim())
+  const isOff = typeof raw !== 'object' && /^(off|false)$/i.test(String(raw).trim())
   return isOff ? { value: 'off' } : parsePath(raw, bases)
 }
 

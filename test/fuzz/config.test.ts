@@ -90,8 +90,11 @@ describe('random configuration', () => {
     )
   })
 
-  it('refuses an object without toString as boolean', async () => {
-    await load('postgres: { ssl: { verify: { toString: null } } }')
+  it('refuses an object without toString in any setting, with a named error', async () => {
+    for (const name of names) {
+      await load(nested(name, { toString: null }))
+      await load(nested(name, [{ toString: null }]))
+    }
   })
 
   it('loads or refuses any environment, with a named error', async () => {
