@@ -43,7 +43,7 @@ const chunksAtOnce = 64
 
 export const newline = 0x0a
 
-/** The source of the rest of a line whose beginning is written. Without that rest, the next line would be spoilt, too. */
+/** The source of the rest of a half-written line. Without that rest, the next line would be spoilt, too. */
 const begunLine: LineSource = { waitingBytesMax: 0, outlastsErrors: true, onDropped() {} }
 
 export class LineSink {

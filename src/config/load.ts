@@ -149,7 +149,7 @@ function defaultValue(setting: Setting, bases: BaseDirs): unknown {
   return outcome.value
 }
 
-/** @param hidden  settings whose value came from a secret */
+/** @param hidden  settings that hold a value from a secret */
 async function unreadableFiles(
   { values, places }: Merged,
   hidden: readonly SettingName[],

@@ -1,4 +1,4 @@
-// The number of workers of a node whose settings give no number.
+// The default of the setting `workers`.
 import { availableParallelism } from 'node:os'
 import { cpuLimit } from '../base/os/cpu-limit.ts'
 

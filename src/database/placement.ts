@@ -10,7 +10,7 @@ export interface Schemas {
   readonly path: readonly string[]
   readonly ofKong: readonly string[]
   readonly ofTroop: readonly string[]
-  /** The schemas whose names have `besidePrefix`. */
+  /** The schemas that are named with `besidePrefix`. */
   readonly beside: readonly string[]
 }
 

@@ -47,7 +47,7 @@ export interface Row {
   readonly isQuiet?: true
 }
 
-/** A variable whose value the setting takes as it is. */
+/** Passes the variable's value to the setting unchanged. */
 export function setting(name: SettingName, help = ''): Row {
   return translated([name], help, (text) => ({ texts: { [name]: text } }))
 }

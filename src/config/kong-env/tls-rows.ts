@@ -21,7 +21,7 @@ export const intermediateCiphers = 'ECDHE+AESGCM:ECDHE+CHACHA20'
 /** For the listeners. */
 export const protocols = translated(['ssl_min_version'], 'Troop has no version before TLS 1.2.', minVersion)
 
-/** For the connections whose versions no setting decides. */
+/** For connections that have no setting for their TLS versions. */
 export const fixedProtocols = guard(
   'Troop cannot limit the versions of TLS for these connections alone',
   'use ssl_min_version for all listeners, or enforce it at the other end, and remove the variable',

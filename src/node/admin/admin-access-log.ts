@@ -8,7 +8,7 @@ import { parsedHead, type RequestHead, unparsedHead } from '../../proxy/access-l
 import { redacted } from '../../proxy/access-log/secret-parameters.ts'
 import { plainAddress } from '../../proxy/http/client-address.ts'
 
-/** The collections whose items can be addressed by a secret, such as `/key-auths/{key}`. */
+/** Matches the paths that address an item by a secret, such as `/key-auths/{key}`. */
 const secretInPath = /(\/(?:key-auths?|oauth2_tokens|sessions|cache)\/+)[^?]+?(?=\/consumer\/?(?:\?|$)|\?|$)/i
 
 export class AdminAccessLog {

@@ -30,7 +30,7 @@ const checkEveryMs = 5000
 export interface AdminSetup
   extends Pick<GuardOptions, 'tokens' | 'readTokens' | 'origins' | 'logger' | 'clock'> {
   readonly tlsPolicy?: TlsPolicy
-  /** Load balancers whose PROXY headers are believed. Default: no load balancer. */
+  /** The trusted senders of PROXY headers. Default: no load balancer. */
   readonly trustedIps?: readonly string[]
   /** A reload does not replace it. Default: requests are not logged. */
   readonly accessLog?: AccessLog | undefined

@@ -74,7 +74,7 @@ export class NodeLogs {
 
 async function createFile(path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
-  // An existing path may be a named pipe, whose reader would take the close for the end.
+  // An existing path may be a named pipe, and its reader would take the close for the end.
   if (await stat(path).catch(() => undefined)) return access(path, constants.W_OK)
   await (await open(path, appendFlags, 0o644)).close()
 }

@@ -60,7 +60,7 @@ export class SecretParameters {
   }
 
   /**
-   * @param url    a request target or a whole URL, whose login is masked, too
+   * @param url    a request target or a whole URL; its login is masked, too
    * @param isAll  true to mask the values of all parameters
    */
   mask(url: string, isAll = false): string {

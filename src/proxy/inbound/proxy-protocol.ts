@@ -8,9 +8,9 @@ import type { Logger } from '../../base/logger.ts'
 import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
 
 export interface ProxyProtocolOptions {
-  /** True for the address of a load balancer whose headers are believed. */
+  /** True for the address of a trusted load balancer. */
   readonly isTrusted: (peer: string) => boolean
-  /** The peer of a connection whose header names no client, or is not believed. Default: the real peer. */
+  /** The peer to use if the PROXY header names no client, or is not trusted. Default: the real peer. */
   readonly unknownClient?: Address
   /** Time for the whole header. */
   readonly timeoutMs: number
@@ -46,9 +46,9 @@ const problems = {
 export class ProxyProtocol {
   readonly #options: ProxyProtocolOptions
   readonly #logThrottle: LogThrottle
-  /** Connections whose header is not complete. */
+  /** Connections with an incomplete PROXY header. */
   readonly #waiting = new Set<Socket>()
-  /** Connections whose peer is no longer the load balancer. */
+  /** Connections that no longer report the load balancer as their peer. */
   readonly #named = new WeakSet<Handle>()
 
   /** @param server  has all its listeners for `connection`, which get each socket after its header */
