@@ -334,7 +334,6 @@ describe('page of a cluster', () => {
     const page = await cluster.open('/cluster')
     await reads(page, /^3 of 3 nodes agree/)
     await until(async () => (await cluster.ask('GET /health', undefined, node)).body.copy === 'complete')
-    await node.configure({ cluster_listen: node.clusterAddress })
     await server.stop()
     try {
       node.signal('SIGTERM')

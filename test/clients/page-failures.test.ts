@@ -1,7 +1,7 @@
 // The page says why a route fails.
 import { expect } from 'chai'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
-import { freePort } from '../support/free-port.ts'
+import { freeAddress } from '../support/free-port.ts'
 import { button, inspect, link, PageCluster, reads, row, signIn, tokens } from '../support/page.ts'
 import { requireProgram } from '../support/program.ts'
 
@@ -15,7 +15,7 @@ describe('page while requests fail', () => {
 
   before(async function () {
     cluster = await PageCluster.start(requireProgram(this, 'chromium'))
-    closed = `127.0.0.1:${await freePort()}`
+    closed = await freeAddress()
     const { url } = cluster.group.upstream
     const routeOf = (name: string) => ({ name, paths: [`/${name}`] })
     await cluster.apply({

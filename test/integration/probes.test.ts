@@ -1,4 +1,5 @@
 // Probes of each type, against real servers.
+
 import { once } from 'node:events'
 import http2 from 'node:http2'
 import net, { type AddressInfo, type Server, type Socket } from 'node:net'
@@ -10,6 +11,7 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { upstreamRow } from '../support/balanced.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { fairClock } from '../support/fair-clock.ts'
+import { freePort } from '../support/free-port.ts'
 import { GrpcServer, tlsCredentials } from '../support/grpc-server.ts'
 
 describe('a probe', () => {
@@ -26,13 +28,6 @@ describe('a probe', () => {
     servers.push(server)
     await once(server.listen(0, '127.0.0.1'), 'listening')
     return (server.address() as AddressInfo).port
-  }
-
-  async function closedPort(): Promise<number> {
-    const server = net.createServer()
-    const port = await serve(server)
-    await once(server.close(), 'close')
-    return port
   }
 
   /** @param answer  what the server sends after a request; undefined for nothing */
@@ -117,7 +112,7 @@ describe('a probe', () => {
 
   it('says why it has failed', async () => {
     const untrusted = await serve(tls.createServer({ cert: certificate, key: certificateKey }))
-    const closed = await closedPort()
+    const closed = await freePort()
     const outcomes = [
       await run(closed, { type: 'https', timeout: 5 }),
       await run(untrusted, { type: 'https', timeout: 5 }, { tls: () => ({}) }),
@@ -133,14 +128,14 @@ describe('a probe', () => {
   })
 
   it('tells refused connections, silence and closed connections apart', async () => {
-    expect(await check(await closedPort())).to.equal('tcp')
+    expect(await check(await freePort())).to.equal('tcp')
     expect(await check(await httpServer(undefined))).to.equal('timeout')
     expect(await check(await httpServer(''))).to.equal('tcp')
   })
 
   it('of type tcp only connects', async () => {
     expect(await check(await httpServer(undefined), { type: 'tcp' })).to.equal('success')
-    expect(await check(await closedPort(), { type: 'tcp' })).to.equal('tcp')
+    expect(await check(await freePort(), { type: 'tcp' })).to.equal('tcp')
   })
 
   it('of type https verifies the certificate, unless it is told not to', async () => {

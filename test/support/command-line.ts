@@ -1,4 +1,5 @@
 // Runs `troop` as a process, with its own configuration and working directory.
+
 import { spawn } from 'node:child_process'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -6,6 +7,7 @@ import { join } from 'node:path'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { troopProgram } from './bundle.ts'
+import { freeAddress } from './free-port.ts'
 import { type DatastoreAddress, patientCluster } from './node-process.ts'
 
 export interface Ran {
@@ -23,7 +25,11 @@ export class CommandLine {
   readonly workingDir: string
   readonly #settings: JsonObject
 
-  private constructor(dir: string, { host, port, user, password, database }: DatastoreAddress) {
+  private constructor(
+    dir: string,
+    cluster: string,
+    { host, port, user, password, database }: DatastoreAddress,
+  ) {
     this.dir = dir
     this.configPath = join(dir, 'troop.yml')
     this.workingDir = join(dir, 'work')
@@ -34,7 +40,7 @@ export class CommandLine {
       proxy_listen_ssl: anyPort,
       admin_listen: anyPort,
       admin_api_listen: anyPort,
-      cluster_listen: anyPort,
+      cluster_listen: cluster,
       cluster_listen_rpc: anyPort,
       cluster: patientCluster,
       postgres: { host, port, user, password, database },
@@ -42,7 +48,7 @@ export class CommandLine {
   }
 
   static async on(datastore: DatastoreAddress): Promise<CommandLine> {
-    const line = new CommandLine(await mkdtemp(join(tmpdir(), 'troop-cli-')), datastore)
+    const line = new CommandLine(await mkdtemp(join(tmpdir(), 'troop-cli-')), await freeAddress(), datastore)
     await line.configure({})
     return line
   }

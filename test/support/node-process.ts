@@ -1,4 +1,5 @@
 // Runs a node as a process, on ports that the system chooses.
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -7,6 +8,7 @@ import { join } from 'node:path'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { troopProgram } from './bundle.ts'
+import { freeAddress } from './free-port.ts'
 import { root } from './sources.ts'
 
 /** Connection settings, e.g. a TestDatabase. */
@@ -95,7 +97,8 @@ export class NodeProcess {
       admin_api_listen: anyPort,
       // Version 0.1.0 does not know this setting.
       ...((how.checkout ?? root) === root && { admin_listen: anyPort }),
-      cluster_listen: anyPort,
+      // Its peers go on calling this port after the node has ended.
+      cluster_listen: await freeAddress(),
       cluster_listen_rpc: anyPort,
       postgres: { host, port, user, password, database, connect_timeout: '10s', query_timeout: '10s' },
       ...settings,

@@ -1,8 +1,10 @@
 // A TCP proxy that tests can delay, interrupt, block or observe.
+
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
+import { freePort } from './free-port.ts'
 
 export class TcpProxy {
   /** Called with each piece of client data before it is forwarded. */
@@ -31,7 +33,7 @@ export class TcpProxy {
    */
   static async to(host: string, port: number | Promise<number>, at = '127.0.0.1'): Promise<TcpProxy> {
     const server = createServer({ noDelay: true })
-    server.listen(0, at)
+    server.listen(await freePort(), at)
     await once(server, 'listening')
     const proxy = new TcpProxy(server)
     server.on('connection', async (client) => {

@@ -1,7 +1,7 @@
 // One node answers for all: their changes, traffic, refused requests and targets.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { freePort } from '../support/free-port.ts'
+import { freeAddress } from '../support/free-port.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
@@ -107,7 +107,7 @@ describe('activity of a cluster', () => {
   })
 
   it('keeps the reason and the address of a request whose service is down', async () => {
-    const address = `127.0.0.1:${await freePort()}`
+    const address = await freeAddress()
     await post(one, '/services', { name: 'down', url: `http://${address}` })
     await post(one, '/services/down/routes', { paths: ['/down'] })
     await two.call('/down')
@@ -125,7 +125,7 @@ describe('activity of a cluster', () => {
 
   it('counts the attempts and errors of each target without health checks', async () => {
     const { id } = (await post(one, '/upstreams', { name: 'unchecked' })).body
-    const [alive, dead] = [new URL(group.upstream.url).host, `127.0.0.1:${await freePort()}`]
+    const [alive, dead] = [new URL(group.upstream.url).host, await freeAddress()]
     for (const target of [alive, dead]) await post(one, '/upstreams/unchecked/targets', { target })
     await post(one, '/services', { name: 'unchecked', host: 'unchecked' })
     await post(one, '/services/unchecked/routes', { paths: ['/unchecked'] })

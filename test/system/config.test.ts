@@ -182,7 +182,6 @@ On 1 of 1 nodes in 9 ms.
   it('are on all nodes when the command returns', async () => {
     const other = await CommandLine.on(database)
     try {
-      await other.configure({ cluster_listen: '127.0.0.1:0' })
       const started = await other.troop('start')
       expect(started.code, started.stdout + started.stderr).to.equal(0)
       const text = second.replace('/v1/orders', '/v2/orders')

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
 import { requireContract } from '../support/contract-folder.ts'
-import { freePort } from '../support/free-port.ts'
+import { freeAddress } from '../support/free-port.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { runProgram } from '../support/run-program.ts'
 
@@ -95,7 +95,7 @@ describe("plugins for routes, compared with Kong's recorded responses", () => {
 
   it('give the same responses, except for the listed differences', async function () {
     const folder = requireContract(this, 'v3/recordings')
-    const node = await group.start({ proxy_listen_ssl: `127.0.0.1:${await freePort()}` })
+    const node = await group.start({ proxy_listen_ssl: await freeAddress() })
     const [program, recorded, ours] = ['program.mjs', 'recorded.jsonl', 'ours.jsonl'].map((name) =>
       join(node.dir, name),
     ) as [string, string, string]

@@ -8,7 +8,7 @@ import { readCopyId } from '../../src/control/token.ts'
 import { readReceipt } from '../../src/local-copy/receipt-file.ts'
 import { type WorkingDir, workingDirAt } from '../../src/node/host/working-dir.ts'
 import { troopProgram } from '../support/bundle.ts'
-import { freePort } from '../support/free-port.ts'
+import { freeAddress } from '../support/free-port.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess, patientCluster } from '../support/node-process.ts'
@@ -56,10 +56,9 @@ describe('restarts without Postgres', () => {
     await release?.remove()
   })
 
-  /** A node resumes its life only at the same address, and a node that waits prints none. */
+  /** A node that waits prints no address. */
   const fixedSettings = async () => ({
-    cluster_listen: `127.0.0.1:${await freePort()}`,
-    admin_api_listen: `127.0.0.1:${await freePort()}`,
+    admin_api_listen: await freeAddress(),
     custom_plugins: [join(root, 'test/support/api-badges.ts')],
   })
 

@@ -1,0 +1,18 @@
+import { expect } from 'chai'
+import { freePort } from './support/free-port.ts'
+import { runProgram } from './support/run-program.ts'
+
+describe('the ports of tests', () => {
+  const take = (count: number) => Promise.all(Array.from({ length: count }, freePort))
+
+  it('differ from each other and from those of another process, though nothing listens on them', async () => {
+    const own = await take(150)
+    const program = `
+      Object.defineProperty(process, 'pid', { value: ${process.pid} })
+      const { freePort } = await import('${import.meta.resolve('./support/free-port.ts')}')
+      console.log(await freePort())`
+    const other = Number(await runProgram(process.execPath, '--input-type=module', '--eval', program))
+    expect(new Set([...own, other]).size).to.equal(151)
+    expect([...own, other].filter((port) => !(port >= 10_000 && port < 20_000))).to.deep.equal([])
+  })
+})
