@@ -13,6 +13,7 @@ import * as credentials from './credentials.ts'
 import * as datastoreIdentity from './datastore-identity.ts'
 import * as gateway from './gateway.ts'
 import * as hostCollation from './host-collation.ts'
+import * as newerPlugins from './newer-plugins.ts'
 import * as requiredVersions from './required-versions.ts'
 import * as secretReferences from './secret-references.ts'
 import * as upstreams from './upstreams.ts'
@@ -44,4 +45,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0006_credentials': credentials,
   '0007_bulk_speed': bulkSpeed,
   '0008_secret_references': secretReferences,
+  '0009_newer_plugins': newerPlugins,
 }

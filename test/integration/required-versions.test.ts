@@ -181,6 +181,25 @@ describe('nodes that are too old for some rows', () => {
     })
   })
 
+  for (const plugin of ['pre-function', 'post-function', 'grpc-gateway'])
+    it(`prevent the plugin ${plugin}, and may return when its last row is gone`, async () => {
+      const addPlugin = (name: string) =>
+        owned.query(`insert into gateway_plugins (name, config, protocols) values ($1, '{}', '[]')`, [name])
+      const rename = (name: string) => owned.query('update gateway_plugins set name = $1', [name])
+      const message = `nodes with a version before 0.3.0 cannot serve the plugin ${plugin}: old`
+      await register('old', '0.2.0')
+      expect(await refusal(addPlugin(plugin))).to.include({ message })
+      await addPlugin('cors')
+      expect(await refusal(rename(plugin))).to.include({ message })
+      await owned.query('delete from nodes')
+      for (const release of [() => rename('cors'), () => owned.query('delete from gateway_plugins')]) {
+        await rename(plugin)
+        expect(await requirements()).to.include('requires-0.3.0')
+        await release()
+        expect(await requirements()).to.not.include('requires-0.3.0')
+      }
+    })
+
   it('are kept away by a record that is no migration', async () => {
     await add('a')
     const listed = await listMigrations(database.primary, ownModules)

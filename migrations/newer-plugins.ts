@@ -1,0 +1,19 @@
+// Keeps nodes before 0.3.0 away from the configurations of plugins that they lack.
+import type { Kysely } from 'kysely'
+import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
+
+const plugins: readonly NewerRows[] = ['pre-function', 'post-function', 'grpc-gateway'].map((name) => ({
+  version: '0.3.0',
+  table: 'gateway_plugins',
+  view: `${name.replaceAll('-', '_')}_plugins`,
+  subject: `the plugin ${name}`,
+  condition: (row) => `${row}.name = '${name}'`,
+}))
+
+export async function up(db: Kysely<unknown>): Promise<void> {
+  for (const rows of plugins) await requireVersion(db, rows)
+}
+
+export async function down(db: Kysely<unknown>): Promise<void> {
+  for (const rows of plugins) await dropRequirement(db, rows)
+}
