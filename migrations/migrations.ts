@@ -12,6 +12,7 @@ import * as bulkSpeed from './bulk-speed.ts'
 import * as credentials from './credentials.ts'
 import * as datastoreIdentity from './datastore-identity.ts'
 import * as gateway from './gateway.ts'
+import * as history from './history.ts'
 import * as hostCollation from './host-collation.ts'
 import * as newerPlugins from './newer-plugins.ts'
 import * as requiredVersions from './required-versions.ts'
@@ -46,4 +47,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0007_bulk_speed': bulkSpeed,
   '0008_secret_references': secretReferences,
   '0009_newer_plugins': newerPlugins,
+  '0010_history': history,
 }

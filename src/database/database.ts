@@ -46,6 +46,8 @@ export interface RegistrationRef {
 interface TransactionOptions {
   /** Recorded in the events. */
   readonly actor: string | null
+  /** Recorded in the first event. */
+  readonly message?: string | undefined
   /** Of each statement, the commit included. Default: `queryTimeoutMs`. */
   readonly timeoutMs?: number
   /** The transaction begins when no other one has this text. */
@@ -152,7 +154,7 @@ export class Database {
    */
   async transaction<T>(
     work: (trx: Kysely<Tables>) => Promise<T>,
-    { actor, timeoutMs, subject }: TransactionOptions,
+    { actor, message, timeoutMs, subject }: TransactionOptions,
   ): Promise<Committed<T>> {
     const connection = await this.#pool.connect()
     try {
@@ -160,6 +162,7 @@ export class Database {
         'begin isolation level read committed',
         `set local troop.actor = ${literal(actor ?? '')}`,
       ]
+      if (message) opening.push(`set local troop.message = ${literal(message)}`)
       if (timeoutMs !== undefined)
         opening.push(`set local statement_timeout = ${timeoutMs}`, `set local lock_timeout = ${timeoutMs}`)
       if (subject !== undefined) opening.push(`select pg_advisory_xact_lock(${lockKeyOf(subject)})`)

@@ -123,7 +123,7 @@ export class GatewayConfiguration {
           if (changes.length > 0) await rows.writeAll(changes, since)
           if (request.api_tokens && apis) tokens = await apis.copyTokens(rows)
         },
-        { timeoutMs: statementLimitMs },
+        { timeoutMs: statementLimitMs, message: request.message },
       )
       const outcome = changes.length + tokens > 0 ? 'saved' : 'unchanged'
       // There can be millions of tokens, and a plan does not need them.

@@ -28,6 +28,8 @@ export interface RowChange {
   readonly new: Row | null
   /** Null if the writer did not set one. */
   readonly actor: string | null
+  /** The writer's reason. Only the first event of a transaction can have it. */
+  readonly message?: string
   /** Database time in ms since 1970. */
   readonly at: number
   /** Version of the row images; see `Table.version`. */
@@ -44,8 +46,10 @@ export function isReset(event: LogEvent): boolean {
   return event.body.includes('"reset"') && parseChange(event).operation === 'reset'
 }
 
-export function transactionsOf(events: readonly LogEvent[]): readonly LogEvent[][] {
-  const transactions: LogEvent[][] = []
+export function transactionsOf<Event extends Pick<LogEvent, 'first'>>(
+  events: readonly Event[],
+): readonly Event[][] {
+  const transactions: Event[][] = []
   for (const event of events) {
     const current = transactions.at(-1)
     if (current?.[0]?.first === event.first) current.push(event)

@@ -41,6 +41,7 @@ import { makeToken } from '../control/token.ts'
 import { Database } from '../database/database.ts'
 import type { Retention } from '../event-log/log-pruner.ts'
 import { readTransactions } from '../event-log/transactions.ts'
+import { ChangeLog } from '../history/change-log.ts'
 import { CacheView } from '../kong08/admin/cache-view.ts'
 import type { KeyPair, Plugin } from '../plugin-api/plugin.ts'
 import { problemsMax } from '../reports/row-problem.ts'
@@ -775,6 +776,7 @@ class Node implements RunningNode {
         clock,
       }),
       rowSearch: new PostgresRowSearch(this.#database),
+      changeLog: new ChangeLog(this.#database),
       log: this.#agent.events,
       cache: this.#cacheView,
       metrics: () => this.#metrics.text(),

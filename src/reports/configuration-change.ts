@@ -3,6 +3,12 @@
 import { z } from 'zod'
 import type { Json } from '../base/json.ts'
 
+/** The reason for a change. It is one line, as terminals print it. */
+export const changeMessage = z
+  .string()
+  .max(500, 'expected at most 500 characters')
+  .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'expected one line without control characters')
+
 export const configurationRequest = z.object({
   files: z.array(z.object({ name: z.string(), text: z.string() })).min(1),
   /** The files are all there is: other rows are deleted. */
@@ -17,6 +23,7 @@ export const configurationRequest = z.object({
   environment: z.record(z.string(), z.string()).default({}),
   /** Position of a plan: refuses to touch what has changed since. */
   planned_at: z.int().min(0).exactOptional(),
+  message: changeMessage.exactOptional(),
   /** Copies the tokens of applications, too, if the files are converted APIs. */
   api_tokens: z.boolean().default(false),
   /** Limit of the wait for the nodes, after the commit. */

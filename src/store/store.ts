@@ -85,6 +85,8 @@ export interface RowChange {
 }
 
 export interface WriteOptions {
+  /** The reason for the change, which its history shows. */
+  readonly message?: string | undefined
   /** Time per statement, the commit included. Default: that of the connection. */
   readonly timeoutMs?: number
   /** Transactions with the same text run one after the other, on whichever nodes. The text may hold a secret. */

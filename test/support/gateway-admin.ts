@@ -7,6 +7,7 @@ import { EventStreams } from '../../src/admin/server/event-streams.ts'
 import { Redaction } from '../../src/admin/server/redaction.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { migrateUp } from '../../src/database/migrate.ts'
+import { ChangeLog } from '../../src/history/change-log.ts'
 import { migrationModules } from '../../src/node/host/datastore.ts'
 import type { Plugin } from '../../src/plugin-api/plugin.ts'
 import { storedEntities } from '../../src/plugins/plugins.ts'
@@ -61,6 +62,7 @@ export async function startGatewayAdminOnPostgres(
     ...options,
     store: new PostgresStore(database),
     rowSearch: new PostgresRowSearch(database),
+    changeLog: new ChangeLog(database),
   })
   return {
     ...admin,

@@ -4,6 +4,7 @@
 import type Koa from 'koa'
 import { packageFile } from '../../base/os/version.ts'
 import type { ServiceOptions } from '../../declarative/configuration-service.ts'
+import type { ChangeLog } from '../../history/change-log.ts'
 import { GatewayModel, type ModelOptions } from '../../model/model.ts'
 import {
   type AdminServerOptions,
@@ -47,6 +48,8 @@ export interface GatewayAdminOptions
     Pick<ModelOptions, 'plugins'> {
   /** Knows the entities of both models and of plugins: events are about all of them. */
   readonly redaction: Redaction
+  /** Undefined without Postgres: the routes that look back are absent then. */
+  readonly changeLog?: ChangeLog
   readonly cache: NodeCache
   readonly cluster: ClusterView
   readonly explain: Explain

@@ -27,6 +27,7 @@ const reportStatuses = [400, 409, 503]
 export const applyFlags = {
   'dry-run': Flags.boolean({ description: 'show the plan, change nothing' }),
   yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
+  message: Flags.string({ char: 'm', helpValue: '<text>', description: 'the reason, for troop history' }),
   'exit-code': Flags.boolean({ description: 'with --dry-run, exit with 2 if something would change' }),
   timeout: timeoutFlag('time to wait for the nodes, after the commit', 10_000),
   admin: adminFlag,
@@ -38,6 +39,7 @@ interface ApplyOptions {
   readonly 'dry-run': boolean
   readonly yes: boolean
   readonly 'exit-code': boolean
+  readonly message?: string | undefined
   readonly timeout: number
   readonly json: boolean
   readonly 'planned-at'?: number | undefined
@@ -55,7 +57,7 @@ export abstract class ApplyingCommand extends TroopCommand {
     subject: string,
     flags: ApplyOptions,
   ): Promise<void> {
-    const request = { ...files, timeout_ms: flags.timeout }
+    const request = { ...files, message: flags.message, timeout_ms: flags.timeout }
     // The node plans again when it applies, which takes seconds for a large file. So it is asked for a plan only if
     // someone decides by it.
     const plan =

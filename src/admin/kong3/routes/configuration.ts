@@ -46,6 +46,7 @@ const request = objectOf(
     },
     environment: { type: 'object' },
     planned_at: count,
+    message: { ...text, description: 'the reason for the change, which its history shows' },
     timeout_ms: count,
   },
 )

@@ -1,0 +1,116 @@
+// Reads the log as changes. A change is one transaction, and people name it by the position of its last event.
+import { type RawBuilder, sql } from 'kysely'
+import type { Position } from '../base/stamp.ts'
+import type { Database } from '../database/database.ts'
+import { type LogEvent, transactionsOf } from '../event-log/event.ts'
+import { type LoggedChange, toLoggedChange } from '../event-log/history.ts'
+
+export interface ChangeHead {
+  readonly first: Position
+  /** Position of its last event. */
+  readonly position: Position
+  readonly atMs: number
+  readonly actor: string | null
+  readonly message: string | null
+}
+
+export interface WholeChange extends ChangeHead {
+  /** With their secrets. */
+  readonly events: readonly LoggedChange[]
+}
+
+export interface LogEnds {
+  /** The log has every event after this position, so it is the oldest one whose configuration is known. */
+  readonly oldest: Position
+  /** Time of the oldest event that is kept. */
+  readonly oldestAtMs: number
+  readonly head: Position
+}
+
+/** Events per statement. They have about a megabyte, and take some 10 ms to parse. */
+const eventsAtOnce = 2000
+
+/** The columns of a `LogEvent`. */
+export const eventColumns = sql`position, first, encode(digest, 'hex') as digest, body`
+
+/** Selects the position of the last event of the transaction that has the event `event`. */
+export const lastOfEvent = sql`coalesce(
+  (select later.position - 1 from events later
+    where later.position > event.position and later.first <> event.first order by later.position limit 1),
+  (select max(position) from events))`
+
+/** All methods read from the primary, and throw {DatastoreAway} or {DatastoreError}. */
+export class ChangeLog {
+  readonly #database: Database
+
+  constructor(database: Database) {
+    this.#database = database
+  }
+
+  async ends(): Promise<LogEnds> {
+    // A very large transaction is pruned in parts, and the rest of it is of no use.
+    const [ends] = await this.select<LogEnds>(sql`
+      select case when position = first then greatest(position - 1, 0) else ${lastOfEvent} end as oldest,
+        (extract(epoch from at) * 1000)::bigint as "oldestAtMs", (select max(position) from events) as head
+      from (select position, first, at from events order by position limit 1) event`)
+    return ends as LogEnds
+  }
+
+  /** Returns the change that has an event at `position`, or undefined if the log does not have all of it. */
+  async changeAt(position: Position): Promise<ChangeHead | undefined> {
+    const [row] = await this.select<LogEvent & { last: Position }>(sql`
+      select ${eventColumns}, last from events
+      join (select first as start, ${lastOfEvent} as last from events event where position = ${position}) found
+        on position = start`)
+    return row && headOf(toLoggedChange(row), row.last)
+  }
+
+  /**
+   * Returns the position of the last event that is not later than `atMs`, or undefined if the log begins later. Times rise
+   * with the positions, so a binary search needs no index.
+   */
+  async positionAt(atMs: number): Promise<Position | undefined> {
+    const [found] = await this.select<{ position: Position }>(sql`
+      with recursive bounds(low, high) as (
+        select min(position) - 1, max(position) from events
+        union all
+        select case when is_earlier then middle else low end, case when is_earlier then high else middle - 1 end
+        from bounds, lateral (select (low + high + 1) / 2 as middle) halved, lateral (
+          select (extract(epoch from at) * 1000)::bigint <= ${atMs} as is_earlier from events where position = middle
+        ) probed
+        where low < high
+      )
+      select position from events where position = (select max(low) from bounds)`)
+    return found?.position
+  }
+
+  /** Yields the events above `after` and up to `until`, in order. Pruned events are missing, as their positions show. */
+  async *events(after: Position, until: Position): AsyncGenerator<LoggedChange> {
+    for (let start = after; start < until; start += eventsAtOnce) {
+      const rows = await this.select<LogEvent>(sql`
+        select ${eventColumns} from events
+        where position > ${start} and position <= ${Math.min(start + eventsAtOnce, until)} order by position`)
+      yield* rows.map(toLoggedChange)
+    }
+  }
+
+  /** Returns the changes above `after` and up to `until`, oldest first. Both must be the ends of changes. */
+  async read(after: Position, until: Position): Promise<WholeChange[]> {
+    const all: LoggedChange[] = []
+    for await (const event of this.events(after, until)) all.push(event)
+    return transactionsOf(all).map((events) => {
+      const [first, last] = [events[0], events.at(-1)] as [LoggedChange, LoggedChange]
+      return { ...headOf(first, last.position), events }
+    })
+  }
+
+  async select<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
+    return (await query.execute(this.#database.primary)).rows as Row[]
+  }
+}
+
+/** @param event  the first one of its transaction, since the others lack the message */
+export function headOf(event: LoggedChange, last: Position): ChangeHead {
+  const { first, at: atMs, actor = null, message = null } = event
+  return { first, position: last, atMs, actor, message }
+}
