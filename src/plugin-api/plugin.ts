@@ -86,6 +86,23 @@ export interface PluginHost {
   readonly verifiesLogReceivers?: boolean
   /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */
   readonly writeLines?: WriteLines
+  /** True if an upstream of Kong 3's model has this name; undefined outside of a node. */
+  readonly hasUpstream?: (name: string) => boolean
+  /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
+  readonly lua?: LuaOptions
+}
+
+/** The settings `lua.*`, and the memory that the Lua of all threads shares. */
+export interface LuaOptions {
+  /** False if Lua in configurations must not run. */
+  readonly isEnabled: boolean
+  /** The modules with access to the network that Lua in configurations may require. `*` stands for all. */
+  readonly modules: readonly string[]
+  readonly bounds: { readonly instructions: number; readonly memoryBytes: number; readonly cpuMs: number }
+  /** Bounds a response's body that Lua collects. */
+  readonly heldBytesMax: number
+  /** See base/shared-dictionary.ts. */
+  readonly sharedMemory: SharedArrayBuffer
 }
 
 export interface SeriesWriter {
@@ -201,6 +218,8 @@ export interface PluginRequest {
     readonly encrypted: boolean
     readonly remoteAddress: string
     readonly localPort: number
+    /** When the head was complete, in milliseconds since 1970. */
+    readonly receivedAt: number
     /** The same object for all requests on one connection. */
     readonly connection?: object
   }
@@ -215,6 +234,10 @@ export interface PluginRequest {
   readonly service: Row | null
   /** What the groups of the route's regular expression matched, by number from 1 and by name. */
   readonly captures: Readonly<Record<string, string>> | undefined
+  /** The client's path as routes are compared with it: decoded, and without `..` and `//`. Undefined for an API. */
+  readonly matchedPath?: string | undefined
+  /** The beginning of the path that the route has cut off. */
+  readonly prefix?: string | undefined
   /** The client's headers as they go upstream, except `Host`: the upstream gets `host`. */
   readonly headers: PluginHeaders
   /** Sent upstream; `incoming.method` is the client's. */
@@ -223,6 +246,10 @@ export interface PluginRequest {
   /** Sent upstream as is, one character per byte. `path` starts with `/`; `query` has no `?`. */
   path: string
   query: string | undefined
+  /** Values that replace those of the service for this request, such as `host` and `port`. APIs ignore them. */
+  serviceChanges?: Row | undefined
+  /** Change the request's log record before the first plugin gets it. */
+  recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
   /** Limit of the body; plugins may only lower it. */
   bodyLimit: BodyLimit | undefined
   consumer: Row | null
@@ -290,8 +317,14 @@ export interface PluginHeaders {
 export interface PluginResponse {
   status: number
   readonly headers: PluginHeaders
+  /** `service`: the upstream has sent it. `error`: the upstream has failed. `exit`: the request did not go upstream. */
+  readonly source: 'service' | 'error' | 'exit'
+  /** The status before plugins changed it. */
+  readonly originalStatus: number
   /** Sends no body and stops reading it from the upstream. */
   dropBody(): void
+  /** Like `dropBody`, but sends `body`. Changes of the body by other plugins do not apply to it. */
+  replaceBody(body: Uint8Array): void
   /**
    * Buffers the body, passes it to `change` and sends the result. Changes run in plugin order, and not at all without a
    * body.
@@ -367,13 +400,21 @@ export type LogRecord = JsonObject
  * even if the gateway or an earlier plugin answered it.
  */
 export interface Phases<Config = JsonObject> {
+  /**
+   * Like `access`, but before that phase of all plugins, and also for requests without a route. It gets the configuration
+   * for all routes, even if the route has its own. It cannot change the route, and does not run for APIs.
+   */
+  rewrite?: Phases<Config>['access']
   access?(
     request: PluginRequest,
     config: Config,
     tools: AccessTools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer>
   headers?(response: PluginResponse, config: Config, request: PluginRequest): void
-  log?(record: LogRecord, config: Config): void | Promise<void>
+  /** @param request  the gateway always passes it */
+  log?(record: LogRecord, config: Config, request?: PluginRequest): void | Promise<void>
+  /** False if `log` has nothing to do with this configuration, which can save the making of the record. */
+  logs?(config: Config): boolean
   /**
    * Chooses the certificate for a TLS client that names the API's host: the first configuration that returns one wins.
    * Return the same object for the same pair, as its TLS context is cached by it. An error ends the handshake.

@@ -2,6 +2,7 @@
 // docs/kong-variables.md use this table. Of Kong Enterprise, it has the properties that guard something.
 import { isAbsolute, join } from 'node:path'
 import type { SettingName } from '../settings.ts'
+import { luaRows } from './lua-rows.ts'
 import { directiveRow, tuning } from './nginx-rows.ts'
 import { pageRows } from './page-rows.ts'
 import { postgresDefaults, postgresRows } from './postgres-rows.ts'
@@ -85,10 +86,7 @@ const nodeRows: Record<string, Row> = {
     'LUA_PACKAGE_PATH LUA_PACKAGE_CPATH PLUGINSERVER_NAMES WASM WASM_FILTERS WASM_FILTERS_PATH WASM_DYNAMIC_MODULE',
     unneeded('Troop loads no plugins that were written for Kong, and refuses a configuration that uses one'),
   ),
-  ...each(
-    'UNTRUSTED_LUA UNTRUSTED_LUA_SANDBOX_REQUIRES UNTRUSTED_LUA_SANDBOX_ENVIRONMENT',
-    unneeded('Troop runs no Lua'),
-  ),
+  ...luaRows,
   ROUTER_FLAVOR: unneeded('Troop has one router, and refuses a route that it cannot match as Kong does'),
   ...each(
     'ERROR_DEFAULT_TYPE ERROR_TEMPLATE_HTML ERROR_TEMPLATE_JSON ERROR_TEMPLATE_XML ERROR_TEMPLATE_PLAIN',

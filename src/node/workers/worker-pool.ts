@@ -9,6 +9,7 @@ import { type Listener, nameListeners } from '../../base/listener.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { SharedCounters, sumArrays } from '../../base/shared-counters.ts'
+import { sharedDictionaryBuffer } from '../../base/shared-dictionary.ts'
 import { type CacheCounters, cacheCounterNames } from '../../cache/cache.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { api } from '../../kong08/entities/api.ts'
@@ -93,6 +94,7 @@ export class WorkerPool {
   readonly #slots: readonly WorkerSlot[]
   readonly #localCounters = localCountersBuffer()
   readonly #responseCache = sharedCacheBuffer(responseBytesMax)
+  readonly #luaMemory = sharedDictionaryBuffer()
   /** Responses that proxy-cache stores, shared by all workers. */
   readonly responseCache = new SharedCache(this.#responseCache)
   readonly #subjectSlots: WorkerSetup['subjectSlots']
@@ -288,6 +290,7 @@ export class WorkerPool {
         subjectSlots: this.#subjectSlots,
         localCounters: this.#localCounters,
         responseCache: this.#responseCache,
+        luaMemory: this.#luaMemory,
       },
       countBatch,
       rowWriter,

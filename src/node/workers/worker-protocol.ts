@@ -54,6 +54,8 @@ export interface WorkerSetup {
   readonly localCounters: SharedArrayBuffer
   /** See base/shared-cache.ts. */
   readonly responseCache: SharedArrayBuffer
+  /** For `ngx.shared`, see base/shared-dictionary.ts. */
+  readonly luaMemory: SharedArrayBuffer
   /** The running plugin and its request, see proxy/pipeline/plugin-activity-tracker.ts. */
   readonly pluginActivity: SharedArrayBuffer
   /** Limit of its own cache (L1), in estimated bytes. */

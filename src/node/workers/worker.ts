@@ -238,6 +238,18 @@ class ProxyWorker implements WorkerMethods {
         authorities: upstreamTls.authorities,
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
         responseCache: new SharedCache(this.#setup.responseCache),
+        hasUpstream: (name) => this.#balancing.find(name) !== undefined,
+        lua: {
+          isEnabled: config['lua.enabled'],
+          modules: config['lua.modules'],
+          bounds: {
+            instructions: config['lua.instructions_max'],
+            memoryBytes: config['lua.memory_max'] * 2 ** 20,
+            cpuMs: config['lua.cpu_time_max'],
+          },
+          heldBytesMax,
+          sharedMemory: this.#setup.luaMemory,
+        },
       },
       outbound: new HttpOutbound({
         clock: systemClock,

@@ -1,4 +1,4 @@
-// Runs the `access` phase of the plugins that apply to a request.
+// Runs the phases `rewrite` and `access` of the plugins that apply to a request.
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
@@ -15,12 +15,16 @@ export class AccessPhase {
   readonly #view: View
   readonly #match: Match
   readonly #request: ProxyRequest
+  readonly #answer: GatewayResponse | undefined
   /** Without the configurations of a consumer. */
   #general = emptyChain
   #steps: readonly PluginStep[] = []
   #next = 0
+  #current: string | undefined
 
-  constructor(view: View, match: Match, request: ProxyRequest) {
+  /** @param answer  the gateway's own response, which takes the place of `access` */
+  constructor(view: View, match: Match, request: ProxyRequest, answer: GatewayResponse | undefined) {
+    this.#answer = answer
     this.#view = view
     this.#match = match
     this.#request = request
@@ -32,7 +36,7 @@ export class AccessPhase {
 
   /** The plugin that ran last, for error messages. */
   get current(): string | undefined {
-    return this.#steps[this.#next - 1]?.plugin.name
+    return this.#current
   }
 
   /**
@@ -43,14 +47,24 @@ export class AccessPhase {
     return andThen(this.#match.plugins(this.#view), (chain) => {
       this.#general = chain
       this.#steps = chain.steps
-      if (chain.unusable) throw chain.unusable
-      return this.#run()
+      if (chain.unusable && !this.#answer) throw chain.unusable
+      return this.#rewrite(0)
     })
+  }
+
+  #rewrite(index: number): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
+    const step = this.#match.rewrites?.[index]
+    this.#current = step?.plugin.name
+    if (!step) return this.#answer ?? this.#run()
+    const { phases, config, row, vaults } = step
+    const answer = phases.rewrite?.(this.#request, config, { catalog: this.#view, plugin: row, vaults })
+    return andThen(answer, (answer) => answer ?? this.#rewrite(index + 1))
   }
 
   #run(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     for (let step = this.#steps[this.#next]; step; step = this.#steps[this.#next]) {
       this.#next++
+      this.#current = step.plugin.name
       const answer = this.#runStep(step)
       if (answer instanceof Promise) return answer.then((answer) => answer ?? this.#run())
       if (answer) return answer

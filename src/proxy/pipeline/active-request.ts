@@ -70,8 +70,6 @@ export interface ActiveRequestDeps {
   readonly onFinish: () => void
 }
 
-const noBytes = new Uint8Array()
-
 export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   readonly #deps: ActiveRequestDeps
   readonly #incoming: IncomingRequest
@@ -225,15 +223,16 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
           'protocol',
           `the upstream responded with status ${status}, unknown to HTTP/2`,
         )
-      const response = this.#runHeadersPhase(status, this.#receiveHead(status, headers))
+      const response = this.#runHeadersPhase(status, this.#receiveHead(status, headers), 'service')
       if (status >= 500 && response.status >= 500)
         this.#recordRefusal(response.status, response.headers, { reason: serviceError })
       const reason = response.status === status ? upstreamReason : undefined
       // A plugin has changed the method: the client waits for a body that does not come.
-      if (this.#outgoing?.method === 'HEAD' && this.#incoming.method !== 'HEAD') response.dropBody()
-      if (response.isBodyDropped) {
+      const lacksBody = this.#outgoing?.method === 'HEAD' && this.#incoming.method !== 'HEAD'
+      if (lacksBody && !response.replacement) response.dropBody()
+      if (response.replacement) {
         this.#abortExchange()
-        this.#sendWhole(response, noBytes)
+        this.#sendWhole(response, response.replacement)
       } else if (!response.isBodyChanged) {
         this.#sendHead(response, reason)
       } else if (this.#incoming.method === 'HEAD' || isBodilessStatus(status)) {
@@ -252,7 +251,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   onUpgrade(protocol: string, upstreamHeaders: Headers): Duplex | undefined {
     return this.#guard(() => {
       const headers = this.#receiveHead(101, upstreamHeaders)
-      this.#runHeadersPhase(101, headers)
+      this.#runHeadersPhase(101, headers, 'service')
       const client = this.#reply.upgrade(protocol, headers)
       this.#bytesBeforeUpgrade = this.#reply.bytesSent
       this.#status = 101
@@ -348,7 +347,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
         const page = this.#dialect.errorPage(error, this.#incoming, this.#request)
         const { body, headers } = this.#dialect.encode(page, this.#context)
         this.#recordRefusal(page.status, headers, { plugin, reason: reasonOf(error) })
-        this.#sendWhole(new MutableResponse(page.status, headers), body)
+        this.#sendWhole(new MutableResponse(page.status, headers, 'error'), body)
       } else {
         this.#reply.abort()
       }
@@ -370,9 +369,9 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   #respond(gatewayResponse: GatewayResponse, cause: Cause = {}): void {
     const { body, headers } = this.#dialect.encode(gatewayResponse, this.#context)
     this.#recordRefusal(gatewayResponse.status, headers, cause)
-    const response = this.#runHeadersPhase(gatewayResponse.status, headers)
+    const response = this.#runHeadersPhase(gatewayResponse.status, headers, this.#upstream ? 'error' : 'exit')
     if (response.isBodyChanged && body.length > 0) void this.#sendChanged(response, body)
-    else this.#sendWhole(response, response.isBodyDropped ? noBytes : body)
+    else this.#sendWhole(response, response.replacement ?? body)
   }
 
   #recordRefusal(status: number, headers: Headers, { plugin, reason }: Cause): void {
@@ -483,8 +482,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   }
 
   /** @throws {PluginFailed} */
-  #runHeadersPhase(status: number, headers: Headers): MutableResponse {
-    const response = new MutableResponse(status, headers)
+  #runHeadersPhase(status: number, headers: Headers, source: MutableResponse['source']): MutableResponse {
+    const response = new MutableResponse(status, headers, source)
     if (!this.#request) return response
     for (const { plugin, phases, config } of this.#steps) {
       let result: unknown
@@ -586,10 +585,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       headAt: this.#headAt,
       endedAt,
     })
+    for (const edit of request.recordEdits ?? []) edit(record)
     for (const { plugin, phases, config } of steps) {
       const sentence = 'a plugin failed to log'
       try {
-        this.#logRejection(phases.log?.(record, config), sentence, plugin.name)
+        this.#logRejection(phases.log?.(record, config, request), sentence, plugin.name)
       } catch (error) {
         this.#log('warn', sentence, { error, plugin: plugin.name })
       }
@@ -635,8 +635,8 @@ function nameOf(row: Row | null | undefined, field = 'name'): string | undefined
   return (row?.[field] ?? row?.id) as string | undefined
 }
 
-function hasLogPhase({ phases }: PluginStep): boolean {
-  return phases.log !== undefined
+function hasLogPhase({ phases, config }: PluginStep): boolean {
+  return phases.log !== undefined && phases.logs?.(config) !== false
 }
 
 /** @throws {TypeError} if a plugin has set a host that cannot stand in a header */

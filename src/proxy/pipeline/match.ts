@@ -9,7 +9,7 @@ import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import type { Upstream } from '../http/upstream.ts'
 import type { Target } from '../http/url.ts'
 import type { CompletedRequest } from './log-record.ts'
-import type { Chain } from './plugin-chains.ts'
+import type { Chain, PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
 /** Finds the upstreams of requests. */
@@ -52,6 +52,8 @@ export interface Match {
   /** The upstream gets a length with each body that can be buffered (`request_buffering` of a route). */
   readonly buffersRequest?: boolean
   readonly dialect: Dialect
+  /** The plugins whose phase `rewrite` runs, also if the match has an `answer`. */
+  readonly rewrites?: readonly PluginStep[]
   /**
    * Returns the request that the first plugin sees.
    * @param clientAddress  behind trusted proxies

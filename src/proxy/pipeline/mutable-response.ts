@@ -8,21 +8,31 @@ import { concatChunks, PipedResponse, type PipeSink, pipeThrough, singleChunk } 
 /** A change of the body as a whole, or chunk by chunk. */
 type BodyTransform = { readonly change: BodyChange } | { readonly pipe: BodyPipe }
 
+const noBytes = new Uint8Array()
+
 export class MutableResponse implements PluginResponse {
   status: number
   readonly headers: Headers
-  #isBodyDropped = false
+  readonly source: PluginResponse['source']
+  readonly originalStatus: number
+  #replacement: Uint8Array | undefined = undefined
   #isHeadHeld = false
   #transforms: BodyTransform[] | undefined = undefined
   #originalFields: readonly (string | undefined)[] | undefined
 
-  constructor(status: number, headers: Headers) {
+  constructor(status: number, headers: Headers, source: PluginResponse['source']) {
     this.status = status
+    this.originalStatus = status
+    this.source = source
     this.headers = headers
   }
 
   dropBody(): void {
-    this.#isBodyDropped = true
+    this.replaceBody(noBytes)
+  }
+
+  replaceBody(body: Uint8Array): void {
+    this.#replacement = body
     removeContentFields(this.headers)
     for (const name of ['content-type', 'content-encoding', 'content-length']) this.headers.remove(name)
   }
@@ -42,8 +52,9 @@ export class MutableResponse implements PluginResponse {
     this.#transforms.push(transform)
   }
 
-  get isBodyDropped(): boolean {
-    return this.#isBodyDropped
+  /** The body that is sent in place of the original one, which is dropped. */
+  get replacement(): Uint8Array | undefined {
+    return this.#replacement
   }
 
   /** True if the head waits for the first chunk of a piped body. */
@@ -52,7 +63,7 @@ export class MutableResponse implements PluginResponse {
   }
 
   get isBodyChanged(): boolean {
-    return this.#transforms !== undefined && !this.#isBodyDropped
+    return this.#transforms !== undefined && !this.#replacement
   }
 
   /** True if a plugin changes the body as a whole. */

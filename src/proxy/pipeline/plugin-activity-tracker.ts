@@ -3,7 +3,7 @@
 import type { Row } from '../../base/json.ts'
 import type { Phases, PluginRequest } from '../../plugin-api/plugin.ts'
 
-const phases = ['open', 'certificate', 'access', 'headers', 'log', 'stop'] as const
+const phases = ['open', 'certificate', 'access', 'headers', 'log', 'stop', 'rewrite'] as const
 export type Phase = (typeof phases)[number]
 
 export interface PluginActivity {
@@ -56,9 +56,15 @@ export class PluginActivityTracker {
   /** Calls `open` and returns its phases, each recorded while it runs. */
   track(plugin: string, open: () => Phases): Phases {
     const given = this.#run(plugin, 'open', { of: open }, open)
-    const { access, headers, log, certificate, stop } = given
+    const { rewrite, access, headers, log, logs, certificate, stop } = given
     // All plugins get an object with the same members, which V8 reads faster than several shapes.
     return {
+      rewrite:
+        rewrite &&
+        ((request, config, tools) =>
+          this.#run(plugin, 'rewrite', ofRequest(request), () =>
+            rewrite.call(given, request, config, tools),
+          )),
       // These run for every request, so they create no objects or closures.
       access:
         access &&
@@ -82,14 +88,15 @@ export class PluginActivityTracker {
         }),
       log:
         log &&
-        ((record, config) => {
+        ((record, config, request) => {
           this.#enter(plugin, 'log', ofRecord(record))
           try {
-            return log.call(given, record, config)
+            return log.call(given, record, config, request)
           } finally {
             this.#leave()
           }
         }),
+      logs: logs?.bind(given),
       certificate:
         certificate &&
         ((name, config, tools) =>

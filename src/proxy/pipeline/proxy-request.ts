@@ -14,7 +14,9 @@ export type ProxyRequestOptions = Pick<
   ProxyRequest,
   'incoming' | 'clientAddress' | 'scheme' | 'port' | 'api' | 'headers' | 'host' | 'path' | 'query'
 > &
-  Partial<Pick<ProxyRequest, 'id' | 'route' | 'service' | 'target' | 'prefix' | 'captures'>> & {
+  Partial<
+    Pick<ProxyRequest, 'id' | 'route' | 'service' | 'target' | 'matchedPath' | 'prefix' | 'captures'>
+  > & {
     readonly heldBytesMax?: number | undefined
   }
 
@@ -36,6 +38,7 @@ export class ProxyRequest implements PluginRequest {
   readonly id: string | undefined
   /** As received. Undefined for a match with an API. */
   readonly target: Target | undefined
+  readonly matchedPath: string | undefined
   /** The beginning of the path that the route has cut off. */
   readonly prefix: string | undefined
   /** Groups of the route's regular expression, by number and by name. */
@@ -48,6 +51,8 @@ export class ProxyRequest implements PluginRequest {
   path: string
   /** Query for the upstream, without `?`; undefined if there is none. */
   query: string | undefined
+  serviceChanges: Row | undefined = undefined
+  recordEdits: PluginRequest['recordEdits'] = undefined
   /** Undefined: the body may have any length. */
   bodyLimit: BodyLimit | undefined = undefined
   /** Set by an authentication plugin. */
@@ -74,6 +79,7 @@ export class ProxyRequest implements PluginRequest {
     this.service = options.service ?? null
     this.id = options.id
     this.target = options.target
+    this.matchedPath = options.matchedPath
     this.prefix = options.prefix
     this.captures = options.captures
     this.headers = options.headers

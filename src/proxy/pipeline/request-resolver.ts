@@ -5,7 +5,7 @@ import type { LogThrottle } from '../../base/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Catalog, View } from '../../catalog/catalog.ts'
-import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import {
   changedTooOften,
@@ -129,9 +129,7 @@ export class RequestResolver {
     const client = this.#deps.clientAddress(input.incoming, input.headers)
     const request = match.open(input, client, this.#deps)
     const answer = match.answer ?? this.#limitBody(match, request)
-    if (answer)
-      return andThen(match.plugins(view), ({ steps }) => ({ match, request, steps, response: answer }))
-    const phase = new AccessPhase(view, match, request)
+    const phase = new AccessPhase(view, match, request, answer)
     const resolve = (response: GatewayResponse | undefined, error?: unknown) => ({
       match,
       request,

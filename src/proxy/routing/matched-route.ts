@@ -8,7 +8,7 @@ import { clientHeaders, notForUpstream } from '../http/header-forwarding.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Upstream } from '../http/upstream.ts'
 import type { Dialect, Match, OpenOptions, RoutedRequest } from '../pipeline/match.ts'
-import type { Chain } from '../pipeline/plugin-chains.ts'
+import type { Chain, PluginStep } from '../pipeline/plugin-chains.ts'
 import { ProxyRequest } from '../pipeline/proxy-request.ts'
 import { claims } from './forwarded-headers.ts'
 import type { RouteMatch } from './route-index.ts'
@@ -60,8 +60,14 @@ export class MatchedRoute implements Match {
     return this.#plan.route?.request_buffering !== false
   }
 
-  upstreamOf(): Upstream | undefined {
-    return this.#plan.upstream
+  get rewrites(): readonly PluginStep[] {
+    return this.#plan.rewrites
+  }
+
+  upstreamOf({ service, serviceChanges }: ProxyRequest): Upstream | undefined {
+    return service && serviceChanges
+      ? this.#plans.changedUpstream(service, serviceChanges)
+      : this.#plan.upstream
   }
 
   isSame(other: Match | null): boolean {
@@ -99,6 +105,7 @@ export class MatchedRoute implements Match {
       headers: clientHeaders(incoming, peerTrust, claims, dropped),
       host: upstreamHost(route, request.headers.get('host'), upstream?.authority ?? ''),
       path: forwarded?.path ?? target.path,
+      matchedPath: this.#path,
       prefix: forwarded?.prefix,
       captures: this.#found?.captures,
       query: target.query,

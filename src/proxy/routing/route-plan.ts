@@ -1,7 +1,7 @@
 // What follows from a route, as long as no row changes that it depends on.
 import type { Row } from '../../base/json.ts'
 import type { Upstream } from '../http/upstream.ts'
-import type { Chain } from '../pipeline/plugin-chains.ts'
+import type { Chain, PluginStep } from '../pipeline/plugin-chains.ts'
 import type { Route } from './route.ts'
 
 export interface RoutePlan {
@@ -15,6 +15,8 @@ export interface RoutePlan {
   readonly plugins: readonly Row[]
   /** Those that run. */
   readonly chain: Chain
+  /** The configurations for all routes whose plugins have the phase `rewrite`. */
+  readonly rewrites: readonly PluginStep[]
   /** What an API with the same host, path and upstream would be, for plugins that know only APIs. */
   readonly api: Row
 }

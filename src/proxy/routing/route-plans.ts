@@ -54,6 +54,12 @@ export class RoutePlans {
     return andThen(rows, (rows) => (rows.length === 0 ? plan.chain : this.#consumerChain(rows, plan)))
   }
 
+  /** @param changes  values that plugins have set in place of the service's own */
+  changedUpstream(service: Row, changes: Row): Upstream {
+    const certificate = this.#tables.certificate(service.client_certificate)
+    return serviceUpstream({ ...service, ...changes }, certificate, this.#tables.authoritiesOf(service))
+  }
+
   #consumerChain(rows: readonly Row[], plan: RoutePlan): Chain {
     const chains = this.#consumerChains.get(rows) ?? new WeakMap<RoutePlan, Chain>()
     this.#consumerChains.set(rows, chains)
@@ -96,6 +102,9 @@ export class RoutePlans {
       upstream,
       plugins,
       chain: unusable ? { ...chain, unusable } : chain,
+      rewrites: candidate
+        ? this.planOf(undefined).rewrites
+        : chain.steps.filter(({ phases }) => phases.rewrite),
       takesAll: route !== null && (!route.protocols?.length || route.protocols.includes('http')),
       api: route ? apiOf(route, upstream) : {},
     }

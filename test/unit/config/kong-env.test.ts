@@ -40,6 +40,24 @@ describe("Kong's variables", () => {
     return describeFaults(error.faults).map(({ cause, remedies }) => [cause, ...remedies].join('; '))
   }
 
+  it('decide whether Lua runs, and which modules it may require', async () => {
+    const listed = { KONG_UNTRUSTED_LUA_SANDBOX_REQUIRES: 'resty.http, cjson' }
+    const luaOf = async (env: Variables) => {
+      const config = await configOf(env)
+      return [config['lua.enabled'], ...config['lua.modules']]
+    }
+    expect(await luaOf({})).to.deep.equal([true])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'off' })).to.deep.equal([false])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'sandbox', ...listed })).to.deep.equal([
+      true,
+      'resty.http',
+      'cjson',
+    ])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'on', ...listed })).to.deep.equal([true, '*'])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'on', TROOP_LUA_MODULES: 'x' })).to.deep.equal([true, 'x'])
+    expect(await faultsOf({ KONG_UNTRUSTED_LUA: 'false' })).to.match(/write on, off or sandbox/)
+  })
+
   describe('without kong_env', () => {
     it('have no effect, and each notice names the replacement or says that there is no need for one', async () => {
       const env = {

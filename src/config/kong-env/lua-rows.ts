@@ -1,0 +1,24 @@
+// Kong's variables for the Lua in configurations.
+import { type Context, type Outcome, type Row, translated, unneeded } from './row.ts'
+
+export const luaRows: Readonly<Record<string, Row>> = {
+  UNTRUSTED_LUA: translated(
+    ['lua.enabled', 'lua.modules'],
+    '`on` allows all modules, but no files or processes.',
+    untrustedLua,
+  ),
+  UNTRUSTED_LUA_SANDBOX_REQUIRES: translated(['lua.modules'], '', (text, context) =>
+    context.textOf('UNTRUSTED_LUA') === 'on'
+      ? { unused: 'KONG_UNTRUSTED_LUA allows all modules' }
+      : { texts: { 'lua.modules': text } },
+  ),
+  UNTRUSTED_LUA_SANDBOX_ENVIRONMENT: unneeded('Lua sees all globals that Troop has, and no others'),
+}
+
+function untrustedLua(text: string, context: Context): Outcome {
+  if (text === 'off') return { texts: { 'lua.enabled': 'false' } }
+  if (text === 'sandbox') return { texts: { 'lua.enabled': 'true' } }
+  if (text !== 'on')
+    return { refusal: { reason: 'Kong knows no such value', remedy: 'write on, off or sandbox' } }
+  return { texts: { 'lua.enabled': 'true', ...(!context.isOwn('lua.modules') && { 'lua.modules': '*' }) } }
+}
