@@ -1,7 +1,8 @@
 // Requests and routes in the short form that tests of routing write.
+
+import { normalizePath } from '../../src/base/request-path.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import { hostAttributes, type RequestAttributes } from '../../src/proxy/routing/request-attributes.ts'
-import { normalizePath } from '../../src/proxy/routing/request-path.ts'
 import type { Route } from '../../src/proxy/routing/route.ts'
 
 export interface RequestText {
