@@ -338,7 +338,8 @@ export interface PluginResponse {
    * Transforms the body as it streams through, decompressed. The head is sent first, so an error in `pipe` aborts the
    * response. If another plugin calls `changeBody`, the body is buffered all the same.
    *
-   * With `holdsHead`, the head waits for the first chunk or the end of `pipe`, which can change `headers` until then.
+   * With `holdsHead`, the head waits for the first chunk or the end of `pipe`, which can change `status` and
+   * `headers` until then.
    */
   pipeBody(pipe: BodyPipe, options?: { readonly holdsHead?: boolean }): void
 }

@@ -9,6 +9,7 @@ import { correlationId } from './correlation-id/correlation-id.ts'
 import { cors } from './cors/cors.ts'
 import { datadog } from './datadog/datadog.ts'
 import { fileLog } from './file-log/file-log.ts'
+import { grpcGateway } from './grpc-gateway/grpc-gateway.ts'
 import { grpcWeb } from './grpc-web/grpc-web.ts'
 import { hmacAuth } from './hmac-auth/hmac-auth.ts'
 import { httpLog } from './http-log/http-log.ts'
@@ -66,6 +67,7 @@ export const gatewayPlugins: readonly Plugin[] = [
   standardWebhooks,
   proxyCache,
   grpcWeb,
+  grpcGateway,
   requestTermination,
 ]
 

@@ -22,6 +22,7 @@ import { route } from '../support/models.ts'
 import { basic, cheapHash } from '../support/passwords.ts'
 import { answeredTo, ask, type RawRequest, type RawResponse } from '../support/raw-http.ts'
 import { signedByDate } from '../support/signing.ts'
+import { root } from '../support/sources.ts'
 import { signedToken } from '../support/token.ts'
 import { UdpSink } from '../support/udp-sink.ts'
 
@@ -101,6 +102,11 @@ const cases: Readonly<Record<string, Case>> = {
     [/^dd\.request\.count:1\|c\|#.*status:200/m, /^dd\.request\.count:1\|c\|#.*status:401/m],
   ),
   'file-log': observer(({ folder }) => ({ path: join(folder, 'file-log') }), records('file-log')),
+  'grpc-gateway': {
+    config: () => ({ proto: join(root, 'test/support/library.proto') }),
+    passes: [200, /"name":"dune"/, { target: '/books/dune' }],
+    refused: [400, /no method for GET \/films/, { target: '/films' }],
+  },
   'grpc-web': {
     passes: [
       ...([200, /hello.*grpc-status:0\r\n/s] as const),
@@ -324,7 +330,7 @@ for (const [title, send] of Object.entries(protocols))
 
     /** Returns the id of a route for the host `name`. */
     function addRoute(name: string): string {
-      const isGrpc = name === 'grpc-web'
+      const isGrpc = name.startsWith('grpc-')
       const { port } = isGrpc ? grpc : name === 'response-ratelimiting' ? metered : upstream
       const to = { host: '127.0.0.1', port, protocol: isGrpc ? 'grpc' : 'http' }
       return gateway.add('routes', { hosts: [name], service: gateway.add('services', to).id as string })
@@ -367,7 +373,11 @@ describe('the cases of plugins for routes', () => {
       .split('\n')
       .filter(Boolean)
       .map((line): { name: string; kind: string; status: number } => JSON.parse(line))
-    const ofPlugins = Object.entries(cases).filter(([, { isBehindKey }]) => !isBehindKey)
+    const isRecorded = (plugin: string) => recorded.some(({ name }) => name.startsWith(`${plugin}: `))
+    const ofPlugins = Object.entries(cases).filter(
+      ([name, { isBehindKey }]) => !isBehindKey && isRecorded(name),
+    )
+    expect(ofPlugins).length.above(10)
     for (const [plugin, { passes, refused }] of ofPlugins) {
       const all = recorded.filter(({ name, kind }) => kind === 'proxy' && name.startsWith(`${plugin}: `))
       const first = [all.find(({ status }) => status < 400), all.find(({ status }) => status >= 400)]

@@ -1,16 +1,15 @@
 // Lets browsers call gRPC services: translates gRPC-Web (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
-import { isAbsolute } from 'node:path'
-import { memoize } from '../../base/memoize.ts'
-import { Fault, RecordFaults } from '../../model/fault.ts'
 import { described, record, text } from '../../model/fields.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { exposeStatus } from '../../plugin-kit/grpc/call-outcome.ts'
+import { type JsonMethods, readMethods } from '../../plugin-kit/grpc/json-methods.ts'
+import { checkProto, protoNeeded, readOnce } from '../../plugin-kit/grpc/proto-field.ts'
 import { isOriginDecided } from '../../plugin-kit/origin-decision.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { removeType, withoutType } from '../../plugin-kit/untyped-answers.ts'
-import { type JsonMethods, readMethods } from './json-methods.ts'
-import { exposeStatus, WebCall, type WebFormat } from './web-call.ts'
+import { WebCall, type WebFormat } from './web-call.ts'
 
 export const grpcWeb = definePlugin({
   name: 'grpc-web',
@@ -35,10 +34,7 @@ export const grpcWeb = definePlugin({
       }),
     },
   },
-  async checkFiles({ proto }) {
-    const fault = typeof proto === 'string' ? await faultOfProto(proto) : undefined
-    return fault === undefined ? undefined : RecordFaults.of({ proto: new Fault('plugin', fault) })
-  },
+  checkFiles: checkProto(readMethods),
   phases: {
     access(request, config): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
       const { incoming, headers } = request
@@ -53,7 +49,7 @@ export const grpcWeb = definePlugin({
       headers.set('TE', 'trailers')
       // Without that, services get the path that their clients know, whatever the route strips.
       if (!config.pass_stripped_path) request.path = pathAndQuery(incoming.target).replace(/\?.*/s, '')
-      if (format.isJson) return callWithJson(request, type, format, protoFile(config))
+      if (format.isJson) return callWithJson(request, type, format, methodsOf(config))
       const call = begin(request, new WebCall(type, format))
       return format.isText ? decodeBody(request, call) : undefined
     },
@@ -63,7 +59,7 @@ export const grpcWeb = definePlugin({
         headers.set('Access-Control-Allow-Origin', config.allow_origin_header ?? '*')
       removeType(response, config, request)
       const call = calls.get(request)
-      if (call?.takeResponse()) call.translate(response)
+      if (call?.outcome.takeResponse()) call.translate(response)
       else if (request.incoming.method !== 'OPTIONS') exposeStatus(headers)
     },
   },
@@ -83,44 +79,23 @@ const formats: ReadonlyMap<string, WebFormat> = new Map([
 
 const unknownType =
   'unknown Content-Type: expected application/grpc-web, application/grpc-web-text or application/json'
-const protoNeeded = 'transcoding requests require a .proto file defining the service'
 
-/** A file that cannot be read is read again for the next request. */
-const protoFile = memoize(({ proto }: { readonly proto: string | null }) => {
-  let methods: Promise<JsonMethods> | undefined
-  return (): Promise<JsonMethods> => {
-    methods ??= readMethods(proto as string).catch((error) => {
-      methods = undefined
-      throw error
-    })
-    return methods
-  }
-})
-
-async function faultOfProto(path: string): Promise<string | undefined> {
-  // Errors quote the file, so it must not be one with secrets.
-  if (!isAbsolute(path) || !path.endsWith('.proto'))
-    return `expected the absolute path of a .proto file, got '${path}'`
-  return readMethods(path).then(
-    () => undefined,
-    (error: Error) => error.message,
-  )
-}
+const methodsOf = readOnce(readMethods)
 
 async function callWithJson(
   request: PluginRequest,
   type: string,
   format: WebFormat,
-  read: () => Promise<JsonMethods>,
+  methods: Promise<JsonMethods>,
 ): Promise<undefined | PluginAnswer> {
-  const method = (await read()).get(request.path)
+  const method = (await methods).get(request.path)
   if (!method) return refuse(request, `the .proto file has no method ${request.path}`)
   return decodeBody(request, begin(request, new WebCall(type, format, method)))
 }
 
 function begin(request: PluginRequest, call: WebCall): WebCall {
   calls.set(request, call)
-  request.observeResponse(call)
+  request.observeResponse(call.outcome)
   return call
 }
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { frame, readMessages } from '../../../src/plugins/grpc-web/frames.ts'
+import { frame, readMessages } from '../../../src/plugin-kit/grpc/frames.ts'
 
 describe('readMessages', () => {
   async function read(...chunks: readonly Buffer[]): Promise<string[]> {

@@ -1,9 +1,20 @@
 // Translates the messages of a service between JSON and Protocol Buffers.
-import type { IConversionOptions, NamespaceBase, ReflectionObject, Root, Service, Type } from 'protobufjs'
+import type {
+  IConversionOptions,
+  Method,
+  NamespaceBase,
+  ReflectionObject,
+  Root,
+  Service,
+  Type,
+} from 'protobufjs'
 import { quoteLongIntegers, shortenFloats } from './json-numbers.ts'
 import { readProto } from './proto-file.ts'
 
 export interface JsonMethod {
+  readonly definition: Method
+  /** The type of its request. */
+  readonly input: Type
   /** True if it can respond with several messages. */
   readonly isStream: boolean
   /** @throws {Error} if it is not JSON of the method's request */
@@ -29,6 +40,8 @@ export async function readMethods(path: string): Promise<JsonMethods> {
     service.methodsArray.map((method) => {
       const [input, output] = [method.resolvedRequestType as Type, method.resolvedResponseType as Type]
       const translator: JsonMethod = {
+        definition: method,
+        input,
         isStream: method.responseStream === true,
         encodeRequest: (json) =>
           input.encode(protoJson.fromJsonString(input, quoteLongIntegers(input, json), fromJson)).finish(),

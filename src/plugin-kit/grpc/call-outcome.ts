@@ -1,0 +1,85 @@
+// Follows the response to a call of gRPC, for clients that cannot read its trailers.
+import type { PluginHeaders, ResponseObserver } from '../../plugin-api/plugin.ts'
+import { readMessages } from './frames.ts'
+import type { JsonMethod } from './json-methods.ts'
+
+const statusNames = ['grpc-status', 'grpc-message'] as const
+
+export class CallOutcome implements ResponseObserver {
+  #hasResponse = false
+  readonly #trailers = new Map<string, string>(statusNames.map((name) => [name, '']))
+
+  /** A response without messages can have its status here. */
+  onHead(status: number, headers: PluginHeaders): void {
+    // A proxy in front of the service sends plain errors. Clients make a status of gRPC from theirs.
+    this.#hasResponse =
+      status === 200 && /^application\/grpc/i.test(headers.get('content-type') ?? 'application/grpc')
+    for (const name of statusNames) this.#trailers.set(name, headers.get(name) ?? '')
+  }
+
+  onData(): void {}
+
+  onEnd(trailers: readonly string[]): void {
+    for (let i = 0; i + 1 < trailers.length; i += 2)
+      this.#trailers.set((trailers[i] as string).toLowerCase(), trailers[i + 1] as string)
+    // Clients would read an empty status as 0, which is success. 2 is UNKNOWN.
+    if (this.#trailers.get('grpc-status') === '')
+      this.#trailers.set('grpc-status', '2').set('grpc-message', 'the service sent no status')
+  }
+
+  /** True once, for a response of gRPC. If that breaks off before its head is sent, the next one is the gateway's. */
+  takeResponse(): boolean {
+    const hasResponse = this.#hasResponse
+    this.#hasResponse = false
+    return hasResponse
+  }
+
+  /** Complete when the body has ended. */
+  get trailers(): ReadonlyMap<string, string> {
+    return this.#trailers
+  }
+
+  /**
+   * Translates the messages to lines of JSON. Only the head can tell of a failure, so nothing is yielded before the end
+   * of the call, or before the first message of a stream.
+   *
+   * @returns  the `grpc-status` of a call that has failed in time, which is then in `headers` and has no body
+   */
+  async *asJson(
+    body: AsyncIterable<Buffer>,
+    method: JsonMethod,
+    headers: PluginHeaders,
+  ): AsyncGenerator<Uint8Array, string | undefined> {
+    const texts = jsonLines(body, method)
+    const first = await texts.next()
+    const second = first.done || method.isStream ? undefined : await texts.next()
+    const hasEnded = first.done || second?.done
+    if (hasEnded && this.#trailers.get('grpc-status') !== '0') {
+      for (const name of statusNames) headers.set(name, this.#trailers.get(name) ?? '')
+      exposeStatus(headers)
+      return this.#trailers.get('grpc-status')
+    }
+    for (const held of [first, second]) if (held?.value) yield held.value
+    yield* texts
+    return undefined
+  }
+}
+
+/** Gives the head of a response of gRPC the type of its translation. */
+export function translateHead(headers: PluginHeaders, type: string): void {
+  headers.set('Content-Type', type)
+  for (const name of ['trailer', ...statusNames]) headers.remove(name)
+}
+
+/** Scripts of other origins only see the headers that a response lists. */
+export function exposeStatus(headers: PluginHeaders): void {
+  if (headers.has('grpc-status')) headers.append('Access-Control-Expose-Headers', statusNames.join(','))
+}
+
+async function* jsonLines(body: AsyncIterable<Buffer>, method: JsonMethod): AsyncGenerator<Buffer, void> {
+  let separator = ''
+  for await (const message of readMessages(body)) {
+    yield Buffer.from(separator + method.decodeResponse(message))
+    separator = '\n'
+  }
+}
