@@ -1,5 +1,4 @@
 // Lets clients of REST call gRPC services, by the options `google.api.http` of a .proto file (https://google.aip.dev/127).
-import { normalizePath } from '../../base/request-path.ts'
 import { described, record, text } from '../../model/fields.ts'
 import {
   definePlugin,
@@ -13,7 +12,6 @@ import type { JsonMethod } from '../../plugin-kit/grpc/json-methods.ts'
 import { checkProto, protoNeeded, readOnce } from '../../plugin-kit/grpc/proto-field.ts'
 import { isOriginDecided } from '../../plugin-kit/origin-decision.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
-import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { type Binding, findBinding, readBindings } from './bindings.ts'
 import { requestJson } from './request-json.ts'
@@ -79,7 +77,7 @@ async function startCall(
 ): Promise<undefined | PluginAnswer> {
   const { incoming, headers, query } = request
   // The route and its guards were chosen by this form of the path, so the method must be too.
-  const path = normalizePath(pathAndQuery(incoming.target).replace(/\?.*/s, '')) ?? ''
+  const path = request.matchedPath ?? ''
   const found = findBinding(bindings, incoming.method, path)
   if (!found) return refusal(`the .proto file has no method for ${incoming.method} ${path}`)
   const { binding, variables } = found
