@@ -4,6 +4,8 @@ import { createRequire } from 'node:module'
 
 const require = createRequire(import.meta.url)
 
+/** For the Lua of users. */
+export const loadLuaparse = once(() => require('luaparse') as typeof import('luaparse'))
 /** Workers send their log lines to the agent. */
 export const loadPino = once(() => require('pino') as typeof import('pino'))
 /** For regular expressions in routes and plugins. */
@@ -12,7 +14,7 @@ export const loadRe2 = once(() => require('re2js') as typeof import('re2js'))
 export const loadYaml = once(() => require('yaml') as typeof import('yaml'))
 
 /** A failure is not kept, so the next call tries again. */
-function once<T>(load: () => T): () => T {
+export function once<T>(load: () => T): () => T {
   let loaded: T | undefined
   return () => (loaded ??= load())
 }

@@ -26,6 +26,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   history: ['base', 'reports', 'tables', 'database', 'event-log', 'store', 'model', 'declarative'],
   'plugin-api': ['base', 'tables', 'catalog (types)', 'model'],
   'plugin-kit': ['base', 'tables', 'catalog (types)', 'model', 'plugin-api'],
+  lua: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
   plugins: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
   proxy: ['base', 'reports', 'tables', 'catalog', 'balancing', 'model', 'plugin-api/plugin.ts'],
   admin: [

@@ -1,0 +1,245 @@
+// JSON as OpenResty's lua-cjson writes and reads it. Both directions work on bytes, and neither checks their UTF-8.
+import { LuaFault } from '../runtime/errors.ts'
+import { formatDigits, type HostValue, LuaTable, type LuaValue, toBytes, typeOf } from '../runtime/values.ts'
+
+export interface JsonOptions {
+  readonly emptyTableAsObject: boolean
+  readonly escapesSlash: boolean
+  /** Significant digits of a number. */
+  readonly precision: number
+  /** True if an array with many gaps becomes an object, false if it is an error. */
+  readonly convertsSparse: boolean
+}
+
+/** Kong raises the precision from cjson's 14 digits. */
+export const defaultJsonOptions: JsonOptions = {
+  emptyTableAsObject: true,
+  escapesSlash: true,
+  precision: 16,
+  convertsSparse: false,
+}
+
+/** An array is sparse if its last index exceeds the safe one, and more than half of its places are gaps. */
+const sparseSafeIndex = 10
+const depthMax = 200
+
+const escapes: Readonly<Record<string, string>> = {
+  '"': '"',
+  '\\': '\\',
+  '/': '/',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+}
+const letters = new Map(Object.entries(escapes).map(([letter, character]) => [character, letter]))
+
+/** @throws {LuaFault} */
+export function encodeJson(value: LuaValue, options = defaultJsonOptions): string {
+  if (typeof value === 'string') return quote(value, options)
+  if (typeof value === 'number') return encodeNumber(value, options)
+  if (typeof value === 'boolean') return String(value)
+  if (value === undefined || value === null) return 'null'
+  if (!(value instanceof LuaTable))
+    throw new LuaFault(`Cannot serialise ${typeOf(value)}: type not supported`)
+  const length = arrayLength(value, options)
+  if (length !== undefined)
+    return `[${Array.from({ length }, (_, i) => encodeJson(value.get(i + 1), options))}]`
+  return `{${Array.from(value, ([key, item]) => `${encodeKey(key, options)}:${encodeJson(item, options)}`)}}`
+}
+
+function quote(text: string, { escapesSlash }: JsonOptions): string {
+  const escaped = text.replace(/[^ -~\x80-\xff]|["\\/]/g, (character) => {
+    if (character === '/' && !escapesSlash) return character
+    return `\\${letters.get(character) ?? `u${character.charCodeAt(0).toString(16).padStart(4, '0')}`}`
+  })
+  return `"${escaped}"`
+}
+
+function encodeNumber(value: number, { precision }: JsonOptions): string {
+  if (!Number.isFinite(value)) throw new LuaFault('Cannot serialise number: must not be NaN or Infinity')
+  if (Object.is(value, -0)) return '-0'
+  return Number.isInteger(value) && Math.abs(value) < 10 ** precision
+    ? String(value)
+    : formatDigits(value, precision)
+}
+
+function encodeKey(key: LuaValue, options: JsonOptions): string {
+  if (typeof key === 'string') return quote(key, options)
+  if (typeof key === 'number') return `"${encodeNumber(key, options)}"`
+  throw new LuaFault(`Cannot serialise ${typeOf(key)}: table key must be a number or string`)
+}
+
+/** @returns undefined if the table is written as an object */
+function arrayLength(table: LuaTable, options: JsonOptions): number | undefined {
+  if (table.markedAsArray) return table.list().length
+  if (table.size === 0) return options.emptyTableAsObject ? undefined : 0
+  let last = 0
+  for (const key of table.keys()) {
+    if (typeof key !== 'number' || !Number.isInteger(key) || key < 1) return undefined
+    last = Math.max(last, key)
+  }
+  if (last <= sparseSafeIndex || last <= table.size * 2) return last
+  if (options.convertsSparse) return undefined
+  throw new LuaFault('Cannot serialise table: excessively sparse array')
+}
+
+/**
+ * @param marksArrays  true if arrays get cjson's `array_mt`, so that an empty one is written as `[]` again
+ * @throws {LuaFault}
+ */
+export function decodeJson(bytes: string, marksArrays = false): HostValue {
+  return new JsonReader(bytes, marksArrays).readAll()
+}
+
+const tokenNames: Readonly<Record<string, string>> = {
+  '{': 'T_OBJ_BEGIN',
+  '}': 'T_OBJ_END',
+  '[': 'T_ARR_BEGIN',
+  ']': 'T_ARR_END',
+  ':': 'T_COLON',
+  ',': 'T_COMMA',
+  '"': 'T_STRING',
+  '': 'T_END',
+}
+
+/** cjson takes more forms of numbers than JSON has. */
+const numberToken = /[-+]?(?:0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|inf(?:inity)?|nan)/iy
+const plainCharacters = /[^"\\\0]*/y
+const unicodeEscape = /\\u(?:(d[89ab][\da-f]{2})\\u(d[c-f][\da-f]{2})|(?!d[89a-f])([\da-fA-F]{4}))/iy
+const literals = new Map([
+  ['true', true],
+  ['false', false],
+  ['null', null],
+])
+
+class JsonReader {
+  readonly #text: string
+  readonly #marksArrays: boolean
+  #at = 0
+
+  constructor(text: string, marksArrays: boolean) {
+    this.#text = text
+    this.#marksArrays = marksArrays
+  }
+
+  readAll(): LuaValue {
+    const value = this.#value(0)
+    if (this.#peek() !== '') throw this.#unexpected('the end')
+    return value
+  }
+
+  #value(depth: number): LuaValue {
+    const first = this.#peek()
+    if (first === '"') return this.#string()
+    if (first !== '{' && first !== '[') {
+      const scalar = this.#scalar()
+      if (scalar === undefined) throw this.#unexpected('value')
+      return scalar
+    }
+    this.#at++
+    if (depth >= depthMax)
+      throw new LuaFault(`Found too many nested data structures (${depth + 1}) at character ${this.#at}`)
+    return first === '{' ? this.#object(depth + 1) : this.#array(depth + 1)
+  }
+
+  #object(depth: number): LuaTable {
+    const table = new LuaTable()
+    if (this.#skip('}')) return table
+    do {
+      if (this.#peek() !== '"') throw this.#unexpected('object key string')
+      const key = this.#string()
+      if (!this.#skip(':')) throw this.#unexpected('colon')
+      table.set(key, this.#value(depth))
+    } while (this.#skip(','))
+    if (!this.#skip('}')) throw this.#unexpected('comma or object end')
+    return table
+  }
+
+  #array(depth: number): LuaTable {
+    const table = new LuaTable()
+    table.markedAsArray = this.#marksArrays
+    if (this.#skip(']')) return table
+    do table.set(table.size + 1, this.#value(depth))
+    while (this.#skip(','))
+    if (!this.#skip(']')) throw this.#unexpected('comma or array end')
+    return table
+  }
+
+  #string(): string {
+    let text = ''
+    this.#at++
+    for (;;) {
+      text += this.#take(plainCharacters)?.[0]
+      const next = this.#text.charAt(this.#at)
+      if (next === '"') break
+      if (next !== '\\') throw this.#fault('value', 'unexpected end of string')
+      text += this.#escape()
+    }
+    this.#at++
+    return text
+  }
+
+  #escape(): string {
+    const letter = this.#text.charAt(this.#at + 1)
+    if (letter === 'u') {
+      const units = this.#take(unicodeEscape)?.slice(1).filter(Boolean)
+      if (units === undefined) throw this.#fault('value', 'invalid unicode escape code')
+      return toBytes(String.fromCharCode(...units.map((unit) => Number.parseInt(unit, 16))))
+    }
+    const character = escapes[letter]
+    if (character === undefined) throw this.#fault('value', 'invalid escape code')
+    this.#at += 2
+    return character
+  }
+
+  #scalar(): LuaValue {
+    for (const [word, value] of literals) {
+      if (!this.#text.startsWith(word, this.#at)) continue
+      this.#at += word.length
+      return value
+    }
+    const number = this.#text[this.#at] === '.' ? undefined : this.#take(numberToken)?.[0]
+    if (number === undefined) return undefined
+    const magnitude = /inf/i.test(number) ? Infinity : Number(number.replace(/^[-+]/, ''))
+    return number.startsWith('-') ? -magnitude : magnitude
+  }
+
+  #take(token: RegExp): RegExpExecArray | undefined {
+    token.lastIndex = this.#at
+    const found = token.exec(this.#text) ?? undefined
+    if (found) this.#at = token.lastIndex
+    return found
+  }
+
+  /** The next character that is not white space. */
+  #peek(): string {
+    for (; ; this.#at++) {
+      const next = this.#text.charAt(this.#at)
+      if (next !== ' ' && next !== '\n' && next !== '\r' && next !== '\t') return next
+    }
+  }
+
+  #skip(character: string): boolean {
+    const isNext = this.#peek() === character
+    if (isNext) this.#at++
+    return isNext
+  }
+
+  #unexpected(expected: string): LuaFault {
+    const start = this.#at
+    const name = tokenNames[this.#peek()] ?? scalarName(this.#scalar())
+    this.#at = start
+    return this.#fault(expected, name ?? (this.#peek() === '-' ? 'invalid number' : 'invalid token'))
+  }
+
+  #fault(expected: string, found: string): LuaFault {
+    return new LuaFault(`Expected ${expected} but found ${found} at character ${this.#at + 1}`)
+  }
+}
+
+function scalarName(value: LuaValue): string | undefined {
+  if (value === undefined) return undefined
+  return value === null ? 'T_NULL' : `T_${typeOf(value).toUpperCase()}`
+}

@@ -1,0 +1,10 @@
+import type { PluginHost } from '../../plugin-api/plugin.ts'
+
+/** The part of a call's context that the modules use. */
+export interface ModuleContext {
+  readonly host: PluginHost
+  /** False in the phases in which Kong forbids calls to the network. */
+  readonly mayWait: boolean
+  /** If `access` runs again, the n-th call with a key receives the promise of the n-th such call of the first run. */
+  once<T>(key: string, act: () => Promise<T>): Promise<T>
+}

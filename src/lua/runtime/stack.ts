@@ -1,0 +1,180 @@
+// Copies values between JavaScript and the stack of a Lua thread.
+import assert from 'node:assert'
+import type { Budget } from './budget.ts'
+import { type CApi, type LuaInstance, registryIndex, type Thread, Type, typeNames } from './c-api.ts'
+import { LuaFault } from './errors.ts'
+import { type HostValue, type LuaRef, LuaTable, type LuaValue } from './values.ts'
+
+/** A table that contains itself ends here. */
+const depthMax = 200
+/** The price of a copy in instructions. A table may hold one large value many times, so a copy needs a bound. */
+const instructionsPerEntry = 10
+const bytesPerInstruction = 16
+
+class Reference implements LuaRef {
+  readonly type: string
+  readonly owner: Stack
+  /** The index in Lua's registry, until the reference is released. */
+  slot: bigint | undefined
+
+  constructor(owner: Stack, slot: number, type: string) {
+    this.owner = owner
+    this.slot = BigInt(slot)
+    this.type = type
+  }
+
+  release(): void {
+    this.owner.release(this)
+  }
+}
+
+export class Stack {
+  /** The metatable of tables that are arrays even when they are empty. */
+  readonly arrayMark: LuaRef
+  /** The metatable of `{ value }`, which crosses as a reference to the value. */
+  readonly holdMark: LuaRef
+  readonly #instance: LuaInstance
+  readonly #api: CApi
+  readonly #addresses: { readonly arrayMark: number; readonly holdMark: number }
+  readonly #unreachable = new FinalizationRegistry<number>((slot) => this.#free(slot))
+
+  constructor(instance: LuaInstance) {
+    const { api, main } = instance
+    this.#instance = instance
+    this.#api = api
+    api.lua_createtable(main, 0, 0)
+    api.lua_createtable(main, 0, 0)
+    this.#addresses = { arrayMark: api.lua_topointer(main, -1), holdMark: api.lua_topointer(main, -2) }
+    this.arrayMark = this.popReference(main)
+    this.holdMark = this.popReference(main)
+  }
+
+  /** Copies all values of the thread's current frame. */
+  readAll(L: Thread, budget: Budget): LuaValue[] {
+    const values: LuaValue[] = []
+    const count = this.#api.lua_gettop(L)
+    for (let index = 1; index <= count; index++) values.push(this.read(L, index, budget))
+    return values
+  }
+
+  /** @param index  counted from the bottom */
+  read(L: Thread, index: number, budget: Budget, depth = 0): LuaValue {
+    switch (this.#api.lua_type(L, index)) {
+      case Type.string: {
+        const text = this.#instance.readString(L, index)
+        budget.spend(text.length / bytesPerInstruction)
+        return text
+      }
+      case Type.number:
+        return this.#api.lua_tonumberx(L, index, 0)
+      case Type.nil:
+        return undefined
+      case Type.boolean:
+        return this.#api.lua_toboolean(L, index) !== 0
+      case Type.lightUserdata:
+        return null
+      case Type.table:
+        return this.#readTable(L, index, budget, depth)
+      default:
+        this.reserve(L, 3)
+        this.#api.lua_pushvalue(L, index)
+        return this.popReference(L)
+    }
+  }
+
+  pushAll(L: Thread, values: readonly HostValue[]): number {
+    this.reserve(L, values.length + 2)
+    for (const value of values) this.push(L, value)
+    return values.length
+  }
+
+  /** Every number becomes a float, as in LuaJIT. */
+  push(L: Thread, value: HostValue, depth = 0): void {
+    if (typeof value === 'string' || value instanceof Uint8Array) this.#instance.pushString(L, value)
+    else if (value === undefined) this.#api.lua_pushnil(L)
+    else if (typeof value === 'number') this.#api.lua_pushnumber(L, value)
+    else if (typeof value === 'boolean') this.#api.lua_pushboolean(L, value ? 1 : 0)
+    else if (value === null) this.#api.lua_pushlightuserdata(L, 0)
+    else if (value instanceof Reference) this.#pushReference(L, value)
+    else this.#pushTable(L, value, depth)
+  }
+
+  popReference(L: Thread): LuaRef {
+    const type = typeNames[this.#api.lua_type(L, -1)] as string
+    const slot = this.#api.luaL_ref(L, registryIndex)
+    const reference = new Reference(this, slot, type)
+    this.#unreachable.register(reference, slot, reference)
+    return reference
+  }
+
+  release(reference: Reference): void {
+    if (reference.slot === undefined) return
+    this.#unreachable.unregister(reference)
+    this.#free(Number(reference.slot))
+    reference.slot = undefined
+  }
+
+  reserve(L: Thread, slots: number): void {
+    if (!this.#api.lua_checkstack(L, slots)) throw new LuaFault('stack overflow')
+  }
+
+  #free(slot: number): void {
+    this.#api.luaL_unref(this.#instance.main, registryIndex, slot)
+  }
+
+  #readTable(L: Thread, index: number, budget: Budget, depth: number): LuaValue {
+    if (depth >= depthMax)
+      throw new LuaFault(`a table is nested more than ${depthMax} deep, or contains itself`)
+    this.reserve(L, 4)
+    const metatable = this.#metatableOf(L, index)
+    if (metatable === this.#addresses.holdMark) {
+      this.#api.lua_rawgeti(L, index, 1n)
+      return this.popReference(L)
+    }
+    const table = new LuaTable()
+    table.markedAsArray = metatable === this.#addresses.arrayMark
+    this.#api.lua_pushnil(L)
+    const key = this.#api.lua_gettop(L)
+    while (this.#api.lua_next(L, index)) {
+      budget.spend(instructionsPerEntry)
+      table.set(this.read(L, key, budget, depth + 1), this.read(L, key + 1, budget, depth + 1))
+      this.#api.lua_settop(L, key)
+    }
+    return table
+  }
+
+  #metatableOf(L: Thread, index: number): number | undefined {
+    if (!this.#api.lua_getmetatable(L, index)) return undefined
+    const address = this.#api.lua_topointer(L, -1)
+    this.#api.lua_settop(L, -2)
+    return address
+  }
+
+  #pushReference(L: Thread, { owner, slot }: Reference): void {
+    assert(owner === this && slot !== undefined, 'the reference is released, or belongs to another runtime')
+    this.#api.lua_rawgeti(L, registryIndex, slot)
+  }
+
+  #pushTable(L: Thread, table: object, depth: number): void {
+    if (depth >= depthMax) throw new LuaFault(`a value is nested more than ${depthMax} deep`)
+    this.reserve(L, 4)
+    if (Array.isArray(table)) {
+      this.#api.lua_createtable(L, table.length, 0)
+      for (let i = 0; i < table.length; i++) this.#pushEntry(L, i + 1, table[i], depth)
+      return
+    }
+    this.#api.lua_createtable(L, 0, table instanceof Map ? table.size : 0)
+    for (const [key, value] of table instanceof Map ? table : Object.entries(table))
+      this.#pushEntry(L, key, value, depth)
+    if (table instanceof LuaTable && table.markedAsArray) {
+      this.push(L, this.arrayMark)
+      this.#api.lua_setmetatable(L, -2)
+    }
+  }
+
+  #pushEntry(L: Thread, key: HostValue, value: HostValue, depth: number): void {
+    this.push(L, key, depth + 1)
+    this.push(L, value, depth + 1)
+    this.#api.lua_rawset(L, -3)
+  }
+}
