@@ -2,7 +2,9 @@
 import type { Kysely } from 'kysely'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 
-const plugins: readonly NewerRows[] = ['pre-function', 'post-function', 'grpc-gateway'].map((name) => ({
+const names = ['pre-function', 'post-function', 'grpc-gateway', 'forward-auth']
+
+const plugins: readonly NewerRows[] = names.map((name) => ({
   version: '0.3.0',
   table: 'gateway_plugins',
   view: `${name.replaceAll('-', '_')}_plugins`,

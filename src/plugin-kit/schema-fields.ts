@@ -25,3 +25,9 @@ function finalStatus(status: Json): Fault | undefined {
 /** Kong takes other texts as well, and then fails each request. */
 export const fieldName: Format = (value) =>
   isFieldName(value) ? undefined : new Fault('plugin', `not a valid header name: '${value}'`)
+
+export const httpUrl: Format = (value) => {
+  const protocol = URL.parse(value)?.protocol
+  if (protocol === 'http:' || protocol === 'https:') return undefined
+  return new Fault('plugin', 'expected a URL that begins with http:// or https://')
+}

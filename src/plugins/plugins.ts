@@ -9,6 +9,7 @@ import { correlationId } from './correlation-id/correlation-id.ts'
 import { cors } from './cors/cors.ts'
 import { datadog } from './datadog/datadog.ts'
 import { fileLog } from './file-log/file-log.ts'
+import { forwardAuth } from './forward-auth/forward-auth.ts'
 import { grpcGateway } from './grpc-gateway/grpc-gateway.ts'
 import { grpcWeb } from './grpc-web/grpc-web.ts'
 import { hmacAuth } from './hmac-auth/hmac-auth.ts'
@@ -46,6 +47,7 @@ export const gatewayPlugins: readonly Plugin[] = [
   jwt,
   ldapAuth,
   oauth2,
+  forwardAuth,
   acl,
   rateLimiting,
   responseRatelimiting,

@@ -27,6 +27,8 @@ import { signedToken } from '../support/token.ts'
 import { UdpSink } from '../support/udp-sink.ts'
 
 interface Receivers {
+  /** Approves requests with `Authorization`. */
+  readonly judge: string
   /** Host and port. */
   readonly tcp: JsonObject
   readonly udp: JsonObject
@@ -102,6 +104,11 @@ const cases: Readonly<Record<string, Case>> = {
     [/^dd\.request\.count:1\|c\|#.*status:200/m, /^dd\.request\.count:1\|c\|#.*status:401/m],
   ),
   'file-log': observer(({ folder }) => ({ path: join(folder, 'file-log') }), records('file-log')),
+  'forward-auth': {
+    config: ({ judge }) => ({ uri: judge }),
+    passes: [200, /./, { headers: ['Authorization', 'yes'] }],
+    refused: [401, /not yet/],
+  },
   'grpc-gateway': {
     config: () => ({ proto: join(root, 'test/support/library.proto') }),
     passes: [200, /"name":"dune"/, { target: '/books/dune' }],
@@ -252,6 +259,7 @@ for (const [title, send] of Object.entries(protocols))
     /** Says how much a response uses of a limit, as the request wishes. */
     let metered: Upstream
     let collector: Upstream
+    let judge: Upstream
     let grpc: GrpcServer
     let udp: UdpSink
     let folder: string
@@ -265,12 +273,15 @@ for (const [title, send] of Object.entries(protocols))
       metered.answer = ({ headers }, response) =>
         response.setHeader('X-Kong-Limit', headers['x-use'] ?? '').end()
       collector = await new Upstream().start()
+      judge = await new Upstream().start()
+      judge.answer = ({ headers }, response) =>
+        response.writeHead(headers.authorization ? 200 : 401).end('not yet')
       grpc = await new GrpcServer().start()
       udp = await new UdpSink().start()
       folder = await mkdtemp(join(tmpdir(), 'troop-plugins-'))
       await installLogger()
       const at: Receivers = {
-        ...{ http: collector.url, folder, udp: { host: '127.0.0.1', port: udp.port } },
+        ...{ http: collector.url, judge: judge.url, folder, udp: { host: '127.0.0.1', port: udp.port } },
         tcp: { host: '127.0.0.1', port: await listen((bytes) => void received.push(bytes)) },
         directory: await listen((bytes, reply) => reply(answerBind(bytes))),
       }
@@ -291,7 +302,7 @@ for (const [title, send] of Object.entries(protocols))
       await gateway?.stop()
       for (const server of servers.splice(0)) server.close()
       grpc?.stop()
-      await Promise.all([upstream, metered, collector, udp].map((server) => server?.stop()))
+      await Promise.all([upstream, metered, collector, judge, udp].map((server) => server?.stop()))
       await rm(folder, { recursive: true, force: true })
     })
 

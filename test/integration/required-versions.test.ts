@@ -181,7 +181,7 @@ describe('nodes that are too old for some rows', () => {
     })
   })
 
-  for (const plugin of ['pre-function', 'post-function', 'grpc-gateway'])
+  for (const plugin of ['pre-function', 'post-function', 'grpc-gateway', 'forward-auth'])
     it(`prevent the plugin ${plugin}, and may return when its last row is gone`, async () => {
       const addPlugin = (name: string) =>
         owned.query(`insert into gateway_plugins (name, config, protocols) values ($1, '{}', '[]')`, [name])

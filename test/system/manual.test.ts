@@ -68,11 +68,14 @@ describe('examples of the manual', () => {
     const upstream = resources.use('upstream', await new Upstream().start())
     logs = resources.use('log server', await new Upstream().start())
     datagrams = resources.use('datagrams', await new UdpSink().start())
+    const judge = resources.use('service of forward-auth', await new Upstream().start())
+    judge.answer = ({ headers }, response) => response.writeHead(headers.cookie ? 200 : 302).end()
     const slapd = findProgram('slapd')
     const people = { einstein: 'relativity' }
     const directory = slapd && resources.use('directory server', await Slapd.start(slapd, { people }))
     ports = {
       ...{ 8009: upstream.port, 50051: upstream.port, 9001: logs.port, 8125: datagrams.port },
+      9091: judge.port,
       ...(directory && { 389: directory.port }),
     }
     const listeners = { 8000: portOf(node.proxy), 8002: portOf(node.gatewayAdmin), 8443: node.tlsPort }

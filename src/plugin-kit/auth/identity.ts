@@ -71,6 +71,13 @@ export function setIdentityHeader(headers: PluginHeaders, name: string, value: u
   put(headers, name, spelled(value))
 }
 
+/** Removes a client's headers of names that a plugin sets. To CGI and its heirs, `Remote_User` is `Remote-User`. */
+export function removeOwnCopies(headers: PluginHeaders, names: readonly string[]): void {
+  const plain = (name: string) => name.toLowerCase().replaceAll('_', '-')
+  const removed = names.map(plain)
+  for (const name in headers.toObject()) if (removed.includes(plain(name))) headers.remove(name)
+}
+
 function put(headers: PluginHeaders, name: string, value: string | undefined): void {
   if (value === undefined) headers.remove(name)
   else headers.set(name, value)

@@ -11,7 +11,7 @@ import { queueFields, queueOptions } from '../../plugin-kit/logging/queue-fields
 import { connectionTimeFields } from '../../plugin-kit/logging/receiver-fields.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
 import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { fieldName, forAllProtocols } from '../../plugin-kit/schema-fields.ts'
+import { fieldName, forAllProtocols, httpUrl } from '../../plugin-kit/schema-fields.ts'
 import { HttpSender } from './http-sender.ts'
 
 const types = ['application/json', 'application/json; charset=utf-8'] as const
@@ -82,12 +82,6 @@ export const httpLog = definePlugin({
 
 function refusal(pattern: string, name: string) {
   return { pattern: new LuaPattern(pattern), fault: new Fault('plugin', `cannot contain '${name}' header`) }
-}
-
-function httpUrl(value: string): Fault | undefined {
-  const protocol = URL.parse(value)?.protocol
-  if (protocol === 'http:' || protocol === 'https:') return undefined
-  return new Fault('plugin', 'expected a URL that begins with http:// or https://')
 }
 
 function fieldValue(value: string): Fault | undefined {

@@ -1,0 +1,27 @@
+// The URL that a client has asked for, in the form by which its route was chosen.
+import { forwardedScheme, type Scheme } from '../base/forwarded-proto.ts'
+import { encodePath } from '../base/request-path.ts'
+import type { PluginRequest } from '../plugin-api/plugin.ts'
+
+export interface ClientUrl {
+  /** Of the client's connection to the gateway, or to a trusted proxy before it. */
+  readonly scheme: Scheme
+  /** With the port, if the client has named one. */
+  readonly host: string
+  /** Without `..`, `//` and needless escapes, so another service cannot read it as the path of another route. */
+  readonly path: string
+  /** With its `?`, or empty. */
+  readonly search: string
+}
+
+/** `X-Forwarded-Host` does not count: routes ignore it, and many load balancers pass on the client's own. */
+export function clientUrl({ incoming, headers, matchedPath }: PluginRequest): ClientUrl {
+  const [, authority, path = '', search = ''] =
+    /^(?:\w+:\/\/([^/?]*))?([^?]*)(.*)/s.exec(incoming.target) ?? []
+  return {
+    scheme: forwardedScheme(headers) ?? (incoming.encrypted ? 'https' : 'http'),
+    host: (authority ?? incoming.headers.get('host') ?? '').toLowerCase(),
+    path: matchedPath === undefined ? path : encodePath(matchedPath),
+    search,
+  }
+}

@@ -1,0 +1,151 @@
+// Lets another service decide about each request, as oauth2-proxy and Authelia do.
+import { Fault } from '../../model/fault.ts'
+import { described, integer, list, notForConsumers, record, required, text } from '../../model/fields.ts'
+import type { Format } from '../../model/schema.ts'
+import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
+import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { type HttpCall, HttpClient, type HttpResult } from '../../plugin-kit/http-client.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
+import { fieldName, forHttp, httpUrl } from '../../plugin-kit/schema-fields.ts'
+
+/** These describe one connection or the length of one body, so they cannot be copied to another message. */
+const framing = /^(?:connection|content-length|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$/i
+
+const copiedName: Format = (value) =>
+  framing.test(value) ? new Fault('plugin', `the header ${value} cannot be copied`) : fieldName(value)
+
+const names = (usual: readonly string[]) =>
+  list(text({ format: copiedName }), { ...required, default: usual })
+
+export const forwardAuth = definePlugin({
+  name: 'forward-auth',
+  priority: 1020,
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        uri: described(
+          text({ ...required, referenceable: true, format: httpUrl }),
+          'The URL of the service that decides.',
+        ),
+        request_headers: described(
+          names(['Authorization', 'Cookie', 'Accept', 'X-Requested-With']),
+          "The client's headers that the deciding service gets.",
+        ),
+        upstream_headers: described(
+          names([]),
+          "The headers of an approval that the route's service gets. A client's own headers of these names are removed.",
+        ),
+        client_headers: described(
+          names([]),
+          'The headers of a refusal that the client gets, besides those that it needs to sign in.',
+        ),
+        timeout: described(
+          integer(1, 60_000, { ...required, default: 3000 }),
+          'Milliseconds that the deciding service has for its response.',
+        ),
+      }),
+    },
+  },
+  open(host) {
+    const client = new HttpClient(host)
+    const failures = new FailureLog(
+      host,
+      'requests answered 503: the service of forward-auth gives no decision',
+      (requests) => ({ requests }),
+    )
+
+    async function ask(call: HttpCall): Promise<HttpResult> {
+      try {
+        const result = await client.send(call)
+        if (result.status < 500) return result
+        throw new Error(`status ${result.status}`)
+      } catch (cause) {
+        // The path can contain a token, which must not be logged.
+        failures.add(1, new Error(`${call.url.origin}: ${(cause as Error).message}`, { cause }))
+        throw new Refusal(503, 'The authorization service is unavailable')
+      }
+    }
+
+    return {
+      async access(request, config) {
+        const headers = questionOf(request, config.request_headers)
+        const call = { url: new URL(config.uri), headers, timeoutMs: config.timeout }
+        const decision = await askOnce(request, call, ask)
+        const isApproved = decision.status < 300
+        const forClient = isApproved ? ['Set-Cookie'] : [...alwaysForClient, ...config.client_headers]
+        clientFields.set(request, fieldsOf(decision, forClient))
+        if (!isApproved) return refusal(decision)
+        approve(request, decision, config.upstream_headers)
+        // A cache must not give the response to a caller of whom the service could think otherwise.
+        request.callerToken = JSON.stringify([
+          request.callerToken,
+          config.request_headers.map((name) => headers[name.toLowerCase()]),
+        ])
+        return undefined
+      },
+      headers({ headers }, _config, request) {
+        for (const [name, value] of clientFields.get(request) ?? []) headers.append(name, value)
+      },
+      stop: () => client.close(),
+    }
+  },
+})
+
+type Fields = readonly (readonly [name: string, value: string])[]
+
+const alwaysForClient = ['Location', 'Set-Cookie', 'WWW-Authenticate', 'Retry-After', 'Cache-Control']
+
+/** These may be repeated, which the headers of a plugin's answer cannot be. */
+const clientFields = new PerRequest<Fields>()
+
+/** Kept with the incoming request, which stays the same when `access` runs again. */
+const decisions = new PerRequest<{ readonly question: string; readonly decision: Promise<HttpResult> }>()
+
+function askOnce(
+  request: PluginRequest,
+  call: HttpCall,
+  ask: (call: HttpCall) => Promise<HttpResult>,
+): Promise<HttpResult> {
+  const question = JSON.stringify([call.url, call.headers])
+  const earlier = decisions.get(request.incoming)
+  if (earlier?.question === question) return earlier.decision
+  const decision = ask(call)
+  decisions.set(request.incoming, { question, decision })
+  return decision
+}
+
+/** The gateway's statements come last, so they win over a client's. */
+function questionOf(request: PluginRequest, copied: readonly string[]): Record<string, string | string[]> {
+  const { scheme, host, path, search } = clientUrl(request)
+  const own = copied.map((name) => [name.toLowerCase(), request.headers.all(name)] as const)
+  return {
+    ...Object.fromEntries(own.filter(([, values]) => values.length > 0)),
+    'x-forwarded-method': request.incoming.method,
+    'x-forwarded-proto': scheme,
+    'x-forwarded-host': host,
+    'x-forwarded-uri': path + search,
+    'x-forwarded-for': request.clientAddress,
+  }
+}
+
+function approve({ headers }: PluginRequest, decision: HttpResult, copied: readonly string[]): void {
+  removeOwnCopies(headers, copied)
+  for (const [name, value] of fieldsOf(decision, copied)) headers.append(name, value)
+}
+
+function refusal(decision: HttpResult): PluginAnswer {
+  const { status, body } = decision
+  const headers = Object.fromEntries(fieldsOf(decision, ['Content-Type', 'Content-Encoding']))
+  return { status, headers, body: body.length > 0 ? body : undefined }
+}
+
+function fieldsOf({ headers }: HttpResult, copied: readonly string[]): Fields {
+  const spellings = new Map(copied.map((name) => [name.toLowerCase(), name]))
+  return [...spellings].flatMap(([lower, name]) =>
+    (headers[lower] ?? []).map((value) => [name, value] as const),
+  )
+}

@@ -1,0 +1,197 @@
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { expect } from 'chai'
+import type { JsonObject } from '../../src/base/json.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
+import { freeAddress } from '../support/free-port.ts'
+import { RoutePlugin } from '../support/route-plugin.ts'
+
+describe('forward-auth', () => {
+  let plugin: RoutePlugin
+  let judge: Upstream
+  let questions: IncomingMessage[]
+  let respond: (response: ServerResponse) => unknown
+  before(async () => {
+    plugin = await RoutePlugin.start('forward-auth')
+    judge = await new Upstream().start()
+    judge.answer = (request, response) => {
+      questions.push(request)
+      respond(response)
+    }
+  })
+  after(async () => {
+    await plugin?.stop()
+    await judge?.stop()
+  })
+  beforeEach(async () => {
+    questions = []
+    plugin.upstream.seen.length = 0
+    decide(200)
+    await configure()
+  })
+
+  const configure = (config: JsonObject = {}) =>
+    plugin.configure({ uri: `${judge.url}/auth?a=1`, timeout: 60_000, ...config })
+
+  function decide(status: number, headers: Record<string, string | string[]> = {}, body = ''): void {
+    respond = (response) => response.writeHead(status, headers).end(body)
+  }
+
+  async function expectUnavailable(): Promise<void> {
+    const { status, body } = await plugin.send('/')
+    expect([status, JSON.parse(body).message]).deep.equal([503, 'The authorization service is unavailable'])
+    expect(plugin.upstream.seen).deep.equal([])
+  }
+
+  it('asks without the body, and passes an approved request on whole', async () => {
+    const headers = ['Cookie', 'a=1', 'Authorization', 'Bearer t', 'X-Other', 'x']
+    expect((await plugin.send('/a?b=%20', headers, { method: 'PUT', body: 'text' })).status).equal(200)
+    expect(questions).length(1)
+    expect(questions[0]).include({ method: 'GET', url: '/auth?a=1' })
+    expect(questions[0]?.headers).deep.equal({
+      ...{
+        cookie: 'a=1',
+        authorization: 'Bearer t',
+        host: new URL(judge.url).host,
+        connection: 'keep-alive',
+      },
+      ...{ 'x-forwarded-method': 'PUT', 'x-forwarded-proto': 'http', 'x-forwarded-host': 'test' },
+      ...{ 'x-forwarded-uri': '/a?b=%20', 'x-forwarded-for': '127.0.0.1' },
+    })
+    expect(plugin.upstream.seen[0]).include({ method: 'PUT', body: 'text' })
+  })
+
+  it('describes the request as its route sees it, whatever the client claims', async () => {
+    const claimed = ['X-Forwarded-Method', 'X-Forwarded-Uri', 'X-Forwarded-Host', 'X-Forwarded-For']
+    await configure({ request_headers: claimed })
+    await plugin.send(
+      '/public/%2e%2e//%61dmin/a%20b',
+      claimed.flatMap((name) => [name, 'forged']),
+    )
+    expect(claimed.map((name) => questions[0]?.headers[name.toLowerCase()])).deep.equal([
+      'GET',
+      '/admin/a%20b',
+      'test',
+      '127.0.0.1',
+    ])
+  })
+
+  it("gives the service the approval's headers, and never the client's copies", async () => {
+    await configure({ upstream_headers: ['Remote-User', 'Remote-Groups'] })
+    decide(204, { 'Remote-User': 'ada', 'X-Secret': 's', 'Set-Cookie': ['a=1', 'b=2'] })
+    const { headers } = await plugin.send('/', [
+      'remote-user',
+      'root',
+      'Remote-Groups',
+      'admins',
+      'Remote_Groups',
+      'admins',
+    ])
+    expect(plugin.upstream.seen[0]?.headers)
+      .include({ 'remote-user': 'ada' })
+      .not.have.any.keys('remote-groups', 'remote_groups', 'x-secret')
+    expect(headers)
+      .deep.include({ 'set-cookie': ['a=1', 'b=2'] })
+      .not.have.any.keys('remote-user', 'x-secret')
+  })
+
+  it('passes redirects and refusals to the client', async () => {
+    await configure({ client_headers: ['X-Reason', 'location'] })
+    decide(302, { Location: 'https://login.test/?rd=a', 'Set-Cookie': ['a=1', 'b=2'], 'X-Secret': 's' })
+    const redirect = await plugin.send('/')
+    expect(redirect.status).equal(302)
+    expect(redirect.headers)
+      .deep.include({ location: 'https://login.test/?rd=a', 'set-cookie': ['a=1', 'b=2'] })
+      .not.have.any.keys('x-secret')
+    decide(403, { 'Content-Type': 'text/html; charset=latin1', 'X-Reason': 'late' }, '<p>No</p>')
+    const { status, headers, body } = await plugin.send('/')
+    expect([status, headers['content-type'], headers['x-reason'], body]).deep.equal([
+      403,
+      'text/html; charset=latin1',
+      'late',
+      '<p>No</p>',
+    ])
+    expect(plugin.upstream.seen).deep.equal([])
+  })
+
+  it('asks once if the configuration changes meanwhile', async () => {
+    respond = async (response) => {
+      await configure({ upstream_headers: ['Remote-User'] })
+      response.setHeader('Remote-User', 'ada').end()
+    }
+    expect((await plugin.send('/')).status).equal(200)
+    expect(plugin.upstream.seen[0]?.headers).include({ 'remote-user': 'ada' })
+    expect(questions).length(1)
+  })
+
+  it('keeps the cached responses of callers apart', async () => {
+    await configure({ request_headers: ['X-Badge'] })
+    const cache = await plugin.setup.add('proxy-cache', { strategy: 'memory', content_type: ['text/plain'] })
+    const before = plugin.upstream.requests
+    plugin.upstream.answer = ({ headers }, response) =>
+      response.setHeader('Content-Type', 'text/plain').end(headers['x-badge'])
+    try {
+      const bodies = []
+      for (const badge of ['a', 'b', 'a']) bodies.push((await plugin.send('/', ['X-Badge', badge])).body)
+      expect([bodies.join(), plugin.upstream.requests - before, questions.length]).deep.equal(['a,b,a', 2, 3])
+    } finally {
+      plugin.upstream.answer = undefined
+      plugin.setup.remove('plugins', cache)
+    }
+  })
+
+  it('asks again if the service closes an idle connection', async () => {
+    await plugin.send('/')
+    respond = (response) => {
+      decide(200)
+      response.socket?.destroy()
+    }
+    expect((await plugin.send('/')).status).equal(200)
+  })
+
+  it('refuses the request if the service is away', async () => {
+    await configure({ uri: `http://${await freeAddress()}` })
+    await expectUnavailable()
+  })
+
+  it('refuses the request if the service fails, or says too much', async () => {
+    decide(500)
+    await expectUnavailable()
+    decide(200, {}, 'a'.repeat(2 ** 20 + 1))
+    await expectUnavailable()
+  })
+
+  it('refuses the request if the head or the body of the decision is late', async () => {
+    await configure({ timeout: 50 })
+    respond = () => {}
+    await expectUnavailable()
+    respond = (response) => response.write('a')
+    await expectUnavailable()
+  })
+
+  it('refuses the request if the certificate of the service is unknown', async () => {
+    const server = createServer({ cert: certificate, key: certificateKey }, (_request, response) =>
+      response.end(),
+    )
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    try {
+      await configure({ uri: `https://localhost:${(server.address() as AddressInfo).port}` })
+      await expectUnavailable()
+    } finally {
+      server.close()
+    }
+  })
+
+  it('refuses configurations that cannot work', async () => {
+    expect(await plugin.refusalOf({ uri: 'auth:9091' })).include('http:// or https://')
+    expect(await plugin.refusalOf({ uri: judge.url, upstream_headers: ['Content-Length'] })).include(
+      'cannot be copied',
+    )
+    expect(await plugin.refusalOf({ uri: judge.url, request_headers: ['a b'] })).include(
+      'not a valid header name',
+    )
+  })
+})
