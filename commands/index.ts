@@ -27,6 +27,7 @@ import { Restart } from './restart.ts'
 import { Start } from './start.ts'
 import { Status } from './status.ts'
 import { Stop } from './stop.ts'
+import { Undo } from './undo.ts'
 import { Version } from './version.ts'
 
 export const commands = {
@@ -44,6 +45,7 @@ export const commands = {
   'config:from-apis': ConfigFromApis,
   'config:db-import': ConfigDbImport,
   'config:db-export': ConfigDbExport,
+  undo: Undo,
   'cluster:members': ClusterMembers,
   'cluster:positions': ClusterPositions,
   'cluster:reachability': ClusterReachability,

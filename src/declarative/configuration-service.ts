@@ -8,6 +8,7 @@ import type {
   ConfigurationRequest,
   ReportedError,
 } from '../reports/configuration-change.ts'
+import type { UndoRange, UndoRequest } from '../reports/undo.ts'
 import type { WriteResult } from '../store/store.ts'
 import type { FilesToApply } from './applied-file.ts'
 import {
@@ -30,6 +31,8 @@ export interface ConfigurationService {
   plan(request: ConfigurationRequest, isMasked?: boolean): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.apply`. */
   apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<ConfigurationResult>
+  /** See `GatewayConfiguration.undo`. */
+  undo(request: UndoRequest & UndoRange, actor?: string): Promise<ConfigurationResult>
   export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean): Promise<string>
   exportApis(): Promise<ConvertedFile>
   /** The errors of a file in its own form, as Kong reports them. */
@@ -76,6 +79,7 @@ export function serviceOf(configuration: GatewayConfiguration): ConfigurationSer
   return {
     plan: async (...args) => resultOf({ report: await configuration.plan(...args) }),
     apply: async (...args) => resultOf(await configuration.apply(...args)),
+    undo: async (...args) => resultOf(await configuration.undo(...args)),
     export: (...args) => configuration.export(...args),
     exportApis: () => configuration.exportApis(),
     errorFields: async (...args) => errorFields(configuration.kinds, ...args),

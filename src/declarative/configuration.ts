@@ -1,5 +1,6 @@
 // Makes the gateway what files say, in one transaction, and writes it as a file.
 
+import assert from 'node:assert/strict'
 import { codeOf } from '../base/errors.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
@@ -13,6 +14,13 @@ import type {
   ConfigurationRequest,
   ReportedError,
 } from '../reports/configuration-change.ts'
+import {
+  nameOfRange,
+  type Opening,
+  type UndoRange,
+  type UndoReport,
+  type UndoRequest,
+} from '../reports/undo.ts'
 import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../store/errors.ts'
 import type { RowChange, Store, StoreTransaction, WriteResult } from '../store/store.ts'
 import type { Table } from '../tables/define.ts'
@@ -28,11 +36,13 @@ import { describeOmissions } from './omissions.ts'
 import { placeOf } from './places.ts'
 import { type Change, type Conflict, type Plan, planChanges, type Scope, writesOf } from './plan.ts'
 import { hashSecrets } from './secrets.ts'
+import type { Snapshot, UndoPlanning } from './undo-plan.ts'
 
 export interface ConfigurationOptions extends ModelContext {
   readonly store: Store
   readonly random: Random
   readonly apis?: ApiSource
+  readonly undoPlanner?: UndoPlanning | undefined
 }
 
 /** Another model, which this one can replace. */
@@ -51,8 +61,8 @@ interface ConvertedRows {
 /** For each statement. The commit of 20,000 rows takes about 2.5 s of computing. */
 const statementLimitMs = 20_000
 
-export interface Applied {
-  readonly report: ConfigurationReport
+export interface Applied<Report = ConfigurationReport> {
+  readonly report: Report
   /** Undefined if nothing was written. */
   readonly written?: WriteResult
 }
@@ -72,6 +82,14 @@ interface MadePlan extends Plan {
   readonly position: Position
   readonly warnings: ReportedError[]
 }
+
+type ReportedPlan = Pick<MadePlan, 'changes' | 'kept' | 'nameOf' | 'position' | 'warnings'>
+
+interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
+  readonly actor: string
+}
+
+type Work = (rows: StoreTransaction, writeAll: () => Promise<void>) => Promise<void>
 
 export class GatewayConfiguration {
   /** The entities that files can have. */
@@ -105,27 +123,60 @@ export class GatewayConfiguration {
   async apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<Applied> {
     const made = await this.#plan(request, { created: files?.before.created })
     if (Array.isArray(made)) return { report: refusal(made) }
+    const { apis } = this.#options
     const writes = writesOf(made)
+    let tokens = 0
+    const applied = await this.#commit(made, writes, { ...request, actor }, async (rows, writeAll) => {
+      if (files && (writes.length > 0 || files.before.digest !== files.digest))
+        await replaceAppliedFile(rows, files, made.created)
+      await writeAll()
+      if (request.api_tokens && apis) tokens = await apis.copyTokens(rows)
+    })
+    return applied.written && tokens > 0
+      ? { ...applied, report: { ...applied.report, outcome: 'saved' } }
+      : applied
+  }
+
+  /** @param actor  undefined to plan the undo and write nothing */
+  async undo(request: UndoRequest & UndoRange, actor?: string): Promise<Applied<UndoReport>> {
+    const { undoPlanner } = this.#options
+    assert(undoPlanner, 'an undo needs the log')
+    const snapshot = await this.#read(false)
+    const plan = await undoPlanner.plan(request, snapshot)
+    if (Array.isArray(plan)) return { report: undoRefusal(plan) }
+    const { undoes, openings } = plan
+    const made = { ...plan, position: snapshot.position }
+    if (actor === undefined) return { report: { ...this.#report(made), undoes, openings } }
+    if (openings.length > 0 && !request.allow_opening)
+      return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
+    const message = request.message ?? `undo of ${nameOfRange(request)}`
+    const applied = await this.#commit(made, plan.changes, { ...request, actor, message })
+    return { ...applied, report: { ...applied.report, undoes, openings } }
+  }
+
+  /** @param work  the whole transaction, if it has more than `writes` */
+  async #commit(
+    made: ReportedPlan,
+    writes: readonly Change[],
+    { actor, message, planned_at: since = made.position }: Authorship,
+    work: Work = (_, writeAll) => writeAll(),
+  ): Promise<Applied> {
     const changes = writes.map(({ kind, before, after }): RowChange => {
       return { entity: this.#tableOf(kind), before, after }
     })
-    const since = request.planned_at ?? made.position
-    const { store, apis } = this.#options
+    const writeAll = async (rows: StoreTransaction) => {
+      if (changes.length > 0) await rows.writeAll(changes, since)
+    }
     // Not after the commit: the nodes need the processor then, and other writes wait for them.
     const planned = this.#report(made)
-    let tokens = 0
     try {
-      const written = await store.write(
+      const options = { timeoutMs: statementLimitMs, message }
+      const written = await this.#options.store.write(
         actor,
-        async (rows) => {
-          if (files && (changes.length > 0 || files.before.digest !== files.digest))
-            await replaceAppliedFile(rows, files, made.created)
-          if (changes.length > 0) await rows.writeAll(changes, since)
-          if (request.api_tokens && apis) tokens = await apis.copyTokens(rows)
-        },
-        { timeoutMs: statementLimitMs, message: request.message },
+        (rows) => work(rows, () => writeAll(rows)),
+        options,
       )
-      const outcome = changes.length + tokens > 0 ? 'saved' : 'unchanged'
+      const outcome = changes.length > 0 ? 'saved' : 'unchanged'
       // There can be millions of tokens, and a plan does not need them.
       return {
         report: { ...planned, outcome, position: written.stamp.position },
@@ -135,10 +186,9 @@ export class GatewayConfiguration {
       const reason = this.#explain(error, writes)
       if (reason) return { report: refusal([reason]) }
       if (codeOf(error) !== 'outcome-unknown') throw error
-      const message = 'the datastore went away during the commit'
       const unknown = errorOf({
         code: 'outcome-unknown',
-        message,
+        message: 'the datastore went away during the commit',
         hint: 'apply it again: that writes only what is missing',
       })
       return { report: { ...planned, outcome: 'unknown', position: null, errors: [unknown] } }
@@ -205,7 +255,7 @@ export class GatewayConfiguration {
   }
 
   /** All rows of the model, from one snapshot. */
-  async #read(isMasked: boolean): Promise<{ readonly stored: StoredRows; readonly position: Position }> {
+  async #read(isMasked: boolean): Promise<Snapshot> {
     const { kinds } = this
     const stored: Stored = new Map(kinds.map((kind) => [kind, []]))
     const lists = new Map(kinds.map((kind) => [this.#tableOf(kind).name, stored.get(kind)]))
@@ -221,7 +271,7 @@ export class GatewayConfiguration {
     return tableOf(this.#options.model.entities.get(kind) as Entity)
   }
 
-  #report(plan: MadePlan): ConfigurationReport {
+  #report(plan: ReportedPlan): ConfigurationReport {
     const { entities } = this.#options.model
     const count = (action: string) => plan.changes.filter((change) => change.action === action).length
     return {
@@ -298,7 +348,22 @@ export function refusal(errors: readonly ReportedError[]): ConfigurationReport {
   return { outcome: 'refused', ...nodes, ...counts, changes: [], errors: [...errors], warnings: [] }
 }
 
-function errorOf(given: Partial<ReportedError> & Pick<ReportedError, 'code' | 'message'>): ReportedError {
+export function undoRefusal(errors: readonly ReportedError[]): UndoReport {
+  return { ...refusal(errors), undoes: [], openings: [] }
+}
+
+function notAllowed([first, ...others]: readonly Opening[]): ReportedError {
+  const more = others.length > 0 ? `, and ${others.length} more` : ''
+  return errorOf({
+    code: 'undo-opens',
+    message: `the undo can let requests pass that are refused now: ${first?.message}${more}`,
+    hint: 'look at the openings, then send it with allow_opening',
+  })
+}
+
+export function errorOf(
+  given: Partial<ReportedError> & Pick<ReportedError, 'code' | 'message'>,
+): ReportedError {
   return { hint: null, file: null, line: null, entity: null, field: null, ...given }
 }
 

@@ -319,14 +319,14 @@ class Planner {
 }
 
 /** Fields that name rows of other entities. Lists of ids are called like the entity. */
-function referencesOf({ fields }: Entity): readonly (readonly [field: string, other: string])[] {
+export function referencesOf({ fields }: Entity): readonly (readonly [field: string, other: string])[] {
   return Object.entries(fields).flatMap(([name, { reference, elements }]) => {
     const other = reference ?? (elements?.uuid ? name : undefined)
     return other === undefined ? [] : [[name, other] as const]
   })
 }
 
-function idsIn(value: Json | undefined): readonly string[] {
+export function idsIn(value: Json | undefined): readonly string[] {
   return [value ?? []].flat() as readonly string[]
 }
 

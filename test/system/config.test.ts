@@ -45,7 +45,11 @@ describe('configuration files', () => {
   const apply = async (text: string, ...flags: string[]): Promise<Ran> => {
     await writeFile(path, text)
     const { code, stdout, stderr } = await line.troop('config', 'apply', path, ...flags)
-    const shorten = (output: string) => output.replaceAll(path, 'kong.yml').replace(/in \d+ ms/, 'in 9 ms')
+    const shorten = (output: string) =>
+      output
+        .replaceAll(path, 'kong.yml')
+        .replace(/in \d+ ms/, 'in 9 ms')
+        .replace(/: npm .*troop -- undo \d+.*/, ': troop undo 7')
     return { code, stdout: shorten(stdout), stderr: shorten(stderr) }
   }
 
@@ -57,7 +61,7 @@ describe('configuration files', () => {
 + route orders-write  POST api.example.com/v1/orders, to orders
 
 3 to create.
-On 1 of 1 nodes in 9 ms.
+On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
 `,
       stderr: '',
     })
@@ -86,7 +90,7 @@ On 1 of 1 nodes in 9 ms.
     })
     expect(await apply(second, '--prune', '--yes')).to.include({
       code: 0,
-      stdout: `${plan}On 1 of 1 nodes in 9 ms.\n`,
+      stdout: `${plan}On 1 of 1 nodes in 9 ms. To take it back: troop undo 7\n`,
     })
   })
 
@@ -185,7 +189,7 @@ On 1 of 1 nodes in 9 ms.
       const started = await other.troop('start')
       expect(started.code, started.stdout + started.stderr).to.equal(0)
       const text = second.replace('/v1/orders', '/v2/orders')
-      expect((await apply(text)).stdout).to.match(/\nOn 2 of 2 nodes in 9 ms\.\n$/)
+      expect((await apply(text)).stdout).to.match(/\nOn 2 of 2 nodes in 9 ms\. To take it back: .*\n$/)
       const explained = await other.troop('explain', 'POST', 'http://api.example.com/v2/orders')
       expect(explained.stdout).to.match(/^orders-write takes it/)
     } finally {

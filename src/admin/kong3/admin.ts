@@ -37,6 +37,7 @@ import { informationRoutes, type NodeInformation, withEndpoints } from './routes
 import { type PluginRoute, requireFreePaths, routeOfPlugin } from './routes/plugin-routes.ts'
 import { schemaRoutes } from './routes/schemas.ts'
 import { tagRoutes } from './routes/tags.ts'
+import { undoRoutes } from './routes/undo.ts'
 import { type TargetHealthSource, upstreamHealthRoutes } from './routes/upstream-health.ts'
 
 export interface GatewayAdminOptions
@@ -76,7 +77,7 @@ export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
 }
 
 function createRoutes(options: GatewayAdminOptions): readonly Route[] {
-  const { store, version } = options
+  const { store, version, changeLog } = options
   const model = new GatewayModel(options)
   const { entities } = model
   const routes = [
@@ -86,6 +87,7 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     ...upstreamHealthRoutes({ ...options, model }),
     ...tagRoutes(store, options.rowSearch, entities.values()),
     ...configurationRoutes({ ...options, model }),
+    ...(changeLog ? undoRoutes({ ...options, model, changeLog }) : []),
     explainRoute(options.explain),
     ...options.pluginRoutes.map(routeOfPlugin),
     ...probeRoutes(options),

@@ -18,6 +18,10 @@ export function planLines({ changes }: ConfigurationReport, paint: Paint): strin
   return [...pairLines(pairs), ...(pairs.length > 0 && deletions.length > 0 ? [''] : []), ...deletions]
 }
 
+export function changesIn(plan: ConfigurationReport): number {
+  return plan.create + plan.update + plan.delete
+}
+
 /** `2 to create, 3 to update, 2 to delete, 412 unchanged.` */
 export function sumLine(report: ConfigurationReport): string {
   const parts = (['create', 'update', 'delete'] as const)

@@ -7,6 +7,8 @@ import { portOf, ThreadRpc } from '../../base/thread-rpc.ts'
 import { Database } from '../../database/database.ts'
 import { GatewayConfiguration } from '../../declarative/configuration.ts'
 import { type ConfigurationService, serviceOf } from '../../declarative/configuration-service.ts'
+import { ChangeLog } from '../../history/change-log.ts'
+import { UndoPlanner } from '../../history/undo-planner.ts'
 import { convertApis } from '../../kong08/conversion/conversion.ts'
 import { copyTokens } from '../../kong08/conversion/tokens.ts'
 import { GatewayModel } from '../../model/model.ts'
@@ -19,9 +21,11 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts } = setup
   const plugins = await loadPlugins(shippedParts, customPlugins, pluginDir, pluginVersions)
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
-  const store = new PostgresStore(new Database({ ...database, poolSize: 1 }, { logger: silentLogger }))
+  const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger })
+  const store = new PostgresStore(connection)
+  const undoPlanner = new UndoPlanner({ changeLog: new ChangeLog(connection), model, clock })
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
-  const options = { model, clock, random, store, apis: { convert, copyTokens } }
+  const options = { model, clock, random, store, undoPlanner, apis: { convert, copyTokens } }
   return serviceOf(new GatewayConfiguration(options))
 }
 
@@ -33,6 +37,7 @@ const methods: ChildMethods = {
   open: (setup) => resolve(open(setup)),
   plan: async (...args) => (await service).plan(...args),
   apply: async (...args) => (await service).apply(...args),
+  undo: async (...args) => (await service).undo(...args),
   export: async (...args) => (await service).export(...args),
   exportApis: async () => (await service).exportApis(),
   errorFields: async (...args) => (await service).errorFields(...args),

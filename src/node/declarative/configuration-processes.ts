@@ -93,13 +93,14 @@ class ConfigurationProcess {
     // Calls after the end fail as well, which `rpc.abort` would not see to.
     const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
     rpc.notify('open', setup)
-    const remote = rpc.forward(['plan', 'apply', 'export', 'exportApis', 'errorFields'], untilEnd)
+    const remote = rpc.forward(['plan', 'apply', 'undo', 'export', 'exportApis', 'errorFields'], untilEnd)
     this.service = {
       ...remote,
-      apply: (...args) =>
-        remote.apply(...args).catch((error) => {
-          throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
-        }),
+      apply: (...args) => remote.apply(...args).catch(doubtOutcome),
+      undo: (request, actor) => {
+        const result = remote.undo(request, actor)
+        return actor === undefined ? result : result.catch(doubtOutcome)
+      },
     }
   }
 
@@ -107,6 +108,11 @@ class ConfigurationProcess {
     this.#process.kill('SIGKILL')
     await this.#ended.promise
   }
+}
+
+/** The process may have ended after its commit. */
+function doubtOutcome(error: unknown): never {
+  throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
 }
 
 function refuse(cause: unknown): never {

@@ -12,7 +12,7 @@ import {
 import { describeFault } from '../../../declarative/errors.ts'
 import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
 import { readBody } from '../../server/body.ts'
-import { type DeliveryOptions, deliver } from '../../server/delivery.ts'
+import type { DeliveryOptions } from '../../server/delivery.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
@@ -26,6 +26,7 @@ import {
   type Schema,
   text,
 } from '../../server/route.ts'
+import { deliverResult, parseRequest, sendResult, statusOf } from '../configuration-results.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 import { ReaderPlans } from '../reader-plans.ts'
@@ -77,10 +78,7 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
 
   const apply = async (ctx: RouterContext, asked: ConfigurationRequest): Promise<ConfigurationResult> => {
     const result = await run(lengthOf(asked), (service) => service.apply(asked, actorOf(ctx)))
-    if (!result.written) return result
-    const delivery = await deliver(ctx, result.written, { ...options, ackTimeoutMs: asked.timeout_ms })
-    const { applied, of: nodes, lagging } = delivery
-    return { ...result, report: { ...result.report, applied, nodes, lagging: [...lagging] } }
+    return deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms })
   }
 
   return [
@@ -176,10 +174,7 @@ function isOn(parameter: string | undefined): boolean {
 }
 
 async function readRequest(ctx: RouterContext): Promise<ConfigurationRequest> {
-  const { input } = await readInput(ctx, bodyBytesMax)
-  const { data, error } = configurationRequest.safeParse(input)
-  if (data) return data
-  throw badRequest(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
+  return parseRequest(configurationRequest, (await readInput(ctx, bodyBytesMax)).input)
 }
 
 /** The file is the body, or its member `config`. */
@@ -206,24 +201,4 @@ function configOf(body: string): Json | undefined {
 function lengthOf({ files, api_tokens }: ConfigurationRequest): number {
   if (api_tokens) return Number.POSITIVE_INFINITY
   return charactersOf(files)
-}
-
-/** Puts the changes into the report as the text that they are. */
-function sendResult(
-  ctx: RouterContext,
-  { report, changes }: ConfigurationResult,
-  status = statusOf(report),
-): void {
-  send(ctx, status, {})
-  ctx.body = Buffer.concat([
-    Buffer.from(`${JSON.stringify(report).slice(0, -1)},"changes":`),
-    changes,
-    Buffer.from('}\n'),
-  ])
-}
-
-function statusOf({ outcome, errors }: ConfigurationResult['report']): number {
-  if (outcome === 'unknown') return 503
-  if (outcome !== 'refused') return 200
-  return errors.some(({ code }) => code === 'rows-changed') ? 409 : 400
 }

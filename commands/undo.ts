@@ -1,0 +1,96 @@
+import { Args, Flags } from '@oclif/core'
+import { systemClock } from '../src/base/clock.ts'
+import type { AdminAccess } from '../src/cli/admin-client.ts'
+import { agreementTo, agreementToOpenings } from '../src/cli/config/agreement.ts'
+import {
+  ApplyingCommand,
+  type ApplyOptions,
+  applyFlags,
+  askReport,
+} from '../src/cli/config/applying-command.ts'
+import { openingLines, parseUndone, undoneLines } from '../src/cli/config/undo-words.ts'
+import type { ReportedError } from '../src/reports/configuration-change.ts'
+import { nameOfRange, type UndoReport, undoReport } from '../src/reports/undo.ts'
+
+interface UndoOptions extends ApplyOptions {
+  readonly 'allow-opening': boolean
+}
+
+export class Undo extends ApplyingCommand {
+  static override summary = 'Take changes back, on all nodes at once'
+  static override description =
+    'Shows what changes, asks before it deletes or opens something, and writes everything or nothing. "troop history" lists the changes.'
+  static override examples = [
+    'troop undo 10432',
+    'troop undo 10428..10432 --dry-run',
+    'troop undo route orders-write --message "the old path is still in use"',
+  ]
+  static override args = {
+    change: Args.string({
+      required: true,
+      ignoreStdin: true,
+      description: 'a position, a range such as 10428..10432, or a kind of entity such as route',
+    }),
+    name: Args.string({ ignoreStdin: true, description: 'of the entity whose last change is taken back' }),
+  }
+  static override flags = {
+    'allow-opening': Flags.boolean({
+      description:
+        'do not ask before a guard goes or a credential is valid again; --yes does not include this',
+    }),
+    ...applyFlags,
+  }
+
+  override async run(): Promise<void> {
+    this.printsJsonErrors = this.argv.includes('--json')
+    const { args, flags } = await this.parse(Undo)
+    const undone = parseUndone(args.change, args.name)
+    const admin = await this.findAdmin(flags)
+    const request = { ...undone, message: flags.message }
+    const plan = await askReport(admin, '/config/undo/plan', request, 'Planning', undoReport)
+    if (plan.outcome === 'refused') return this.end(plan, 'the undo', flags)
+    if (!flags.json) this.#printUndo(plan)
+    if (flags['dry-run']) return this.endDryRun(plan, subjectOf(plan), flags)
+    const refusal = await agreement(plan, flags)
+    if (refusal) return this.end({ ...plan, outcome: 'refused', errors: [refusal] }, 'the undo', flags)
+    await this.#undo(admin, plan, flags)
+  }
+
+  #printUndo(plan: UndoReport): void {
+    this.printLines([...undoneLines(plan, systemClock.now()), ''])
+    this.printPlan(plan, openingLines(plan, this.output.paint))
+  }
+
+  /** Names the positions of the plan, since the entity may have a newer change by now. */
+  async #undo(admin: AdminAccess, plan: UndoReport, flags: UndoOptions): Promise<void> {
+    const range = rangeOf(plan)
+    const request = {
+      ...range,
+      planned_at: plan.position,
+      allow_opening: flags['allow-opening'] || plan.openings.length > 0,
+      message: flags.message,
+      timeout_ms: flags.timeout,
+    }
+    const words = range.until === range.position ? range.position : `${range.position}..${range.until}`
+    this.retry = `Run ${this.undoCommand(words, flags)}. It changes nothing if the undo was saved.`
+    const startedAt = systemClock.monotonic()
+    const report = await askReport(admin, '/config/undo', request, 'Undoing', undoReport)
+    const subject = report.outcome === 'refused' ? 'the undo' : subjectOf(plan)
+    this.end(report, subject, flags, Math.round(systemClock.monotonic() - startedAt))
+  }
+}
+
+function rangeOf({ undoes }: UndoReport): { position: number; until: number } {
+  return { position: undoes[0]?.position ?? 0, until: undoes.at(-1)?.position ?? 0 }
+}
+
+function subjectOf(plan: UndoReport): string {
+  return `the configuration before ${nameOfRange(rangeOf(plan))}`
+}
+
+/** Returns why the undo may not happen. One question covers the openings and the deletes. */
+async function agreement(plan: UndoReport, flags: UndoOptions): Promise<ReportedError | undefined> {
+  const mayAsk = !flags.yes && !flags.json
+  if (plan.openings.length > 0 && !flags['allow-opening']) return agreementToOpenings(plan, mayAsk)
+  return plan.delete > 0 && !flags.yes ? agreementTo(plan, 'delete', mayAsk) : undefined
+}

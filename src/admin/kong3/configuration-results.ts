@@ -1,0 +1,48 @@
+// The steps that the routes which apply files share with those which undo changes.
+import type { RouterContext } from '@koa/router'
+import type { ZodType } from 'zod'
+import type { ConfigurationResult } from '../../declarative/configuration-service.ts'
+import { type DeliveryOptions, deliver } from '../server/delivery.ts'
+import { badRequest } from '../server/errors.ts'
+import { send } from '../server/reply.ts'
+
+/** @throws {AdminError} 400, with all faults of `input` */
+export function parseRequest<Request>(schema: ZodType<Request>, input: unknown): Request {
+  const { success, data, error } = schema.safeParse(input)
+  if (success) return data
+  const faults = error.issues.map(({ path, message }) =>
+    path.length > 0 ? `${path.join('.')}: ${message}` : message,
+  )
+  throw badRequest(faults.join('; '))
+}
+
+/** Waits for the nodes if something was written, and adds to the report which of them have it. */
+export async function deliverResult(
+  ctx: RouterContext,
+  result: ConfigurationResult,
+  options: DeliveryOptions,
+): Promise<ConfigurationResult> {
+  if (!result.written) return result
+  const { applied, of: nodes, lagging } = await deliver(ctx, result.written, options)
+  return { ...result, report: { ...result.report, applied, nodes, lagging: [...lagging] } }
+}
+
+/** Puts the changes into the report as the text that they are. */
+export function sendResult(
+  ctx: RouterContext,
+  { report, changes }: ConfigurationResult,
+  status = statusOf(report),
+): void {
+  send(ctx, status, {})
+  ctx.body = Buffer.concat([
+    Buffer.from(`${JSON.stringify(report).slice(0, -1)},"changes":`),
+    changes,
+    Buffer.from('}\n'),
+  ])
+}
+
+export function statusOf({ outcome, errors }: ConfigurationResult['report']): number {
+  if (outcome === 'unknown') return 503
+  if (outcome !== 'refused') return 200
+  return errors.some(({ code }) => code === 'rows-changed') ? 409 : 400
+}

@@ -1,0 +1,94 @@
+// Takes changes back: /config/undo/plan says what would happen, and /config/undo does it.
+import type { RouterContext } from '@koa/router'
+import { undoRefusal } from '../../../declarative/configuration.ts'
+import { createRun, type ServiceOptions } from '../../../declarative/configuration-service.ts'
+import type { ChangeLog } from '../../../history/change-log.ts'
+import { impossible, UndoPlanner } from '../../../history/undo-planner.ts'
+import { type UndoRange, undoRequest } from '../../../reports/undo.ts'
+import type { DeliveryOptions } from '../../server/delivery.ts'
+import { send } from '../../server/reply.ts'
+import { actorOf } from '../../server/request.ts'
+import { count, jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'
+import { deliverResult, parseRequest, sendResult } from '../configuration-results.ts'
+import { readInput } from '../input.ts'
+
+interface UndoRouteOptions extends ServiceOptions, DeliveryOptions {
+  readonly changeLog: ChangeLog
+}
+
+const list: Schema = { type: 'array', items: { type: 'object' } }
+const request = objectOf(
+  {},
+  {
+    position: { ...count, description: 'of the change, or of the first change of a range' },
+    until: { ...count, description: 'of the last change of a range' },
+    entity: { ...text, description: 'with `name`, for the last change of an entity; for example `routes`' },
+    name: { ...text, description: 'the name or the id of the entity' },
+    allow_opening: { type: 'boolean', description: 'agree to the `openings` of the plan' },
+    message: { ...text, description: 'the reason for the undo, which its history shows' },
+    planned_at: count,
+    timeout_ms: count,
+  },
+)
+const counts = { create: count, update: count, delete: count, keep: count }
+const report = objectOf({
+  outcome: text,
+  ...counts,
+  changes: list,
+  undoes: list,
+  openings: list,
+  errors: list,
+})
+const responses = {
+  200: jsonResponse('What changes', report),
+  400: 'The undo is not possible or not allowed, as `errors` says; nothing was changed',
+  409: 'An entity was changed since, as `errors` says; nothing was changed',
+}
+
+/** An event takes about as long to plan as this much of a file. */
+const charactersPerEvent = 20
+
+export function undoRoutes(options: UndoRouteOptions): readonly Route[] {
+  const { changeLog } = options
+  const run = createRun({ ...options, undoPlanner: new UndoPlanner(options) })
+
+  const countEvents = async ({ position, until = position }: UndoRange): Promise<number> => {
+    const [first, last] = await Promise.all([changeLog.changeAt(position), changeLog.changeAt(until)])
+    return first && last ? last.position - first.first + 1 : 0
+  }
+
+  const answer = async (ctx: RouterContext, actor?: string): Promise<void> => {
+    const asked = parseRequest(undoRequest, (await readInput(ctx)).input)
+    const position = asked.position
+    if (position === undefined)
+      return send(
+        ctx,
+        400,
+        undoRefusal([impossible(`the log has no change of ${asked.entity} ${asked.name}`)]),
+      )
+    const located = { ...asked, position }
+    const size = (await countEvents(located)) * charactersPerEvent
+    const result = await run(size, (service) => service.undo(located, actor))
+    sendResult(ctx, await deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms }))
+  }
+
+  const body = { json: request, form: request }
+  return [
+    {
+      method: 'post',
+      path: '/config/undo/plan',
+      summary: 'What would change if changes were taken back; changes nothing',
+      body,
+      responses,
+      handle: (ctx) => answer(ctx),
+    },
+    {
+      method: 'post',
+      path: '/config/undo',
+      summary: 'Takes a change, a range of changes or the last change of an entity back, all or nothing',
+      body,
+      responses,
+      handle: (ctx) => answer(ctx, actorOf(ctx)),
+    },
+  ]
+}

@@ -1,0 +1,71 @@
+// The questions before a change of the configuration. Each function returns why the change may not happen, or undefined
+// if someone agrees to it.
+import { createWriteStream, openSync } from 'node:fs'
+import { createInterface } from 'node:readline/promises'
+import { ReadStream } from 'node:tty'
+import type { ConfigurationReport, ReportedError } from '../../reports/configuration-change.ts'
+import type { UndoReport } from '../../reports/undo.ts'
+import { changesIn } from './change-list.ts'
+
+type Refusal = Pick<ReportedError, 'code' | 'message' | 'hint'>
+
+export function agreementTo(
+  plan: ConfigurationReport,
+  act: 'update' | 'delete',
+  mayAsk: boolean,
+): Promise<ReportedError | undefined> {
+  const count = plan[act]
+  const isAll = changesIn(plan) === count
+  const question = isAll
+    ? `${act.replace(/^./, (first) => first.toUpperCase())} ${count}?`
+    : `Apply all, and ${act} ${count}?`
+  return agreement(question, mayAsk, {
+    code: 'no-answer',
+    message: `${count} ${act}${count === 1 ? ' needs' : 's need'} a yes, and nobody can be asked here.`,
+    hint: 'Look at them with --dry-run, then run it with --yes.',
+  })
+}
+
+export function agreementToOpenings(plan: UndoReport, mayAsk: boolean): Promise<ReportedError | undefined> {
+  const deletes = plan.delete > 0 ? `, delete ${plan.delete}` : ''
+  return agreement(`Undo all${deletes}, and let requests pass that are refused now?`, mayAsk, {
+    code: 'undo-opens',
+    message: 'the undo can let requests pass that are refused now.',
+    hint: `If you want that, run it with ${plan.delete > 0 ? '--yes and ' : ''}--allow-opening.`,
+  })
+}
+
+/** @param unasked  the reason if the question cannot be asked */
+async function agreement(
+  question: string,
+  mayAsk: boolean,
+  unasked: Refusal,
+): Promise<ReportedError | undefined> {
+  const answer = mayAsk && !process.env.CI ? await askTerminal(`${question} [y/N] `) : undefined
+  if (/^y(es)?$/i.test(answer?.trim() ?? '')) return undefined
+  const refusal =
+    answer === undefined ? unasked : { code: 'no-answer', message: 'the answer was no', hint: null }
+  return { ...refusal, file: null, line: null, entity: null, field: null }
+}
+
+/** Asks at the terminal, since a file may come by standard input. Returns undefined without a terminal. */
+async function askTerminal(question: string): Promise<string | undefined> {
+  if (!process.stderr.isTTY && !process.stdout.isTTY) return undefined
+  let terminal: number
+  try {
+    terminal = openSync('/dev/tty', 'r+')
+  } catch {
+    return undefined
+  }
+  // The stream of a file would keep the program running until another line is typed.
+  const input = new ReadStream(terminal)
+  const output = createWriteStream('/dev/tty')
+  const lines = createInterface({ input, output })
+  try {
+    return await lines.question(question)
+  } finally {
+    lines.close()
+    input.destroy()
+    output.end()
+  }
+}

@@ -1,0 +1,151 @@
+// Plans an undo: reads the changes from the log, checks that their events still fit the tables, and says why not.
+import type { Clock } from '../base/clock.ts'
+import type { Row } from '../base/json.ts'
+import { joinWithAnd } from '../base/list.ts'
+import type { Position } from '../base/stamp.ts'
+import { errorOf } from '../declarative/configuration.ts'
+import type { Snapshot, UndoPlan, UndoPlanning } from '../declarative/undo-plan.ts'
+import type { LoggedChange } from '../event-log/history.ts'
+import { Fault } from '../model/fault.ts'
+import type { GatewayModel } from '../model/model.ts'
+import type { Entity } from '../model/schema.ts'
+import { configuredKinds, tableOf } from '../model/stored.ts'
+import type { ReportedError } from '../reports/configuration-change.ts'
+import { nameOfRange, type UndoRange } from '../reports/undo.ts'
+import type { Table } from '../tables/define.ts'
+import type { ChangeLog, WholeChange } from './change-log.ts'
+import { type Inverse, invert } from './inverse.ts'
+import { describeObstacles } from './obstacles.ts'
+import { findOpenings } from './openings.ts'
+
+export interface UndoPlannerOptions {
+  readonly changeLog: ChangeLog
+  readonly model: GatewayModel
+  readonly clock: Clock
+}
+
+/** All events of a range are in memory at once. The limit is five times that of a file. */
+const eventsMax = 100_000
+
+export class UndoPlanner implements UndoPlanning {
+  readonly #options: UndoPlannerOptions
+  /** The tables of the configuration, by their names. */
+  readonly #tables: ReadonlyMap<string, Table>
+
+  constructor(options: UndoPlannerOptions) {
+    const { entities } = options.model
+    const tables = configuredKinds(entities).map((kind) => tableOf(entities.get(kind) as Entity))
+    this.#options = options
+    this.#tables = new Map(tables.map((table) => [table.name, table]))
+  }
+
+  async plan(range: UndoRange, { stored, position: head }: Snapshot): Promise<UndoPlan | ReportedError[]> {
+    const changes = await this.#read(range, head)
+    if (!Array.isArray(changes)) return [changes]
+    const events = changes.flatMap((change) => change.events)
+    const unfit = this.#findUnfit(changes, range)
+    if (unfit) return [unfit]
+
+    const { changeLog, model, clock } = this.#options
+    const options = { entities: model.entities, stored, nowMs: clock.now() }
+    const inverse = invert({ ...options, events })
+    const errors = [
+      ...(await describeObstacles(changeLog, inverse.obstacles, events.at(-1)?.position ?? head)),
+      ...this.#findMissingPlugins(inverse),
+    ]
+    if (errors.length > 0) return errors
+    return {
+      changes: inverse.changes,
+      kept: inverse.kept,
+      nameOf: (kind, id) => inverse.labels.nameOf(kind, id) ?? id,
+      warnings: this.#warnOfOthers(events),
+      undoes: changes
+        .filter((change) => this.#isConfiguration(change))
+        .map(({ position, actor, atMs }) => ({ position, actor, at: new Date(atMs).toISOString() })),
+      openings: findOpenings(inverse, options),
+    }
+  }
+
+  /** @param head  the position of the stored rows */
+  async #read(range: UndoRange, head: Position): Promise<WholeChange[] | ReportedError> {
+    const { changeLog } = this.#options
+    const { position, until = position } = range
+    if (until > head) {
+      const hint =
+        'A restore of the datastore, or a failover, drops the newest changes together with their events.'
+      return impossible(`there is no change ${until}: the log ends at ${head}`, hint)
+    }
+    const [first, last] = await Promise.all([changeLog.changeAt(position), changeLog.changeAt(until)])
+    if (!first || !last) return this.#pruned(position)
+    const count = last.position - first.first + 1
+    if (count > eventsMax)
+      return impossible(`an undo reads up to ${eventsMax} events, and ${nameOfRange(range)} has ${count}`)
+    const changes = await changeLog.read(first.first - 1, last.position)
+    const isComplete = changes.reduce((sum, { events }) => sum + events.length, 0) === count
+    return isComplete ? changes : this.#pruned(position)
+  }
+
+  async #pruned(position: Position): Promise<ReportedError> {
+    const { oldest } = await this.#options.changeLog.ends()
+    const message = `the log no longer has change ${position}: its oldest change begins at ${oldest + 1}`
+    return impossible(message, 'The setting log.keep_days decides how far back the log reaches.')
+  }
+
+  /** A later migration prevents an undo only if it has altered its tables, so changes from before an upgrade can be undone. */
+  #findUnfit(changes: readonly WholeChange[], range: UndoRange): ReportedError | undefined {
+    for (const { position, events } of changes) {
+      if (events.some(({ operation }) => operation === 'reset')) {
+        const message = `change ${position} is a migration or a restore, and the log does not have all that it did`
+        return impossible(message, 'Undo the changes after it and the changes before it separately.')
+      }
+      const outdated = events.find((event) => !this.#fitsTable(event))
+      if (!outdated) continue
+      const message = `a migration has altered the table ${outdated.entity} since change ${position}, whose rows no longer fit it`
+      return impossible(message, 'troop history shows the former values.')
+    }
+    if (changes.some((change) => this.#isConfiguration(change))) return undefined
+    const tables = joinWithAnd(tablesOf(changes.flatMap(({ events }) => events)))
+    const hint = 'Undo covers the entities that troop config export writes.'
+    return impossible(
+      `${nameOfRange(range)} wrote no configuration of services and routes, only ${tables}`,
+      hint,
+    )
+  }
+
+  #fitsTable({ entity, schema, old, new: next }: LoggedChange): boolean {
+    const table = this.#tables.get(entity)
+    if (!table) return true
+    const image = (old ?? next) as Row
+    return schema === (table.version ?? 1) && Object.keys(table.fields).every((column) => column in image)
+  }
+
+  #isConfiguration({ events }: WholeChange): boolean {
+    return events.some(({ entity }) => this.#tables.has(entity))
+  }
+
+  /** Nodes come and go by themselves, so their rows need no warning. */
+  #warnOfOthers(events: readonly LoggedChange[]): ReportedError[] {
+    const others = tablesOf(events).filter((name) => !this.#tables.has(name) && name !== 'nodes')
+    if (others.length === 0) return []
+    const message = `the rows of ${joinWithAnd(others)} stay as they are: they are no configuration of services and routes`
+    return [errorOf({ code: 'undo-partial', message })]
+  }
+
+  /** The requests of a plugin that is not installed would get 503. */
+  #findMissingPlugins({ changes }: Inverse): ReportedError[] {
+    const variants = this.#options.model.entities.get('plugins')?.variants
+    const isMissing = (row: Row) =>
+      row.enabled !== false && variants?.shapeOf(row.name ?? null) instanceof Fault
+    return changes
+      .filter(({ kind, after }) => kind === 'plugins' && after && isMissing(after))
+      .map(({ label }) => impossible(`${label} cannot come back: this node does not have that plugin`))
+  }
+}
+
+function tablesOf(events: readonly LoggedChange[]): string[] {
+  return [...new Set(events.map(({ entity }) => entity))]
+}
+
+export function impossible(message: string, hint: string | null = null): ReportedError {
+  return errorOf({ code: 'undo-impossible', message, hint })
+}

@@ -1,0 +1,447 @@
+// Changes taken back by the Admin API, on Postgres.
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { sql } from 'kysely'
+import { systemClock } from '../../src/base/clock.ts'
+import type { Database } from '../../src/database/database.ts'
+import { migrateUp } from '../../src/database/migrate.ts'
+import { ChangeLog } from '../../src/history/change-log.ts'
+import { harmlessPlugins } from '../../src/history/guards.ts'
+import { migrationModules } from '../../src/node/host/datastore.ts'
+import { pluginTypes } from '../../src/node/host/plugins.ts'
+import { gatewayPlugins } from '../../src/plugins/plugins.ts'
+import type { UndoReport } from '../../src/reports/undo.ts'
+import { PostgresStore } from '../../src/store/postgres-store.ts'
+import { type GatewayAdmin, patientDatabase, startGatewayAdmin } from '../support/gateway-admin.ts'
+import { openDatabase } from '../support/log.ts'
+import { testDatabase } from '../support/postgres.ts'
+
+const shop = `
+services:
+- name: orders
+  url: http://orders.test:8080
+  routes:
+  - { name: orders-read, paths: [/orders], plugins: [{ name: key-auth }, { name: cors }] }
+consumers:
+- username: ann
+  keyauth_credentials: [{ key: k-ann }]
+  acls: [{ group: staff }]
+`
+
+describe('undo', () => {
+  let test: Awaited<ReturnType<typeof testDatabase>>
+  let database: Database
+  let admin: GatewayAdmin
+
+  before(async () => {
+    test = await testDatabase()
+    database = openDatabase(test, patientDatabase)
+    await migrateUp(database.primary, migrationModules([]), systemClock)
+    admin = await startGatewayAdmin({
+      plugins: pluginTypes([]),
+      store: new PostgresStore(database),
+      changeLog: new ChangeLog(database),
+      publish: async () => ({ applied: 3, of: 3, lagging: [] }),
+    })
+  })
+  after(async () => {
+    await admin?.stop()
+    await database?.stop()
+    await test?.drop()
+  })
+
+  async function ask(method: string, path: string, body?: object) {
+    const response = await fetch(admin.origin + path, {
+      method,
+      ...(body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
+    })
+    const text = await response.text()
+    const position = Number(response.headers.get('X-Troop-Position'))
+    return { status: response.status, position, body: text && JSON.parse(text) }
+  }
+  /** Returns the position of a write that has to succeed. */
+  async function write(method: string, path: string, body?: object): Promise<number> {
+    const answer = await ask(method, path, body)
+    expect(answer.status, JSON.stringify(answer.body)).to.be.below(300)
+    return answer.position
+  }
+  const filesOf = (text: string) => [{ name: 'kong.yml', text: `_format_version: "3.0"\n${text}` }]
+  const apply = (text: string) => write('POST', '/config/apply', { files: filesOf(text), prune: true })
+  const exported = async (query = ''): Promise<string> => (await ask('GET', `/config${query}`)).body.config
+  const plan = async (request: object): Promise<UndoReport> =>
+    (await ask('POST', '/config/undo/plan', request)).body
+  const undo = async (request: object): Promise<UndoReport> =>
+    (await ask('POST', '/config/undo', { allow_opening: true, ...request })).body
+  const run = async (statement: string) => (await sql.raw(statement).execute(database.primary)).rows
+  const head = async () => (await new ChangeLog(database).ends()).head
+  const labels = ({ changes }: UndoReport) => changes.map(({ action, label }) => `${action} ${label}`)
+  const reasons = ({ errors }: UndoReport) =>
+    errors.map(({ message }) => message.replace(/ at \d{4}-\S+Z/, '').replace('admin-api 127.0.0.1', 'X'))
+
+  beforeEach(() => apply(shop))
+
+  it('plans without writing, then writes the plan as one change', async () => {
+    const before = await exported()
+    const position = await apply(shop.replace('8080', '9090').replace(', { name: cors }', ''))
+    const planned = await plan({ position })
+    expect(labels(planned)).to.deep.equal([
+      'update service orders',
+      'create plugin cors on route orders-read',
+    ])
+    expect(planned.changes[0]?.fields).to.deep.equal({ port: { old: 9090, new: 8080 } })
+    expect(planned.undoes).to.have.length(1)
+    expect(planned.undoes[0]).to.include({ position, actor: 'admin-api 127.0.0.1' })
+    expect(await head()).to.equal(position)
+
+    const done = await undo({ position: position - 1, planned_at: planned.position, message: 'wrong port' })
+    expect(done).to.include({ outcome: 'saved', applied: 3, nodes: 3 })
+    expect(await exported()).to.equal(before)
+    const changes = await new ChangeLog(database).read(position, await head())
+    expect(changes.map(({ message }) => message)).to.deep.equal(['wrong port'])
+  })
+
+  it('brings rows back with their ids, their hashes and all that was deleted with them', async () => {
+    await write('POST', '/consumers/ann/basic-auth', { username: 'ann', password: 'open sesame' })
+    await write('POST', '/consumers/ann/plugins', { name: 'rate-limiting', config: { minute: 5 } })
+    const tables = ['consumers', 'basicauth_credentials', 'keyauth_credentials', 'acls', 'plugins']
+    const rows = () => Promise.all(tables.map((name) => run(`select * from gateway_${name} order by id`)))
+    const before = await rows()
+    const report = await undo({ position: await write('DELETE', '/consumers/ann') })
+    expect(report).to.include({ outcome: 'saved', create: 5 })
+    expect(await rows()).to.deep.equal(before)
+    expect(JSON.stringify(report)).not.to.match(/k-ann|argon/)
+  })
+
+  it('never brings back a token', async () => {
+    const application = { name: 'app', redirect_uris: ['https://app.test/'] }
+    const { id } = (await ask('POST', '/consumers/ann/oauth2', application)).body
+    await write('POST', '/oauth2_tokens', { credential: { id }, expires_in: 3600 })
+    const report = await undo({ position: await write('DELETE', '/consumers/ann') })
+    expect(report.warnings[0]?.message).to.match(/^the rows of gateway_oauth2_tokens stay as they are/)
+    expect(await run('select from gateway_oauth2_credentials')).to.have.length(1)
+    expect(await run('select from gateway_oauth2_tokens')).to.have.length(0)
+  })
+
+  it('exchanges names back', async () => {
+    await apply('consumers: [{ username: a, custom_id: "1" }, { username: b, custom_id: "2" }]')
+    const before = await exported()
+    const position = await apply(
+      'consumers: [{ username: a, custom_id: "2" }, { username: b, custom_id: "1" }]',
+    )
+    expect(await undo({ position })).to.include({ outcome: 'saved', update: 2 })
+    expect(await exported()).to.equal(before)
+  })
+
+  it('takes the changes of one row back one after the other, and each only once', async () => {
+    const first = await write('PATCH', '/services/orders', { port: 1 })
+    const second = await write('PATCH', '/services/orders', { port: 2 })
+    expect(await undo({ position: second })).to.include({ outcome: 'saved' })
+    expect(await undo({ position: first })).to.include({ outcome: 'saved' })
+    expect(await undo({ position: first })).to.include({ outcome: 'unchanged', keep: 1 })
+    expect((await ask('GET', '/services/orders')).body.port).to.equal(8080)
+  })
+
+  it('writes one of two undos that run at once', async () => {
+    const before = await exported()
+    const position = await apply('consumers: [{ username: other }]')
+    const reports = await Promise.all([undo({ position }), undo({ position })])
+    const [saved, other] = reports.toSorted((one) => (one.outcome === 'saved' ? -1 : 1))
+    expect(saved?.outcome).to.equal('saved')
+    expect(other?.outcome).to.be.oneOf(['refused', 'unchanged'])
+    expect(await exported()).to.equal(before)
+    expect(await new ChangeLog(database).read(position, await head())).to.have.length(1)
+  })
+
+  describe('changes nothing, and names row, change and author,', () => {
+    async function refusalOf(position: number): Promise<string[]> {
+      const before = await head()
+      const { status, body } = await ask('POST', '/config/undo', { position, allow_opening: true })
+      expect([status, await head()]).to.deep.equal([409, before])
+      return reasons(body)
+    }
+
+    it('if a row was changed since', async () => {
+      const position = await apply(shop.replace('8080', '1').replace('/orders]', '/o]'))
+      const later = await write('PATCH', '/routes/orders-read', { name: 'renamed' })
+      await write('POST', '/routes/renamed/plugins', { name: 'prometheus' })
+      expect(await refusalOf(position)).to.deep.equal([`X changed route renamed in change ${later}`])
+    })
+
+    it('if a row was deleted since', async () => {
+      const position = await write('PATCH', '/consumers/ann', { custom_id: '7' })
+      const later = await write('DELETE', '/consumers/ann')
+      expect(await refusalOf(position)).to.deep.equal([`X deleted consumer ann in change ${later}`])
+    })
+
+    it('if a newer row would be deleted with its owner', async () => {
+      const position = await write('POST', '/consumers', { username: 'bob' })
+      const later = await write('POST', '/consumers/bob/key-auth', { key: 'k-bob' })
+      expect(await refusalOf(position)).to.deep.equal([
+        `X created keyauth credential of consumer bob in change ${later}, and it needs consumer bob, which the undo would delete`,
+      ])
+    })
+
+    it('if the owner of a former row is gone', async () => {
+      const position = await write('DELETE', '/routes/orders-read')
+      const later = await write('DELETE', '/services/orders')
+      expect(await refusalOf(position)).to.deep.equal([
+        `X deleted service orders in change ${later}, and the former route orders-read needs it`,
+      ])
+    })
+
+    it('if a newer row has a unique value of a former one, which may be a secret', async () => {
+      const position = await write('DELETE', '/consumers/ann/key-auth/k-ann')
+      await write('POST', '/consumers', { username: 'bob' })
+      const later = await write('POST', '/consumers/bob/key-auth', { key: 'k-ann' })
+      expect(await refusalOf(position)).to.deep.equal([
+        `X created keyauth credential of consumer bob in change ${later}, and it has the key of the former keyauth credential of consumer ann`,
+      ])
+    })
+  })
+
+  describe('names apart, and needs an agreement to,', () => {
+    const openingsOf = async (position: number) =>
+      (await plan({ position })).openings.map(({ kind, message }) => `${kind}: ${message}`)
+    const withRoutes = (...routes: readonly string[]) =>
+      apply(`services: [{ name: s, host: s.test, routes: [${routes.join(', ')}] }]`)
+    const guarded = '{ name: admin, paths: [/admin], plugins: [{ name: key-auth }] }'
+
+    it('a guard that goes', async () => {
+      const body = { name: 'ip-restriction', config: { allow: ['10.0.0.0/8'] } }
+      const position = await write('POST', '/services/orders/plugins', body)
+      expect(await openingsOf(position)).to.deep.equal([
+        'guard: plugin ip-restriction on service orders is deleted',
+      ])
+      const refused = await ask('POST', '/config/undo', { position })
+      expect([refused.status, refused.body.errors[0].code]).to.deep.equal([400, 'undo-opens'])
+      expect(await head()).to.equal(position)
+    })
+
+    it('a guard that is switched off or gets other settings', async () => {
+      const versionOf = (fields: string) => apply(shop.replace('name: key-auth', `name: key-auth, ${fields}`))
+      await versionOf('enabled: false')
+      expect(await openingsOf(await apply(shop))).to.deep.equal([
+        'guard: plugin key-auth on route orders-read is switched off',
+      ])
+      await versionOf('config: { anonymous: ann }')
+      expect(await openingsOf(await apply(shop))).to.deep.equal([
+        'guard: plugin key-auth on route orders-read gets its former config',
+      ])
+    })
+
+    it('a guard that comes back in place of a wider one', async () => {
+      await write('POST', '/plugins', { name: 'key-auth' })
+      const position = await apply(`${shop.replace('{ name: key-auth }, ', '')}plugins: [{ name: key-auth }]`)
+      expect(await openingsOf(position)).to.deep.equal([
+        'guard: plugin key-auth on route orders-read applies in place of plugin key-auth',
+      ])
+    })
+
+    it('a guarded route that leaves its requests to an open one', async () => {
+      await withRoutes('{ name: all, paths: [/] }')
+      expect(await openingsOf(await withRoutes('{ name: all, paths: [/] }', guarded))).to.deep.equal([
+        'guard: route admin can leave requests to route all, which lacks key-auth',
+      ])
+    })
+
+    it('an open route that takes requests of a guarded one', async () => {
+      await withRoutes(guarded, '{ name: debug, paths: [/admin/debug] }')
+      expect(await openingsOf(await withRoutes(guarded))).to.deep.equal([
+        'guard: route debug can take requests of route admin, and lacks key-auth',
+      ])
+    })
+
+    it('a route that goes back to a service without the guard', async () => {
+      await write('POST', '/services', { name: 'safe', host: 'safe.test' })
+      await write('POST', '/services/safe/plugins', { name: 'jwt' })
+      const position = await write('PATCH', '/routes/orders-read', { service: { name: 'safe' } })
+      expect(await openingsOf(position)).to.deep.equal(['guard: route orders-read runs without jwt'])
+    })
+
+    it('credentials and groups that are valid again', async () => {
+      expect(await openingsOf(await write('DELETE', '/consumers/ann'))).to.deep.equal([
+        'credential: keyauth credential of consumer ann is valid again',
+        'credential: acl staff of consumer ann is valid again',
+      ])
+    })
+
+    it('a key that was replaced', async () => {
+      const position = await write('PATCH', '/consumers/ann/key-auth/k-ann', { key: 'k-new' })
+      expect(await openingsOf(position)).to.deep.equal([
+        'credential: keyauth credential of consumer ann is valid with its former key',
+      ])
+    })
+
+    it('a ban that is lifted', async () => {
+      await write('POST', '/plugins', { name: 'acl', config: { deny: ['banned'] } })
+      expect(await openingsOf(await write('POST', '/consumers/ann/acls', { group: 'banned' }))).to.deep.equal(
+        ['credential: acl banned of consumer ann is deleted, and an acl plugin denies this group'],
+      )
+    })
+
+    it('nothing in a change that opens nothing', async () => {
+      const writes = [
+        () => write('PATCH', '/services/orders', { port: 1 }),
+        () => write('POST', '/plugins', { name: 'prometheus' }),
+        () => write('POST', '/consumers/ann/key-auth', { key: 'k-2' }),
+        () => write('PATCH', '/consumers/ann/key-auth/k-ann', { tags: ['old'] }),
+        () => write('DELETE', '/routes/orders-read'),
+        () =>
+          withRoutes('{ name: shop, paths: [/shop] }').then(() =>
+            withRoutes('{ name: shop, paths: [/shop] }', guarded),
+          ),
+        () => withRoutes('{ name: all, paths: [/] }', guarded).then(() => withRoutes(guarded)),
+      ]
+      for (const change of writes) expect(await openingsOf(await change()), String(change)).to.deep.equal([])
+    })
+
+    it('every plugin but the shipped ones that are listed as harmless', () => {
+      const harmless = gatewayPlugins.filter(
+        ({ name, authenticates }) => harmlessPlugins.has(name) && !authenticates,
+      )
+      expect(harmless).to.have.length(harmlessPlugins.size)
+    })
+  })
+
+  it('gives any earlier configuration, and the undo of the undo gives the newest again', async () => {
+    const name = fc.constantFrom('a', 'b')
+    const entry = fc.record({ name, port: fc.integer({ min: 1, max: 3 }) })
+    const fileOf = (entries: readonly { name: string; port: number }[]) =>
+      JSON.stringify({
+        _format_version: '3.0',
+        services: entries.map(({ name, port }) => ({
+          ...{ name, port, host: 'x.test' },
+          routes: [{ name, paths: [`/${port}`], plugins: [{ name: 'key-auth' }] }],
+        })),
+        consumers: entries.map(({ name, port }) => ({
+          username: name,
+          keyauth_credentials: [{ key: name + port }],
+        })),
+      })
+    type Step = readonly [method: string, path: string, body?: object]
+    const single = fc
+      .tuple(name, name, fc.integer({ min: 1, max: 3 }))
+      .chain(([one, other, port]) =>
+        fc.constantFrom<Step>(
+          ['PUT', `/services/${one}`, { host: 'x.test', port }],
+          ['PATCH', `/routes/${one}`, { name: other, service: { name: other } }],
+          ['PATCH', `/consumers/${one}`, { username: `${other}${port}` }],
+          ['PUT', `/consumers/${one}`, { custom_id: String(port) }],
+          ['POST', `/consumers/${one}/key-auth`, { key: other + port }],
+          ['POST', `/consumers/${one}/plugins`, { name: 'rate-limiting', config: { minute: port } }],
+          ['DELETE', `/consumers/${one}`],
+          ['DELETE', `/routes/${one}`],
+          ['DELETE', `/services/${one}`],
+        ),
+      )
+    const file = fc
+      .tuple(fc.uniqueArray(entry, { minLength: 1, selector: ({ name }) => name }), fc.boolean())
+      .map(
+        ([entries, prune]): Step => [
+          'POST',
+          '/config/apply',
+          { files: [{ name: 'f', text: fileOf(entries) }], prune },
+        ],
+      )
+    const steps = fc.array(fc.oneof({ arbitrary: single, weight: 3 }, { arbitrary: file, weight: 1 }), {
+      minLength: 2,
+      maxLength: 8,
+    })
+
+    const property = fc.asyncProperty(file, steps, fc.nat(), async (first, others, choice) => {
+      const states = new Map([[await head(), await exported()]])
+      // A step that is refused is part of the sequence, too.
+      for (const [method, path, body] of [first, ...others]) {
+        await ask(method, path, body)
+        states.set(await head(), await exported())
+      }
+      // AT
+      const positions = [...states.keys()]
+      if (positions.length < 2) return
+      const [back, newest] = [positions[choice % (positions.length - 1)], positions.at(-1)] as [
+        number,
+        number,
+      ]
+      const undone = await undo({ position: back + 1, until: newest })
+      expect(undone.errors).to.deep.equal([])
+      expect(await exported()).to.equal(states.get(back))
+      if (undone.outcome === 'saved') await undo({ position: undone.position })
+      expect(await exported()).to.equal(states.get(newest))
+    })
+    await fc.assert(property, { seed: 34, numRuns: Number(process.env.UNDO_RUNS ?? 12) })
+  })
+
+  describe('says why it cannot take back', () => {
+    const migrate = async () => {
+      await run(`select append_event('log', 'reset', null, null, 1)`)
+      return head()
+    }
+
+    it('a request that names no change or two', async () => {
+      for (const body of [
+        {},
+        { position: 1, name: 'a' },
+        { position: 2, until: 1 },
+        { position: 1, dry_run: true },
+      ])
+        expect((await ask('POST', '/config/undo', body)).status, JSON.stringify(body)).to.equal(400)
+    })
+
+    it('a change that a restore has dropped', async () => {
+      const end = await head()
+      const report = await undo({ position: end + 1 })
+      expect(reasons(report)).to.deep.equal([`there is no change ${end + 1}: the log ends at ${end}`])
+      expect(report.errors[0]?.hint).to.match(/^A restore/)
+    })
+
+    it('a range with a migration, though it takes back the changes before it', async () => {
+      const position = await write('PATCH', '/services/orders', { port: 1 })
+      const until = await migrate()
+      expect(reasons(await undo({ position, until }))[0]).to.include(
+        `change ${until} is a migration or a restore`,
+      )
+      expect(await undo({ position })).to.include({ outcome: 'saved' })
+    })
+
+    it('a row that a migration has changed without an event', async () => {
+      const position = await write('PATCH', '/services/orders', { port: 1 })
+      await run(`alter table gateway_services disable trigger log_change; update gateway_services set port = 2;
+        set constraints all immediate; alter table gateway_services enable always trigger log_change`)
+      expect(reasons(await undo({ position }))).to.deep.equal([
+        'service orders was changed outside the log, as a migration or a restore can do',
+      ])
+    })
+
+    it('a row from before its table got a column', async () => {
+      await run(
+        `select append_event('gateway_consumers', 'delete', to_jsonb(c) - 'tags', null, 1) from gateway_consumers c`,
+      )
+      expect(reasons(await undo({ position: await head() }))[0]).to.match(
+        /^a migration has altered the table gateway_consumers/,
+      )
+    })
+
+    it('a plugin that this node lacks', async () => {
+      await run(`update gateway_plugins set name = 'gone' where name = 'cors'`)
+      expect(reasons(await undo({ position: await apply(shop) }))).to.deep.equal([
+        'plugin gone on route orders-read cannot come back: this node does not have that plugin',
+      ])
+    })
+
+    it('a change of Kong 0.8', async () => {
+      await run(`insert into consumers (id, username) values (gen_random_uuid(), 'old')`)
+      expect(reasons(await undo({ position: await head() }))[0]).to.match(
+        /wrote no configuration .* only consumers$/,
+      )
+    })
+
+    it('a change that was pruned', async () => {
+      const position = await write('PATCH', '/services/orders', { port: 1 })
+      const next = await write('PATCH', '/services/orders', { port: 2 })
+      await run(`delete from events where position <= ${position}`)
+      expect(reasons(await undo({ position }))).to.deep.equal([
+        `the log no longer has change ${position}: its oldest change begins at ${next}`,
+      ])
+    })
+  })
+})
