@@ -29,6 +29,7 @@ export {
   type Phases,
   type Plugin,
   type PluginAnswer,
+  type PluginConnection,
   type PluginHeaders,
   type PluginHost,
   type PluginRequest,

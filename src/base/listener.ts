@@ -4,6 +4,8 @@ import { type Address, formatAddress, isEverywhere } from './address.ts'
 
 export interface Listener extends Address {
   readonly ssl?: boolean
+  /** Its connections go to stream routes, and are not read as HTTP. */
+  readonly stream?: boolean
   /** Each connection begins with a header of the PROXY protocol. */
   readonly proxyProtocol?: boolean
   /** A listener on `::` takes IPv4 connections too, unless this is true. */

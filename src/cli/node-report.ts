@@ -79,8 +79,10 @@ function listenerDetails(view: NodeView): Detail[] {
         return `${scheme}://${formatAddress(own ? reachableAddress(address, own) : address)}`
       })
       .join('  ')
+  const streamSettings = Object.keys(listeners).filter((name) => name.startsWith('stream_listen'))
   return [
     ['proxy', urls(['http', 'proxy_listen'], ['https', 'proxy_listen_ssl'])],
+    ['streams', urls(...streamSettings.map((name) => [name.includes('ssl') ? 'tls' : 'tcp', name] as const))],
     [
       'admin',
       urls(['http', 'admin_listen'], ['https', 'admin_ssl_listen']) ||

@@ -92,6 +92,7 @@ function untrustedBalancers(values: Values): ConfigIssue[] {
 function openListeners(values: Values): (readonly [SettingName, Listener])[] {
   const names = [
     ...Object.values(listenerSettings).flat(),
+    'stream_listen',
     'status_listen',
     'cluster_listen',
     'cluster_listen_rpc',

@@ -240,6 +240,11 @@ export const settings = {
     default: '0.0.0.0:8443',
     help: 'Addresses for HTTPS traffic (TLS 1.2 and 1.3), or `off`. The default does not apply if `proxy_listen` has an entry with `ssl`, or is `off`. A value that you set is always opened, in addition to `proxy_listen`.',
   },
+  stream_listen: {
+    type: 'listeners',
+    defaultText: 'none',
+    help: 'Addresses for [routes of TCP and TLS connections](streams.md), with flags: `0.0.0.0:5432, 0.0.0.0:9443 ssl`. An entry with `ssl` takes `tls` and `tls_passthrough`, the others take `tcp`.',
+  },
   ssl_cert_path: {
     type: 'file',
     defaultText: 'a self-signed one for localhost in `working_dir`',

@@ -3,6 +3,7 @@ import { nextTurn } from '../base/event-loop.ts'
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import type { GatewayModel } from '../model/model.ts'
 import { configuredKinds } from '../model/stored.ts'
+import { checkClosedStreams } from './closed-streams.ts'
 import { Completion } from './completion.ts'
 import { findDuplicates } from './duplicates.ts'
 import { EntryCollector, otherKinds } from './entries.ts'
@@ -68,6 +69,7 @@ export async function readGateway(
   checkUpstreamHosts(entries, report)
   checkPathPatterns(entries, report)
   checkEqualRoutes(entries, report)
+  checkClosedStreams(entries, model, report)
   checkStandIns(entries, report)
   for (const fault of refuseOmissions(omissions)) report.addFault(fault)
   const { faults } = report

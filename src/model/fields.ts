@@ -108,7 +108,13 @@ export const issued: Fields = untagged
 
 export const httpProtocols = ['grpc', 'grpcs', 'http', 'https'] as const
 
-export const protocols = ['grpc', 'grpcs', 'http', 'https', 'tcp', 'tls', 'tls_passthrough', 'udp'] as const
+export const streamProtocols = ['tcp', 'tls', 'tls_passthrough', 'udp'] as const
+
+export const protocols = [...httpProtocols, ...streamProtocols] as const
+
+export function isStreamProtocol(protocol: unknown): boolean {
+  return streamProtocols.some((one) => one === protocol)
+}
 
 export const sni = text({ format: serverName })
 

@@ -1,5 +1,6 @@
 // Kong 3's entities, and the passes that turn the input of a write into the row to store. Nothing here asks a database:
 // what only it knows, ids of names, is a `References`, and what it refuses is told by errors.ts.
+
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
@@ -15,6 +16,7 @@ import type { References } from './references.ts'
 import { convertForm, fillRow, type Generate, mergeRow, valuesBehindPlaceholders } from './row.ts'
 import type { Entity, Field, Shape } from './schema.ts'
 import { SecretHasher } from './secret-hasher.ts'
+import type { StreamRole } from './stream-plugins.ts'
 import { findWarnings, type Warning } from './warnings.ts'
 
 export interface Write {
@@ -69,6 +71,10 @@ export class GatewayModel {
   pluginDocument(name: string): JsonObject | undefined {
     const plugin = this.#options.plugins.find((type) => type.name === name)
     return plugin && schemaDocument(plugin)
+  }
+
+  streamRoleOf(plugin: unknown): StreamRole {
+    return this.#options.plugins.find(({ name }) => name === plugin)?.streams
   }
 
   /** What `GET /schemas/vaults/{name}` returns; undefined for an unknown kind of vault. */

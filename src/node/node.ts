@@ -304,6 +304,7 @@ class Node implements RunningNode {
     await requireFreePorts({
       proxy_listen: config.proxy_listen,
       proxy_listen_ssl: config.proxy_listen_ssl,
+      stream_listen: config.stream_listen ?? [],
       ...adminAddresses(config),
       cluster_listen: config.cluster_listen,
       cluster_listen_rpc: config.cluster_listen_rpc,
@@ -512,6 +513,7 @@ class Node implements RunningNode {
     this.#workers = new WorkerPool({
       count,
       listen: listenersOf(config, listenerSettings.proxy),
+      streamListen: config.stream_listen ?? [],
       catalog: this.#agent.catalog,
       balancing: this.#upstreams,
       countBatch: (asks) => this.#counters.count(asks),
@@ -550,6 +552,8 @@ class Node implements RunningNode {
     this.#startActivity()
     await this.#workers.open()
     for (const named of nameListeners(this.#workers.listeners, listenerSettings.proxy))
+      this.#addListener(...named)
+    for (const named of nameListeners(this.#workers.streamListeners, ['stream_listen', 'stream_listen_ssl']))
       this.#addListener(...named)
   }
 

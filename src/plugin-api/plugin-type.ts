@@ -13,9 +13,16 @@ import { entitiesOfTables } from './table-entities.ts'
 import { faultsOf, fieldsOf } from './table-fields.ts'
 
 export function pluginTypeOf(plugin: Plugin): PluginType {
-  const { name, priority, schema, checkFiles, gatewayEntities = [] } = plugin
+  const { name, priority, streams, schema, checkFiles, gatewayEntities = [] } = plugin
   const entities = [...gatewayEntities, ...entitiesOfTables(plugin.entities)]
-  return { name, priority, entities, ...(checkFiles && { checkFiles }), ...(schema ?? derivedSchema(plugin)) }
+  return {
+    name,
+    priority,
+    streams,
+    entities,
+    ...(checkFiles && { checkFiles }),
+    ...(schema ?? derivedSchema(plugin)),
+  }
 }
 
 function derivedSchema(plugin: Plugin): Omit<PluginType, 'name'> {

@@ -11,6 +11,7 @@ import type { SharedCache } from '../base/shared-cache.ts'
 import type { View } from '../catalog/catalog.ts'
 import type { RecordFaults } from '../model/fault.ts'
 import type { Entity, Shape, Fields as ShapeFields } from '../model/schema.ts'
+import type { StreamRole } from '../model/stream-plugins.ts'
 import type { ValuesOf } from '../model/values.ts'
 import type { Table, TableFields } from '../tables/define.ts'
 import type { ConfigOf } from './config-type.ts'
@@ -29,6 +30,12 @@ export interface Plugin {
   readonly foresees?: boolean
   /** True if `log` only adds to the record for other plugins. Without these, no record is made. */
   readonly addsToRecord?: boolean
+  /**
+   * The plugin's part in the connections of routes for `tcp`, `tls` and `tls_passthrough`: it `guards` them in `preread`, `logs`
+   * them, or `skips` them because it refuses nothing. Without this member it may be a guard that can't run there, so a
+   * configuration on such a route or on its service closes the route.
+   */
+  readonly streams?: StreamRole
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
   /** Says why a valid configuration for APIs will not do what its author means. A `schema` has `warn` for that. */
@@ -278,6 +285,17 @@ export interface PluginRequest {
   observeResponse(observer: ResponseObserver): void
 }
 
+/** A connection of a route for `tcp`, `tls` or `tls_passthrough`. */
+export interface PluginConnection {
+  /** With the PROXY protocol, it is the client that the header names. */
+  readonly clientAddress: string
+  readonly localPort: number
+  /** The name that a TLS client asks for. */
+  readonly serverName: string | undefined
+  readonly route: Row
+  readonly service: Row | null
+}
+
 /** Its methods must not throw. */
 export interface ResponseObserver {
   /** Called before the phase `headers` of plugins. */
@@ -412,7 +430,7 @@ export interface Phases<Config = JsonObject> {
     tools: AccessTools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer>
   headers?(response: PluginResponse, config: Config, request: PluginRequest): void
-  /** @param request  the gateway always passes it */
+  /** @param request  undefined for the record of a connection */
   log?(record: LogRecord, config: Config, request?: PluginRequest): void | Promise<void>
   /** False if `log` has nothing to do with this configuration, which can save the making of the record. */
   logs?(config: Config): boolean
@@ -425,6 +443,14 @@ export interface Phases<Config = JsonObject> {
     config: Config,
     tools: AccessTools,
   ): undefined | KeyPair | Promise<undefined | KeyPair>
+  /**
+   * Runs for a new connection if the plugin has `streams`, before any TLS handshake. An answer, a Refusal or any other error closes
+   * the connection; only the log record gets the status.
+   */
+  preread?(
+    connection: PluginConnection,
+    config: Config,
+  ): undefined | PluginAnswer | Promise<undefined | PluginAnswer>
   stop?(): void | Promise<void>
 }
 

@@ -12,9 +12,11 @@ import { heldBytesMaxDefault } from './http/buffered-body.ts'
 import { clientAddressRule, peerTrustRule, type RealIp } from './http/client-address.ts'
 import type { RefusalPage } from './http/errors.ts'
 import type { RequestHandler } from './inbound/inbound.ts'
+import type { StreamHandler } from './inbound/stream-inbound.ts'
 import type { ContextFor } from './inbound/tls-server.ts'
 import type { Outbound } from './outbound/outbound.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './pipeline/active-request.ts'
+import { ActiveStream, type ActiveStreamDeps } from './pipeline/active-stream.ts'
 import type { Kong08Routing } from './pipeline/match.ts'
 import type { PluginActivityTracker } from './pipeline/plugin-activity-tracker.ts'
 import { PluginChains } from './pipeline/plugin-chains.ts'
@@ -25,6 +27,7 @@ import { type ExplainedRequest, explainRequest, type Resolving } from './request
 import { gatewayHeaders, type HeaderOptions } from './routing/gateway-headers.ts'
 import { RouteRouting } from './routing/route-routing.ts'
 import type { RouteTables } from './routing/route-tables.ts'
+import { StreamRouting } from './routing/stream-routing.ts'
 import { SniCertificates } from './sni-certificates.ts'
 import { ProxyCounters } from './stats/proxy-counters.ts'
 import { RecentRefusals } from './stats/recent-refusals.ts'
@@ -81,6 +84,7 @@ export interface ProxyOptions {
 
 export interface Gateway {
   readonly handle: RequestHandler
+  readonly handleStream: StreamHandler
   readonly contextFor: ContextFor
   /** True while the configuration needs the hellos of TLS clients. */
   readonly needsHellos: () => boolean
@@ -90,7 +94,7 @@ export interface Gateway {
   readonly trusts: (address: string) => boolean
   /** For requests that never reach `handle`. */
   readonly refusalPage: RefusalPage
-  /** Waits for open requests, then closes upstream connections and plugins. */
+  /** Waits for open requests and the connections of stream routes, then closes upstream connections and plugins. */
   stop(): Promise<void>
 }
 
@@ -114,6 +118,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   const chains = new PluginChains(options.kong08Plugins, host, pluginActivity)
   const routeChains = new PluginChains(options.routePlugins, host, pluginActivity, chains)
   const peerTrust = peerTrustRule(trustedIps)
+  const headers = gatewayHeaders(product, options.headers)
   const connect = (
     routeChains: PluginChains,
     chains: PluginChains,
@@ -123,7 +128,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       tables: options.routes,
       expectsRoutes: options.expectsRoutes,
       chains: routeChains,
-      headers: gatewayHeaders(product, options.headers),
+      headers,
       peerTrust,
       random: host.random,
       kong08: options.kong08(chains, product),
@@ -161,7 +166,25 @@ export function createProxy(options: ProxyOptions): Gateway {
     clientAddress,
     onFinish: () => openRequests.done(),
   }
+  const streams = new StreamRouting({
+    tables: options.routes,
+    chains: routeChains,
+    publicPorts: headers.publicPorts,
+  })
+  const streamDeps: ActiveStreamDeps = {
+    ...deps,
+    match(stream) {
+      readConsistency.requireFresh()
+      // Opening the view brings the routing up to the newest change, so it comes before the match.
+      catalog.view()
+      return streams.match(stream)
+    },
+  }
   return {
+    handleStream(stream) {
+      openRequests.add()
+      void new ActiveStream(streamDeps, stream).run().then(() => openRequests.done())
+    },
     handle(incoming, reply) {
       openRequests.add()
       new ActiveRequest(deps, incoming, reply).start()

@@ -178,6 +178,7 @@ export class DataPlane {
     return definePlugin({
       name: recorderName,
       priority: 1,
+      streams: 'logs',
       phases: {
         log: (record) => {
           this.records.push(record)

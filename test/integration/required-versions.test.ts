@@ -200,6 +200,14 @@ describe('nodes that are too old for some rows', () => {
       }
     })
 
+  it('do not prevent a stream route, which 0.2.0 stores too and has no port for', async () => {
+    await register('old', '0.2.0')
+    const routes = storedEntities.find(({ name }) => name === 'gateway_routes') as Table
+    const route = { protocols: ['tcp'], destinations: [{ port: 5432 }] }
+    await store.write(null, (rows) => rows.insertMany(routes, [route]))
+    expect(await requirements()).to.deep.equal(['requires-0.2.0'])
+  })
+
   it('are kept away by a record that is no migration', async () => {
     await add('a')
     const listed = await listMigrations(database.primary, ownModules)

@@ -36,8 +36,9 @@ describe('a doubtful value', () => {
       fetch(`${admin.origin}/routes`, { method: 'POST', body: new URLSearchParams(fields) })
     const { status, headers } = await post('protocols=tcp&protocols=udp&destinations[1].port=9000')
     expect(status).to.equal(201)
-    expect(headers.get('x-troop-warning')).to.equal(
-      'protocols: routes for tcp, udp are stored, but not served',
+    expect(headers.get('x-troop-warning')).to.equal('protocols: routes for udp are stored, but not served')
+    expect((await post('protocols=tcp&destinations[1].port=9001')).headers.has('x-troop-warning')).to.equal(
+      false,
     )
     expect((await post('paths=/a')).headers.has('x-troop-warning')).to.equal(false)
   })

@@ -6,6 +6,7 @@ import type { Random } from '../../src/base/random.ts'
 import type { WriteBatch } from '../../src/base/write-batch.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import { Attempts, type AttemptsContext } from '../../src/proxy/outbound/attempts.ts'
+import { HttpExchange } from '../../src/proxy/outbound/exchange.ts'
 import type {
   Exchange,
   Outbound,
@@ -48,6 +49,7 @@ const iterationMs = 2
 
 export class SimulatedOutbound implements Outbound {
   readonly open = new Set<OpenRequest>()
+  readonly connect = upstreams.connect
   readonly #options: SimulatedOutboundOptions
   readonly #context: AttemptsContext
   #isStopped = false
@@ -59,20 +61,19 @@ export class SimulatedOutbound implements Outbound {
     const writes: Pick<WriteBatch, 'add'> = {
       add: (one) => void this.#after(iterationMs * random.fraction(), () => one.flush()),
     }
+    const http = {
+      ...{ clock, heldBytesMax: 0, counters: new ProxyCounters(), writes: writes as WriteBatch },
+      onExhausted() {},
+    }
     this.#context = {
       ...{ timeouts: defaultTimeouts, freshness: options.freshness },
-      http: {
-        ...{ clock, heldBytesMax: 0, counters: new ProxyCounters(), writes: writes as WriteBatch },
-        onExhausted() {},
-      },
-      http2: { open: new Set() },
       balancing: {
         find: ({ host }) => balancing.find(host),
         lookUpRecords: () => undefined,
         ...{ upstreams: new TargetUpstreams(), clock, random },
       },
       tlsFault: () => undefined,
-      choosePool: (request) => this.#poolFor(request),
+      createAttempt: (owner) => new HttpExchange(http, this.#poolFor(owner.request), owner),
     }
   }
 

@@ -24,6 +24,9 @@ export const clientAddress = '10.9.9.9'
 
 /** Upstreams that answer at once, with where they are and as whom they were asked. */
 export const upstreams: Outbound = {
+  connect() {
+    throw new Error('the simulation has no stream routes')
+  },
   send({ upstream: { host }, headers }, receiver) {
     const consumer = headers.get('x-consumer-id') ?? 'nobody'
     let isAborted = false

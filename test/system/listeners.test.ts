@@ -27,6 +27,7 @@ describe('nodes with several listeners and IPv6', () => {
       proxy_listen:
         '127.0.0.1:0 proxy_protocol, [::1]:0 reuseport backlog=16384, [::]:0 ipv6only=off, 127.0.0.1:0 http2 ssl',
       proxy_listen_ssl: 'off',
+      stream_listen: '[::]:0 ipv6only=off, 127.0.0.1:0 ssl',
       admin_listen: ['[::1]:0', '127.0.0.1:0 ssl'],
       trusted_ips: ['127.0.0.1'],
       real_ip_header: 'X-Real-IP',
@@ -43,6 +44,24 @@ describe('nodes with several listeners and IPv6', () => {
     ((await (await fetch(url, { headers })).json()) as { headers: JsonObject }).headers['x-real-ip']
   const troop = async ({ configPath }: NodeProcess, ...words: string[]) =>
     (await promisify(execFile)(process.execPath, [troopProgram, ...words, '-c', configPath])).stdout
+
+  it('pass connections to the targets of a stream route, behind its guard', async () => {
+    const port = portOf('stream_listen')
+    await node.askGateway('POST', '/upstreams', { name: 'pool' })
+    await node.askGateway('POST', '/upstreams/pool/targets', { target: new URL(group.upstream.url).host })
+    await node.askGateway('POST', '/services', { name: 'raw', url: 'tcp://pool' })
+    const destinations = [{ port }, { port: portOf('stream_listen_ssl') }]
+    await node.askGateway('POST', '/services/raw/routes', { protocols: ['tcp', 'tls'], destinations })
+    await node.askGateway('POST', '/services/raw/plugins', {
+      name: 'ip-restriction',
+      config: { allow: ['127.0.0.1'] },
+    })
+    const { status, headers } = await ask(port, '/')
+    expect([status, headers.via]).to.deep.equal([200, undefined])
+    const tls = { rejectUnauthorized: false }
+    expect((await ask(portOf('stream_listen_ssl'), '/', { tls })).status).to.equal(200)
+    expect(await fetch(`http://[::1]:${port}`).catch(() => 'closed')).to.equal('closed')
+  })
 
   it('serve IPv6 clients, and show IPv4 clients of [::] by their plain address', async () => {
     expect(await clientOf(node.proxy)).to.equal('::1')

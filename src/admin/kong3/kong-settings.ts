@@ -9,11 +9,14 @@ type Listener = { listener: string; ip: string; port: number; ssl: boolean }
 export function kongSettings(configuration: JsonObject): JsonObject {
   const admin = listenersOf(configuration.admin_listen, configuration.admin_ssl_listen)
   const proxy = listenersOf(configuration.proxy_listen, configuration.proxy_listen_ssl)
+  const stream = entriesOf(configuration.stream_listen, [])
   return {
     admin_listen: admin.map(({ listener }) => listener),
     admin_listeners: admin,
     proxy_listen: proxy.map(({ listener }) => listener),
     proxy_listeners: proxy,
+    stream_listen: stream.map(({ listener }) => listener),
+    stream_listeners: stream,
     // Kong's Ingress Controller chooses by these two what it sends.
     database: 'postgres',
     router_flavor: 'traditional_compatible',

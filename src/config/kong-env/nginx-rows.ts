@@ -8,6 +8,7 @@ import {
   oneOf,
   type Row,
   setting,
+  type Translate,
   translated,
   unneeded,
   wordsOf,
@@ -82,7 +83,6 @@ export const unknownDirective = guard(
   'do the same with a plugin, such as ip-restriction or response-transformer, and remove the variable',
 )
 
-const streams = unneeded('Troop does not proxy TCP or UDP')
 const proxyOnly = unneeded('Troop takes this directive only for the proxy')
 
 /** Lists the blocks that hold for the proxy, the outermost first. */
@@ -91,15 +91,27 @@ export const proxyBlocks = ['HTTP', 'PROXY', 'LOCATION']
 /** @param name  of a variable, without `KONG_`; the result is undefined if Kong would not inject it */
 export function directiveRow(name: string): Row | undefined {
   const [, block = '', directive = ''] = /^NGINX_([A-Z]+)_(.+)$/.exec(name) ?? []
-  if (['STREAM', 'SPROXY', 'SUPSTREAM'].includes(block)) return streams
+  if (['STREAM', 'SPROXY', 'SUPSTREAM'].includes(block)) return streamRow(directive)
   if (block === 'EVENTS' || block === 'WASM') return tuning
   if (block === 'MAIN') return /^(INCLUDE|LOAD_MODULE)$/.test(directive) ? unknownDirective : tuning
   const isOfProxy = proxyBlocks.includes(block)
   if (!isOfProxy && !['ADMIN', 'STATUS', 'UPSTREAM'].includes(block)) return undefined
-  const ofProxy = proxyDirectives[directive]
-  if (ofProxy && isOfProxy) return ofProxy
+  return (isOfProxy && proxyDirectives[directive]) || commonRow(directive)
+}
+
+function commonRow(directive: string): Row {
   const other = tuningPattern.test(directive) ? tuning : unknownDirective
-  return commonDirectives[directive] ?? (ofProxy ? proxyOnly : other)
+  return commonDirectives[directive] ?? (proxyDirectives[directive] ? proxyOnly : other)
+}
+
+/** A directive can guard connections only if a port takes them. */
+function streamRow(directive: string): Row {
+  const row = /^(PROXY|PREREAD|PROXY_PROTOCOL)_TIMEOUT$/.test(directive) ? tuning : commonRow(directive)
+  const translate: Translate = (text, context) => {
+    const isOpen = context.isOwn('stream_listen') || (context.textOf('STREAM_LISTEN') ?? 'off') !== 'off'
+    return isOpen ? row.translate(text, context) : { unused: 'the node has no stream_listen' }
+  }
+  return { ...row, translate }
 }
 
 /** Kong writes `4 16k`. */

@@ -1,6 +1,7 @@
 // Every property of Kong 3.9, by the name of its variable without `KONG_`. The start, `troop check` and
 // docs/kong-variables.md use this table. Of Kong Enterprise, it has the properties that guard something.
 import { isAbsolute, join } from 'node:path'
+import { splitList } from '../../base/list.ts'
 import type { SettingName } from '../settings.ts'
 import { luaRows } from './lua-rows.ts'
 import { directiveRow, tuning } from './nginx-rows.ts'
@@ -31,7 +32,7 @@ const listenerRows: Record<string, Row> = {
     'The default is `127.0.0.1:8001, 127.0.0.1:8444 ssl`, and both speak the Admin API of Kong 3.',
   ),
   STATUS_LISTEN: setting('status_listen', 'Unlike in Kong, it is closed by default.'),
-  STREAM_LISTEN: unlessOff(unneeded('Troop does not proxy TCP or UDP, so these ports stay closed')),
+  STREAM_LISTEN: translated(['stream_listen'], 'Entries with `udp` are left out.', streamListeners),
   TRUSTED_IPS: translated(
     ['trusted_ips'],
     'With it, the next two variables have the defaults of Kong.',
@@ -194,6 +195,17 @@ export function kongDefaults(context: Context): SettingTexts {
 /** Kong's one list has the addresses with TLS too, so Troop's setting for these adds no address. */
 function listeners(name: SettingName, withTls: SettingName, help: string): Row {
   return translated([name], help, (text) => ({ texts: { [name]: text, [withTls]: 'off' } }))
+}
+
+function streamListeners(text: string): Outcome {
+  const entries = splitList(text)
+  const served = entries.filter((entry) => !wordsOf(entry).includes('udp'))
+  return {
+    texts: { stream_listen: served.join(', ') || 'off' },
+    ...(served.length < entries.length && {
+      warning: 'has ports for udp, which stay closed: Troop does not proxy UDP',
+    }),
+  }
 }
 
 /** Troop behaves as this value asks, so it needs no message. */

@@ -4,11 +4,13 @@ import { described, flag, httpProtocols, identity, protocols, required, set, tex
 import { name } from '../formats.ts'
 import type { References } from '../references.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
+import type { StreamRole } from '../stream-plugins.ts'
 
 /** A plugin as its own schema document describes it: `config`, and what it changes of the fields of all plugins. */
 export interface PluginType extends Shape {
   readonly name: string
   readonly priority?: number
+  readonly streams?: StreamRole
   /** The entities that the plugin adds to the model, in the order that references need. */
   readonly entities?: readonly Entity[]
   /** Brings a valid `config` into the form that is stored. */

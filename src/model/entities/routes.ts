@@ -12,6 +12,7 @@ import {
   required,
   set,
   sni,
+  streamProtocols,
   text,
   to,
 } from '../fields.ts'
@@ -72,9 +73,9 @@ const fields: Fields = {
         ['tls_passthrough'],
         ['grpc', 'grpcs'],
       ],
-      warn: warnOfStreams,
+      warn: warnOfUdp,
     }),
-    'The protocols that clients may speak. Routes for `tcp`, `tls`, `tls_passthrough` and `udp` are stored, but not served.',
+    'The protocols that clients may speak. `tcp`, `tls` and `tls_passthrough` are served on `stream_listen`. Routes for `udp` are stored, but not served.',
   ),
   methods: described(
     set(text({ match: new LuaPattern('^%u+$') })),
@@ -100,11 +101,11 @@ const fields: Fields = {
   snis: described(set(sni), 'The server names that match, as TLS clients ask for them.'),
   sources: described(
     addresses,
-    'The addresses of clients that match. This is only for `tcp`, `tls` and `udp`, which are not served.',
+    'The addresses of clients that match. This is only for `tcp`, `tls` and `tls_passthrough`.',
   ),
   destinations: described(
     addresses,
-    'The addresses of the gateway that match. This is only for `tcp`, `tls` and `udp`, which are not served.',
+    'The addresses of the gateway that match. This is only for `tcp`, `tls` and `tls_passthrough`.',
   ),
   https_redirect_status_code: described(
     {
@@ -176,8 +177,6 @@ const entityChecks: readonly EntityCheck[] = [
   },
 ]
 
-const streamProtocols = ['tcp', 'tls', 'tls_passthrough', 'udp']
-
 /** What a route may have depends on the group that its protocols are from. */
 const groups: readonly { readonly protocols: readonly string[]; readonly shape: Shape }[] = [
   group(
@@ -218,9 +217,8 @@ export const routes: Entity = {
 }
 
 /** Kong's Ingress Controller writes such routes beside others, and would stop at a refusal. */
-function warnOfStreams(protocols: readonly string[]): string | undefined {
-  const streams = protocols.filter((protocol) => streamProtocols.includes(protocol))
-  return streams.length > 0 ? `routes for ${streams.join(', ')} are stored, but not served` : undefined
+function warnOfUdp(protocols: readonly string[]): string | undefined {
+  return protocols.includes('udp') ? 'routes for udp are stored, but not served' : undefined
 }
 
 /** By the first protocol that is known: the others are checked with the field. */

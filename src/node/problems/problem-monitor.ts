@@ -9,6 +9,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import { isStreamRoute } from '../../model/stream-plugins.ts'
 import { Vaults } from '../../proxy/routing/vaults.ts'
 import { describeProblem, type RowProblem } from '../../reports/row-problem.ts'
 import type { SuspectTable } from '../../store/suspect-rows.ts'
@@ -45,6 +46,7 @@ export class ProblemMonitor {
   #sources: ProblemSources = { checks: [], settings: {} }
   #findings = new Findings()
   #vaults = this.#newVaults()
+  #streamRoutes: readonly Row[] = []
   /** Changes that were applied since the running scan began: they are newer than the rows that it reads. */
   #changedMeanwhile: RowChange[] | undefined
   /** Rises with each scan, so that an older one gives up. */
@@ -91,8 +93,7 @@ export class ProblemMonitor {
   }
 
   #apply(changes: readonly RowChange[]): void {
-    // Any reference can have another value now.
-    if (changes.some(({ entity }) => entity === gatewayTables.vaults.name)) return void this.#scan()
+    if (changes.some(concernsOtherRows)) return void this.#scan()
     this.#changedMeanwhile?.push(...changes)
     for (const change of changes) this.#log(this.#recordChange(this.#findings, change))
   }
@@ -109,7 +110,7 @@ export class ProblemMonitor {
   /** SQL can have written anything, so a check that fails is a finding, too. */
   #find(check: RowCheck, row: Row): readonly Finding[] {
     try {
-      return check.find(row, this.#vaults)
+      return check.find(row, this.#vaults, this.#streamRoutes)
     } catch (error) {
       return [
         { field: null, closes: false, reason: `the row has a form that Troop does not write (${error})` },
@@ -127,6 +128,7 @@ export class ProblemMonitor {
     if (scan !== this.#scans) return
     this.#vaults = this.#newVaults()
     for (const row of catalog.rows(gatewayTables.vaults)) this.#vaults.insert(row)
+    this.#streamRoutes = catalog.rows(gatewayTables.routes).filter(isStreamRoute)
 
     const findings = new Findings()
     let sliceEndMs = clock.monotonic() + sliceMs
@@ -196,6 +198,12 @@ export class ProblemMonitor {
   #newVaults(): Vaults {
     return new Vaults(() => ({ envPrefix: this.#deps.envPrefix }))
   }
+}
+
+/** With a vault, any reference can have another value. With a stream route, any plugin can have come to close it. */
+function concernsOtherRows({ entity, old, new: row }: RowChange): boolean {
+  if (entity === gatewayTables.routes.name) return [old, row].some((route) => route && isStreamRoute(route))
+  return entity === gatewayTables.vaults.name
 }
 
 function subjectOf({ entity }: RowCheck, { id, name }: Row): Subject {

@@ -6,6 +6,7 @@ import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { isPlaceholder, placeholderStarts } from '../../model/placeholder-secrets.ts'
 import { findPatternFault } from '../../model/route-patterns.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import { findStreamFault } from '../../model/stream-plugins.ts'
 import { findUnusableCredential, needsSecret, secretColumns } from '../../model/unusable-secrets.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import {
@@ -14,6 +15,8 @@ import {
   findConfigFault,
   notInstalled,
 } from '../../proxy/pipeline/stored-config.ts'
+import type { Route } from '../../proxy/routing/route.ts'
+import { findAddressFault } from '../../proxy/routing/stream-index.ts'
 import type { Vaults } from '../../proxy/routing/vaults.ts'
 import type { Suspects } from '../../store/suspect-rows.ts'
 import type { Table } from '../../tables/define.ts'
@@ -32,7 +35,8 @@ export interface RowCheck {
   readonly entity: string
   /** The rows to read from Postgres, besides those that the node has in memory. */
   readonly suspects?: Suspects
-  find(row: Row, vaults: Vaults): readonly Finding[]
+  /** @param streamRoutes  all routes that take connections */
+  find(row: Row, vaults: Vaults, streamRoutes: readonly Row[]): readonly Finding[]
 }
 
 /** @param plugins  those for APIs, custom ones included */
@@ -52,7 +56,7 @@ export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
 }
 
 function checkRoute(route: Row): Finding[] {
-  const fault = findPatternFault(route)
+  const fault = findPatternFault(route) ?? findAddressFault(route as Route)
   return fault ? [{ field: fault.field, closes: true, reason: fault.reason }] : []
 }
 
@@ -75,14 +79,20 @@ function pluginCheck(
       texts: [referenceStart],
       otherNameThan: unchecked.map(({ name }) => name),
     },
-    find(row, vaults) {
+    find(row, vaults, streamRoutes) {
       if (row.enabled === false) return []
       const plugin = byName.get(row.name as string)
       if (!plugin) return [{ field: null, closes: true, reason: notInstalled }]
       if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)
-      return checkConfig(plugin, row, table === apiPlugin ? undefined : vaults)
+      if (table === apiPlugin) return checkConfig(plugin, row, undefined)
+      return [...checkConfig(plugin, row, vaults), ...checkStreams(plugin, row, streamRoutes)]
     },
   }
+}
+
+function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[]): Finding[] {
+  const fault = findStreamFault(row, streams, streamRoutes)
+  return fault ? [{ field: 'protocols', ...fault }] : []
 }
 
 function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Finding[] {

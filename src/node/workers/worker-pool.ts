@@ -39,6 +39,8 @@ import { WorkerThread } from './worker-thread.ts'
 export interface WorkerPoolOptions {
   readonly count: number
   readonly listen: readonly Listener[]
+  /** For the connections of stream routes. Default: no such listener. */
+  readonly streamListen?: readonly Listener[]
   readonly catalog: AgentCatalog
   readonly balancing: Pick<HealthMonitor, 'connect' | 'disconnect'>
   readonly countBatch: CountBatch
@@ -113,7 +115,10 @@ export class WorkerPool {
   constructor(options: WorkerPoolOptions) {
     this.#options = options
     this.#proxy = options.setup.proxy
-    this.#listeners = options.listen
+    this.#listeners = [
+      ...options.listen,
+      ...(options.streamListen ?? []).map((one) => ({ ...one, stream: true })),
+    ]
     const { catalog, apisMax } = options
     this.#slots = Array.from({ length: options.count }, (_, i) => createSlot(i + 1, apisMax))
     this.#subjectSlots = forEachKind(() => SubjectSlots.bufferFor(apisMax))
@@ -147,7 +152,7 @@ export class WorkerPool {
     await Promise.all(threads.map((thread) => thread.prepare()))
     // The system may choose the first one's port, which the others share.
     const [first, ...others] = threads
-    if (first) this.#listeners = await first.open(this.#options.listen)
+    if (first) this.#listeners = await first.open(this.#listeners)
     await Promise.all(others.map((thread) => thread.open(this.#listeners)))
     this.#watchdog.start()
   }
@@ -159,12 +164,16 @@ export class WorkerPool {
 
   /** With their bound ports. */
   get listeners(): readonly Listener[] {
-    return this.#listeners
+    return this.#listeners.filter(({ stream }) => !stream)
+  }
+
+  get streamListeners(): readonly Listener[] {
+    return this.#listeners.filter(({ stream }) => stream)
   }
 
   /** Returns the first port for HTTPS or for HTTP; undefined if no listener takes that protocol. */
   portFor(scheme: 'http' | 'https'): number | undefined {
-    return new Map(nameListeners(this.#listeners, ['http', 'https'])).get(scheme)?.port
+    return new Map(nameListeners(this.listeners, ['http', 'https'])).get(scheme)?.port
   }
 
   get running(): number {

@@ -24,6 +24,7 @@ import { AccessLog } from '../../proxy/access-log/access-log.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
+import { StreamInbound } from '../../proxy/inbound/stream-inbound.ts'
 import type { TlsOptions } from '../../proxy/inbound/tls-server.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
@@ -69,7 +70,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #routes: RouteTables
   readonly #catalog: WorkerCatalog
   readonly #inboundOptions: HttpInboundOptions
-  readonly #inbounds: HttpInbound[] = []
+  readonly #inbounds: (HttpInbound | StreamInbound)[] = []
   readonly #hosts: HostResolver
   readonly #balancing: Balancing
   readonly #pluginActivity: PluginActivityTracker
@@ -148,7 +149,10 @@ class ProxyWorker implements WorkerMethods {
     for (const listener of listeners) {
       const tls = listener.ssl && { tls: this.#tlsOptions() }
       const proxyProtocol = listener.proxyProtocol && { proxyProtocol: { isTrusted } }
-      const inbound = new HttpInbound({ ...this.#inboundOptions, ...tls, ...proxyProtocol })
+      const options = { ...this.#inboundOptions, ...tls, ...proxyProtocol }
+      const inbound = listener.stream
+        ? new StreamInbound({ ...options, handler: (stream) => this.#gateway?.handleStream(stream) })
+        : new HttpInbound(options)
       this.#inbounds.push(inbound)
       bound.push({ ...listener, ...(await inbound.start(listener)) })
     }

@@ -15,6 +15,13 @@ const measurements = {
   kong_latency: { stat: 'kong_latency', path: ['latencies', 'kong'] },
 } as const
 
+/** Where the records of connections have these values. */
+const sessionPaths: Readonly<Record<string, readonly string[]>> = {
+  latency: ['latencies', 'session'],
+  request_size: ['session', 'received'],
+  response_size: ['session', 'sent'],
+}
+
 export interface Measurement {
   readonly stat: string
   readonly value: number
@@ -23,7 +30,8 @@ export interface Measurement {
 /** Returns undefined for other metrics, and for the latency of an upstream that got no request, which is -1. */
 export function measure(metric: string, record: LogRecord): Measurement | undefined {
   if (!Object.hasOwn(measurements, metric)) return undefined
-  const { stat, path } = measurements[metric as keyof typeof measurements]
+  const { stat, path: requestPath } = measurements[metric as keyof typeof measurements]
+  const path = (record.session && sessionPaths[metric]) || requestPath
   const value = path ? recordMember(record, ...path) : 1
   return typeof value === 'number' && value >= 0 ? { stat, value } : undefined
 }

@@ -7,3 +7,8 @@ export function recordMember(record: Json | undefined, ...path: readonly string[
     record,
   )
 }
+
+/** Returns the status of a response, or of the session of a connection. */
+export function recordStatus(record: Json): Json | undefined {
+  return recordMember(record, 'response', 'status') ?? recordMember(record, 'session', 'status')
+}

@@ -2,8 +2,9 @@
 
 import { hostname } from 'node:os'
 import type { Clock } from '../../base/clock.ts'
-import { isObject, type JsonObject } from '../../base/json.ts'
+import type { JsonObject } from '../../base/json.ts'
 import { described, text } from '../../model/fields.ts'
+import { recordStatus } from './record-member.ts'
 
 /** The index is the number of the severity. */
 export const severities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const
@@ -52,8 +53,8 @@ export function severityOf(record: JsonObject, config: JsonObject): number | und
   return severity > numberOf('log_level') ? undefined : severity
 }
 
-function severityFieldOf({ response }: JsonObject): keyof ReturnType<typeof severityTexts> {
-  const status = isObject(response) ? Number(response.status) : 0
+function severityFieldOf(record: JsonObject): keyof ReturnType<typeof severityTexts> {
+  const status = Number(recordStatus(record))
   if (status >= 500) return 'server_errors_severity'
   return status >= 400 ? 'client_errors_severity' : 'successful_severity'
 }

@@ -17,6 +17,7 @@ export const correlationId = definePlugin({
   name: 'correlation-id',
   // Runs before authentication, so that refused requests have an ID, too.
   priority: 100_001,
+  streams: 'skips',
   foresees: true,
   addsToRecord: true,
   schema: {

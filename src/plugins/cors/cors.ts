@@ -14,6 +14,7 @@ export const cors = definePlugin({
   name: 'cors',
   // Runs before authentication: preflights carry no credentials, and browsers hide refusals without CORS headers.
   priority: 2000,
+  streams: 'skips',
   foresees: true,
   schema: {
     fields: {

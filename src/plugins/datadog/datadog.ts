@@ -16,7 +16,7 @@ import {
 } from '../../plugin-kit/logging/metric.ts'
 import { queueFields, queueOptions } from '../../plugin-kit/logging/queue-fields.ts'
 import { host, port } from '../../plugin-kit/logging/receiver-fields.ts'
-import { recordMember } from '../../plugin-kit/logging/record-member.ts'
+import { recordStatus } from '../../plugin-kit/logging/record-member.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
@@ -93,6 +93,7 @@ type Config = ValuesOf<typeof fields>
 export const datadog = definePlugin({
   name: 'datadog',
   priority: 10,
+  streams: 'logs',
   schema: { fields: { ...forAllProtocols, config: record(fields) } },
   open: (opened) =>
     sendRecords(
@@ -116,7 +117,7 @@ function linesOf(record: LogRecord, config: Config, random: Random): string[] {
   const { service_name_tag, status_tag, consumer_tag, prefix, metrics } = config
   const tags = [
     `${service_name_tag ?? 'name'}:${service}`,
-    `${status_tag ?? 'status'}:${recordMember(record, 'response', 'status')}`,
+    `${status_tag ?? 'status'}:${recordStatus(record)}`,
   ]
   return metrics.flatMap((metric) => {
     const measured = measure(metric.name, record)

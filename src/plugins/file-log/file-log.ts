@@ -12,6 +12,7 @@ import { writeRecords } from './record-lines.ts'
 export const fileLog = definePlugin({
   name: 'file-log',
   priority: 9,
+  streams: 'logs',
   schema: {
     fields: {
       ...forAllProtocols,

@@ -19,6 +19,7 @@ import { requestJson } from './request-json.ts'
 export const grpcGateway = definePlugin({
   name: 'grpc-gateway',
   priority: 998,
+  streams: 'skips',
   foresees: true,
   schema: {
     fields: {

@@ -14,6 +14,7 @@ import { WebCall, type WebFormat } from './web-call.ts'
 export const grpcWeb = definePlugin({
   name: 'grpc-web',
   priority: 3,
+  streams: 'skips',
   foresees: true,
   schema: {
     fields: {

@@ -19,6 +19,7 @@ const types = ['application/json', 'application/json; charset=utf-8'] as const
 export const httpLog = definePlugin({
   name: 'http-log',
   priority: 12,
+  streams: 'logs',
   schema: {
     fields: {
       ...forAllProtocols,

@@ -1,4 +1,4 @@
-// Allows or refuses requests by client address.
+// Allows or refuses requests and connections by client address.
 import { isIP } from 'node:net'
 import { AddressList } from '../../base/address-list.ts'
 import type { Json } from '../../base/json.ts'
@@ -15,6 +15,7 @@ const ranges = list(text({ format: ipRange }))
 export const ipRestriction = definePlugin({
   name: 'ip-restriction',
   priority: 990,
+  streams: 'guards',
   foresees: true,
   schema: {
     fields: {
@@ -38,14 +39,19 @@ export const ipRestriction = definePlugin({
     entity_checks: [{ at_least_one_of: ['config.allow', 'config.deny'] }],
   },
   checkStored: (config) => faultOfPreparation(() => mayPass(config)),
-  phases: {
-    access({ clientAddress }, config) {
-      if (mayPass(config)(clientAddress)) return undefined
-      const { status, message } = config
-      throw new Refusal(status ?? 403, message ?? `IP address not allowed: ${clientAddress}`)
-    },
-  },
+  phases: { access: restrict, preread: restrict },
 })
+
+function restrict({ clientAddress }: { readonly clientAddress: string }, config: Restriction): undefined {
+  if (mayPass(config)(clientAddress)) return undefined
+  const { status, message } = config
+  throw new Refusal(status ?? 403, message ?? `IP address not allowed: ${clientAddress}`)
+}
+
+interface Restriction extends Lists {
+  readonly status: number | null
+  readonly message: string | null
+}
 
 interface Lists {
   readonly allow?: readonly string[] | null

@@ -15,6 +15,7 @@ const server = { host: 'logs-01.loggly.com', port: 514 } as const
 export const loggly = definePlugin({
   name: 'loggly',
   priority: 6,
+  streams: 'logs',
   schema: {
     fields: {
       ...forAllProtocols,

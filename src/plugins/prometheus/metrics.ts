@@ -12,6 +12,13 @@ export const requestsTotal: SeriesMetric = {
   keptLabels,
 }
 
+export const sessionsTotal: SeriesMetric = {
+  name: 'kong_stream_sessions_total',
+  help: 'Connections of stream routes, by their status.',
+  labels: [...subject, 'code', 'source', 'workspace'],
+  keptLabels,
+}
+
 export const bandwidthBytes: SeriesMetric = {
   name: 'kong_bandwidth_bytes',
   help: 'Bytes of requests (`ingress`) and of responses (`egress`).',
@@ -41,10 +48,18 @@ export const latencies = {
     keptLabels,
     bounds: upstreamBounds,
   },
+  session: {
+    name: 'kong_session_duration_ms',
+    help: 'Time for which a connection of a stream route was open.',
+    labels: [...subject, 'workspace'],
+    keptLabels,
+    bounds: upstreamBounds,
+  },
 } as const satisfies Readonly<Record<string, SeriesMetric>>
 
 export const seriesMetrics: readonly SeriesMetric[] = [
   requestsTotal,
+  sessionsTotal,
   bandwidthBytes,
   ...Object.values(latencies),
 ]

@@ -3,13 +3,14 @@ import { described, record } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
 import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
-import { bandwidthBytes, latencies, requestsTotal, seriesMetrics } from './metrics.ts'
+import { bandwidthBytes, latencies, requestsTotal, seriesMetrics, sessionsTotal } from './metrics.ts'
 
 const off = { type: 'boolean', default: false } as const
 
 export const prometheus = definePlugin({
   name: 'prometheus',
   priority: 13,
+  streams: 'logs',
   schema: {
     fields: {
       ...forAllProtocols,
@@ -36,20 +37,32 @@ export const prometheus = definePlugin({
       const username = config.per_consumer ? record.consumer?.username : undefined
       const consumer = typeof username === 'string' ? username : ''
       const { name: space } = workspace
-      if (config.status_code_metrics) {
-        const code = String(record.response?.status)
+      const { session, request, response } = record
+      if (config.status_code_metrics && session) {
+        const source = session.status === 200 ? 'service' : 'kong'
+        series.add(sessionsTotal, [service, route, String(session.status), source, space], 1)
+      } else if (config.status_code_metrics) {
+        const code = String(response?.status)
         const source = record.source === 'upstream' ? 'service' : 'kong'
         series.add(requestsTotal, [service, route, code, source, space, consumer], 1)
       }
       if (config.bandwidth_metrics) {
-        series.add(bandwidthBytes, [service, route, 'ingress', space, consumer], Number(record.request?.size))
-        series.add(bandwidthBytes, [service, route, 'egress', space, consumer], Number(record.response?.size))
+        series.add(
+          bandwidthBytes,
+          [service, route, 'ingress', space, consumer],
+          Number(request?.size ?? session?.received),
+        )
+        series.add(
+          bandwidthBytes,
+          [service, route, 'egress', space, consumer],
+          Number(response?.size ?? session?.sent),
+        )
       }
       if (config.latency_metrics) {
         const labels = [service, route, space]
         for (const [name, metric] of latencyMetrics) {
           const ms = Number(record.latencies?.[name])
-          // -1 if no service was asked.
+          // It is -1 if no service was asked. Requests and connections each lack some of the latencies.
           if (ms >= 0) series.add(metric, labels, ms)
         }
       }
@@ -59,7 +72,14 @@ export const prometheus = definePlugin({
 
 /** The members of a record that are counted. Plugins that log earlier can have changed or removed each. */
 type Counted = LogRecord & {
-  readonly [Name in 'service' | 'route' | 'consumer' | 'request' | 'response' | 'latencies']?: LogRecord
+  readonly [Name in
+    | 'service'
+    | 'route'
+    | 'consumer'
+    | 'request'
+    | 'response'
+    | 'session'
+    | 'latencies']?: LogRecord
 }
 
 const latencyMetrics = Object.entries(latencies)

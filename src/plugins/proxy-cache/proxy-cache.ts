@@ -32,6 +32,7 @@ export const proxyCache = definePlugin({
   name: 'proxy-cache',
   // Runs after authentication, limits and transformers.
   priority: 100,
+  streams: 'skips',
   foresees: true,
   schema: {
     fields: {

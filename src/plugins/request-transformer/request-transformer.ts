@@ -38,6 +38,7 @@ function values(action: string) {
 export const requestTransformer = definePlugin({
   name: 'request-transformer',
   priority: 801,
+  streams: 'skips',
   foresees: true,
   schema: {
     fields: {

@@ -39,6 +39,7 @@ function values(action: string) {
 export const responseTransformer = definePlugin({
   name: 'response-transformer',
   priority: 800,
+  streams: 'skips',
   foresees: true,
   schema: {
     fields: {

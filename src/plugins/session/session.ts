@@ -12,6 +12,7 @@ import { Sessions } from './sessions.ts'
 export const session = definePlugin({
   name: 'session',
   priority: 1900,
+  streams: 'skips',
   foresees: true,
   // A stored placeholder arrives here as null.
   checkStored: ({ secret }) =>

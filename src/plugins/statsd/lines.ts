@@ -18,7 +18,7 @@ import {
 } from '../../plugin-kit/logging/metric.ts'
 import { queueFields } from '../../plugin-kit/logging/queue-fields.ts'
 import { host, port } from '../../plugin-kit/logging/receiver-fields.ts'
-import { recordMember } from '../../plugin-kit/logging/record-member.ts'
+import { recordMember, recordStatus } from '../../plugin-kit/logging/record-member.ts'
 
 const names = [
   'kong_latency',
@@ -136,7 +136,7 @@ export type StatsdConfig = ValuesOf<typeof statsdFields>
 type Metric = NonNullable<StatsdConfig['metrics']>[number]
 
 export function statsdLines(record: LogRecord, config: StatsdConfig, random: Random): string[] {
-  const status = Number(recordMember(record, 'response', 'status'))
+  const status = Number(recordStatus(record))
   if (!isAllowed(status, config.allow_status_codes)) return []
   const lineOf = config.tag_style ? taggedLine : scopedLine
   return metricsOf(config)
@@ -163,7 +163,7 @@ function scopedLine(record: LogRecord, metric: Metric, config: StatsdConfig): st
   const measured = measure(metric.name, record)
   if (measured) return `${scope}.${measured.stat}:${measured.value}${lineEnd(metric)}`
   const count = `:1${lineEnd({ ...metric, stat_type: 'counter' })}`
-  const status = `status.${recordMember(record, 'response', 'status')}${count}`
+  const status = `status.${recordStatus(record)}${count}`
   if (metric.name === 'status_count') return `${scope}.${status}`
   if (metric.name === 'status_count_per_workspace')
     return `${scope}.workspace.${workspaceOf(metric, config)}.${status}`
@@ -213,7 +213,7 @@ function taggedLine(record: LogRecord, metric: Metric, config: StatsdConfig): st
     workspace: workspaceOf(metric, config),
     consumer,
     node: nodeName(),
-    status: recordMember(record, 'response', 'status'),
+    status: recordStatus(record),
   }
   const pairs = Object.entries(tags).flatMap(([name, value]) =>
     value == null ? [] : [[name, tagValue(value)]],

@@ -12,6 +12,7 @@ import { metricsOf, statsdFields, statsdLines } from './lines.ts'
 export const statsd = definePlugin({
   name: 'statsd',
   priority: 11,
+  streams: 'logs',
   schema: { fields: { ...forAllProtocols, config: record(statsdFields) } },
   open: (host) =>
     sendRecords(

@@ -36,6 +36,7 @@ type Facility = keyof typeof facilities
 export const syslog = definePlugin({
   name: 'syslog',
   priority: 4,
+  streams: 'logs',
   schema: {
     fields: {
       ...forAllProtocols,

@@ -11,6 +11,7 @@ import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 export const tcpLog = definePlugin({
   name: 'tcp-log',
   priority: 7,
+  streams: 'logs',
   schema: {
     fields: {
       ...forAllProtocols,

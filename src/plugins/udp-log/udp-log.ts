@@ -10,6 +10,7 @@ import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 export const udpLog = definePlugin({
   name: 'udp-log',
   priority: 8,
+  streams: 'logs',
   schema: {
     fields: {
       ...forAllProtocols,

@@ -88,7 +88,7 @@ export class RowUnusable extends TroopError {
 export class PluginFailed extends TroopError {
   readonly plugin: string
 
-  constructor(plugin: string, phase: 'open' | 'headers' | 'certificate', cause: unknown) {
+  constructor(plugin: string, phase: 'open' | 'headers' | 'certificate' | 'preread', cause: unknown) {
     super('plugin-failed', `the plugin ${plugin} failed in its phase ${phase}`, { cause })
     this.plugin = plugin
   }

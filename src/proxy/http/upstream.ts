@@ -20,6 +20,8 @@ export interface UpstreamUrl {
 export interface Upstream extends UpstreamUrl {
   /** Undefined: the settings of the node apply, and a request is repeated only on a connection that was kept open. */
   readonly service?: ServiceConnection
+  /** It gets the connections of a stream route, and no requests. */
+  readonly isStream?: true
   /** The target that a balancer has chosen. Connections go to its address, and `host` is the name for TLS. */
   readonly target?: TargetAddress
 }

@@ -6,6 +6,8 @@
 //
 // The server name of a resumed session: in TLS 1.2, OpenSSL takes it from the session, where node:tls has not stored it.
 // Routes with `snis` would match only the first connection of each client.
+//
+// The server name before any handshake: stream routes decide by it whether TLS ends at the gateway at all.
 import type { KeyObject } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
@@ -40,12 +42,56 @@ export function peekAtHellos(server: Server, isNeeded: () => boolean, clock: Clo
       hellos.set(socket, hello)
       startHandshake.call(server, socket)
     }
-    peek(socket, clock, timeoutMs).then(start, (error) => server.emit('tlsClientError', error, socket))
+    peek(socket, hasFirstRecord, clock, timeoutMs).then(start, (error) =>
+      server.emit('tlsClientError', error, socket),
+    )
   })
 }
 
+/**
+ * Resolves with the server name that a client asks for, which is empty without one. The hello stays in the socket.
+ * Rejects if the client sends something else, or takes too long.
+ */
+export async function readServerName(socket: Socket, clock: Clock, timeoutMs: number): Promise<string> {
+  const hello = joinRecords(
+    await peek(socket, (bytes) => joinRecords(bytes) !== 'incomplete', clock, timeoutMs),
+  )
+  if (typeof hello === 'string')
+    throw Object.assign(new Error('the client has sent no TLS hello'), { code: 'ERR_TLS_NO_HELLO' })
+  hellos.set(socket, hello)
+  return serverNameOf(hello) ?? ''
+}
+
+/** Clients may split a hello into several records (RFC 8446, 5.1). Usual ones send one record of about 2,000 bytes. */
+const helloRecordsMax = 64
+const helloBytesMax = 16 * 1024
+
+/** Returns the whole hello as one record. */
+function joinRecords(bytes: Buffer): Buffer | 'incomplete' | 'invalid' {
+  let message = Buffer.alloc(0)
+  let rest = bytes
+  for (let records = 0; records < helloRecordsMax; records++) {
+    if (rest.length > 0 && rest[0] !== handshakeRecord) return 'invalid'
+    const record = readVector(rest.subarray(recordLengthAt), 2)
+    if (message.length + record.value.length > helloBytesMax) return 'invalid'
+    if (!record.isWhole) return 'incomplete'
+    message = Buffer.concat([message, record.value])
+    rest = record.rest
+    // The type of a message and three bytes for its length come first.
+    if (message.length < 4 || message.length < 4 + message.readUIntBE(1, 3)) continue
+    const length = Buffer.of(message.length >> 8, message.length & 0xff)
+    return Buffer.concat([bytes.subarray(0, recordLengthAt), length, message])
+  }
+  return 'invalid'
+}
+
 /** Resolves with the first bytes, which stay in the socket. */
-function peek(socket: Socket, clock: Clock, timeoutMs: number): Promise<Buffer> {
+function peek(
+  socket: Socket,
+  isEnough: (bytes: Buffer) => boolean,
+  clock: Clock,
+  timeoutMs: number,
+): Promise<Buffer> {
   const { promise, resolve, reject } = Promise.withResolvers<Buffer>()
   const fail = (code: string, message: string) => reject(Object.assign(new Error(message), { code }))
   const timer = clock.after(timeoutMs, () => fail('ERR_TLS_HANDSHAKE_TIMEOUT', 'TLS handshake timeout'))
@@ -65,7 +111,7 @@ function peek(socket: Socket, clock: Clock, timeoutMs: number): Promise<Buffer> 
 }
 
 /** Bytes that begin no handshake record are left to node:tls at once. */
-function isEnough(bytes: Buffer): boolean {
+function hasFirstRecord(bytes: Buffer): boolean {
   if (bytes[0] !== handshakeRecord) return true
   return bytes.length >= 5 && bytes.length >= Math.min(5 + bytes.readUInt16BE(3), peekedBytesMax)
 }
@@ -91,7 +137,7 @@ export function offerOf(socket: TLSSocket): ClientOffer {
 }
 
 /** node:tls has no documented way from a TLS socket to its TCP socket. Without this one, the hello is unknown. */
-function parentOf(socket: TLSSocket): Socket {
+export function parentOf(socket: TLSSocket): Socket {
   return (socket as unknown as { readonly _parent: Socket })._parent
 }
 

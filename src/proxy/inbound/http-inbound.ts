@@ -32,7 +32,7 @@ import { refusalOf, strictOptions, validateHead } from './head-validation.ts'
 import { HttpReply, hasBody } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
-import { type ClientLimits, defaultLimits } from './limits.ts'
+import { backlog, type ClientLimits, connectionsRemedy, defaultLimits } from './limits.ts'
 import { NodeHttpLane } from './node-http-lane.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { SharedBufferSocket } from './shared-buffer-socket.ts'
@@ -76,11 +76,6 @@ const queuedMax = 2000
 const readBytes = 64 * 1024
 
 const http2Preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
-
-const connectionsRemedy = 'raise proxy.connections_max, and `ulimit -n` if it is low, or add workers or nodes'
-
-/** Connections that can wait to be accepted. The system caps this at somaxconn, usually 4,096. */
-const backlog = 4096
 
 export class HttpInbound implements Inbound {
   readonly #options: HttpInboundOptions

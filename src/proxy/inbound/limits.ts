@@ -36,3 +36,9 @@ export const defaultLimits: ClientLimits = {
   connectionsMax: 16_384,
   streamsMax: 100,
 }
+
+export const connectionsRemedy =
+  'raise proxy.connections_max, and `ulimit -n` if it is low, or add workers or nodes'
+
+/** Connections that can wait to be accepted. The system caps this at somaxconn, usually 4,096. */
+export const backlog = 4096

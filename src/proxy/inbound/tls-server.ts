@@ -1,7 +1,14 @@
-// Creates the node:https server of a TLS listener: versions, certificate, handshake timeout and HTTP/2.
+// Creates the server of a TLS listener: versions, certificate, handshake timeout and HTTP/2.
 import { constants, type KeyObject, X509Certificate } from 'node:crypto'
-import https, { type Server } from 'node:https'
-import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import https from 'node:https'
+import {
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  Server,
+  type TlsOptions as ServerOptions,
+  type TLSSocket,
+} from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
@@ -38,34 +45,37 @@ export interface TlsOptions {
   readonly http2?: boolean
 }
 
+export const defaultHandshakeTimeoutMs = 10_000
+
 /** The port is not open yet. */
-export function createTlsServer(
-  http: https.ServerOptions,
-  {
-    pair,
-    policy,
-    contextFor,
-    needsHellos,
-    ticketKeys,
-    handshakeTimeoutMs = 10_000,
-    http2 = true,
-  }: TlsOptions,
-  clock: Clock,
-): Server {
+export function createTlsServer(http: https.ServerOptions, options: TlsOptions, clock: Clock): https.Server {
+  const { needsHellos, handshakeTimeoutMs = defaultHandshakeTimeoutMs, http2 = true } = options
   const server = https.createServer({
     ...http,
-    ...contextOptions(pair),
-    ...policy,
+    ...serverOptions(options),
     // A client whose protocols include none of these is refused. Node's own list lacks HTTP/1.0.
     ALPNProtocols: [...(http2 ? ['h2'] : []), 'http/1.1', 'http/1.0'],
-    ...(ticketKeys && { ticketKeys }),
-    ...(contextFor && { SNICallback: sniCallback(contextFor) }),
-    handshakeTimeout: handshakeTimeoutMs,
   })
   // The default listener answers a failed handshake as a bad request.
   server.removeAllListeners('tlsClientError')
   if (needsHellos) peekAtHellos(server, needsHellos, clock, handshakeTimeoutMs)
   return server
+}
+
+/** It agrees on no application protocol with clients, since only the service knows its own. */
+export function createStreamTlsServer(options: TlsOptions): Server {
+  return new Server(serverOptions(options))
+}
+
+function serverOptions(options: TlsOptions): ServerOptions {
+  const { pair, policy, contextFor, ticketKeys, handshakeTimeoutMs = defaultHandshakeTimeoutMs } = options
+  return {
+    ...contextOptions(pair),
+    ...policy,
+    ...(ticketKeys && { ticketKeys }),
+    ...(contextFor && { SNICallback: sniCallback(contextFor) }),
+    handshakeTimeout: handshakeTimeoutMs,
+  }
 }
 
 /** Applies from the next handshake on; sessions and connections continue. */

@@ -8,11 +8,12 @@ import type { Timeouts } from './timeouts.ts'
 export interface Attempt extends Omit<Exchange, 'attempts' | 'cookie'> {
   /** The upstream's, as far as it is known. */
   readonly address: string | undefined
+  start(): void
 }
 
-export interface AttemptOwner {
+export interface AttemptOwner<Receiver = ResponseReceiver> {
   readonly request: OutboundRequest
-  readonly receiver: ResponseReceiver
+  readonly receiver: Receiver
   readonly body: RequestBody | undefined
   readonly timeouts: Timeouts
   /** Maximum size of a body that is kept for another attempt. */

@@ -1,30 +1,24 @@
-// Sends one request: chooses a target, sends, and after a failure decides whether to try again (Kong 3's `retries`).
+// Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure decides whether to
+// try again (Kong 3's `retries`).
 import { isIP } from 'node:net'
 import type { Deadline } from '../../base/deadline.ts'
 import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
-import type { AttemptRecord, ServiceConnection } from '../http/upstream.ts'
+import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
 import { type Attempt, type AttemptFailure, type AttemptOwner, isIdempotent } from './attempt.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
-import { type ExchangeContext, HttpExchange } from './exchange.ts'
-import { Http2Exchange, type Http2ExchangeContext } from './http2-exchange.ts'
-import { Http2Pool } from './http2-pool.ts'
-import type { Exchange, OutboundRequest, ResponseReceiver } from './outbound.ts'
-import type { Pool } from './pool.ts'
+import type { Exchange, FailureReceiver, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import { RequestBody } from './request-body.ts'
 import type { Timeouts } from './timeouts.ts'
 
 /** Shared by all requests of an outbound. */
-export interface AttemptsContext {
+export interface AttemptsContext<Receiver = ResponseReceiver> {
   /** For upstreams without time-outs of their own. */
   readonly timeouts: Timeouts
-  readonly http: ExchangeContext
-  readonly http2: Http2ExchangeContext
   readonly balancing: BalancingContext
   /** See `HttpOutboundOptions`. */
   readonly freshness?: Deadline | undefined
-  /** Returns the connections to the upstream. */
-  choosePool(request: OutboundRequest): Pool | Http2Pool
+  createAttempt(owner: AttemptOwner<Receiver>): Attempt
   /** Returns why the client certificate of a service cannot be presented. */
   tlsFault(service: ServiceConnection): UpstreamFailed | undefined
 }
@@ -47,12 +41,12 @@ const own: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'exhauste
 /** After these, a service may be found by SRV records. */
 const unreached: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'refused', 'connect-timeout'])
 
-export class Attempts implements Exchange, AttemptOwner {
+export class Attempts<Receiver extends FailureReceiver> implements Exchange, AttemptOwner<Receiver> {
   readonly request: OutboundRequest
-  readonly receiver: ResponseReceiver
+  readonly receiver: Receiver
   readonly body: RequestBody | undefined
   failed: AttemptRecord[] | undefined = undefined
-  readonly #context: AttemptsContext
+  readonly #context: AttemptsContext<Receiver>
   #attempt: Attempt | undefined
   #hasFailed = false
   #harmless = 0
@@ -61,7 +55,7 @@ export class Attempts implements Exchange, AttemptOwner {
   /** Undefined if the upstream's host is a plain one. */
   #balanced: BalancedRequest | undefined
 
-  constructor(context: AttemptsContext, request: OutboundRequest, receiver: ResponseReceiver) {
+  constructor(context: AttemptsContext<Receiver>, request: OutboundRequest, receiver: Receiver) {
     this.#context = context
     this.request = request
     this.receiver = receiver
@@ -128,10 +122,7 @@ export class Attempts implements Exchange, AttemptOwner {
       this.#giveUp(fault)
       return
     }
-    const { http, http2 } = this.#context
-    const pool = this.#context.choosePool(this.request)
-    const attempt =
-      pool instanceof Http2Pool ? new Http2Exchange(http2, pool, this) : new HttpExchange(http, pool, this)
+    const attempt = this.#context.createAttempt(this)
     this.#attempt = attempt
     attempt.start()
   }
@@ -145,7 +136,7 @@ export class Attempts implements Exchange, AttemptOwner {
     }
     if (!isHarmless) this.#balanced?.onFailure(error)
     this.failed ??= []
-    this.failed.push({ ...this.#current, failure: { error, at: this.#context.http.clock.monotonic() } })
+    this.failed.push({ ...this.#current, failure: { error, at: this.#context.balancing.clock.monotonic() } })
     const records = this.#lookUpRecords(failure)
     if (records) {
       // A retry at the same address could take another `connect_timeout`, so it waits for the records.
@@ -234,6 +225,11 @@ export class Attempts implements Exchange, AttemptOwner {
   get attempts(): readonly AttemptRecord[] {
     const failed = this.failed ?? []
     return this.#hasFailed ? failed : [...failed, this.#current]
+  }
+
+  /** That of the newest attempt. */
+  get upstream(): Upstream {
+    return this.request.upstream
   }
 
   get #current(): AttemptRecord {

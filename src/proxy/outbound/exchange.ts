@@ -8,7 +8,7 @@ import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import { type Attempt, type AttemptOwner, isIdempotent, type Repeatable, targetsUnknown } from './attempt.ts'
 import type { LoginOwner } from './connection-login.ts'
-import { failureReason } from './failure-reason.ts'
+import { describeReason, failureReason } from './failure-reason.ts'
 import type { OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { ConnectionWaiter, Pool } from './pool.ts'
 import type { BodySink, RequestBody } from './request-body.ts'
@@ -429,9 +429,4 @@ function copyOf(bytes: Buffer, from: number, to: number): Buffer {
   const copy = Buffer.allocUnsafe(to - from)
   bytes.copy(copy, 0, from, to)
   return copy
-}
-
-function describeReason(reason: UpstreamFailureReason): string {
-  if (reason !== 'exhausted') return 'the upstream failed'
-  return 'no descriptor or port is left for a connection to it; raise `ulimit -n`, or lower proxy.connections_max'
 }

@@ -28,3 +28,8 @@ export function failureReason(
   if (encrypted && (/^ERR_(SSL|TLS)/.test(code) || (isConnecting && !isReset))) return 'tls'
   return 'broken'
 }
+
+export function describeReason(reason: UpstreamFailureReason): string {
+  if (reason !== 'exhausted') return 'the upstream failed'
+  return 'no descriptor or port is left for a connection to it; raise `ulimit -n`, or lower proxy.connections_max'
+}

@@ -1,4 +1,5 @@
-// Sends requests over HTTP/1.1, and over HTTP/2 to gRPC servers, with a pool of connections for each upstream.
+// Sends requests over HTTP/1.1, and over HTTP/2 to gRPC servers, with a pool of connections for each upstream. It also opens the
+// connections of stream routes, which share the resolver, the balancers and the retries with requests.
 import type { Balancing } from '../../balancing/balancing.ts'
 import { type HashedRequest, hashValue } from '../../balancing/hash-value.ts'
 import { SrvHosts } from '../../balancing/srv-hosts.ts'
@@ -8,15 +9,29 @@ import type { Deadline } from '../../base/deadline.ts'
 import { systemRandom } from '../../base/random.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
 import { heldBytesMaxDefault } from '../http/buffered-body.ts'
+import { Headers } from '../http/headers.ts'
 import type { Upstream } from '../http/upstream.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
+import type { Attempt, AttemptOwner } from './attempt.ts'
 import { Attempts, type AttemptsContext } from './attempts.ts'
 import { canConnect } from './can-connect.ts'
-import { siteOf } from './endpoint.ts'
+import { avoidAddresses, siteOf } from './endpoint.ts'
+import { type ExchangeContext, HttpExchange } from './exchange.ts'
 import { HostResolver } from './host-resolver.ts'
+import { Http2Exchange, type Http2ExchangeContext } from './http2-exchange.ts'
 import { Http2Pool } from './http2-pool.ts'
-import type { Exchange, Outbound, OutboundRequest, ResponseReceiver, TargetForecast } from './outbound.ts'
+import type {
+  Exchange,
+  Outbound,
+  OutboundRequest,
+  ResponseReceiver,
+  StreamExchange,
+  StreamReceiver,
+  StreamRequest,
+  TargetForecast,
+} from './outbound.ts'
 import { Pool } from './pool.ts'
+import { StreamAttempt } from './stream-attempt.ts'
 import { TargetUpstreams } from './target-upstreams.ts'
 import { defaultTimeouts, sweepMs, sweepMsMax, type Timeouts } from './timeouts.ts'
 import { UpstreamTlsContext } from './upstream-tls-context.ts'
@@ -64,6 +79,11 @@ export interface HttpOutboundOptions {
   readonly heldBytesMax?: number | undefined
 }
 
+interface OutboundContext extends AttemptsContext {
+  readonly http: ExchangeContext
+  readonly http2: Http2ExchangeContext
+}
+
 interface PoolEntry {
   readonly key: string
   readonly pool: Pool | Http2Pool
@@ -77,7 +97,8 @@ export class HttpOutbound implements Outbound {
   readonly #resolver: HostResolver
   readonly #srvHosts: SrvHosts
   readonly #tlsContext: UpstreamTlsContext
-  readonly #context: AttemptsContext
+  readonly #context: OutboundContext
+  readonly #streamContext: AttemptsContext<StreamReceiver>
   /** By all that requests on the same connections must have in common. */
   readonly #pools = new Map<string, PoolEntry>()
   /** Pools by upstream, which saves building the key for each request. */
@@ -124,13 +145,20 @@ export class HttpOutbound implements Outbound {
         clock,
         random: systemRandom,
       },
-      choosePool: (request) => this.#choosePool(request),
+      createAttempt: (owner) => this.#createExchange(owner),
       tlsFault: (service) => this.#tlsContext.forService(service).fault,
     }
+    this.#streamContext = { ...this.#context, createAttempt: (owner) => this.#createStreamAttempt(owner) }
   }
 
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange {
     const attempts = new Attempts(this.#context, request, receiver)
+    attempts.start()
+    return attempts
+  }
+
+  connect(request: StreamRequest, receiver: StreamReceiver): StreamExchange {
+    const attempts = new Attempts(this.#streamContext, asConnectRequest(request), receiver)
     attempts.start()
     return attempts
   }
@@ -159,6 +187,21 @@ export class HttpOutbound implements Outbound {
 
   #closeIdle(): void {
     for (const { pool } of this.#pools.values()) pool.closeIdle()
+  }
+
+  #createExchange(owner: AttemptOwner): Attempt {
+    const { http, http2 } = this.#context
+    const pool = this.#choosePool(owner.request)
+    return pool instanceof Http2Pool
+      ? new Http2Exchange(http2, pool, owner)
+      : new HttpExchange(http, pool, owner)
+  }
+
+  #createStreamAttempt(owner: AttemptOwner<StreamReceiver>): Attempt {
+    const { upstream } = owner.request
+    const tlsContext = upstream.encrypted ? this.#tlsContext.forService(upstream.service) : this.#tlsContext
+    const endpoint = { upstream, site: siteOf(owner.request), lookup: this.#resolver.lookup, tlsContext }
+    return new StreamAttempt(this.#context.http, avoidAddresses(endpoint, owner.failed), owner)
   }
 
   #choosePool(request: OutboundRequest): Pool | Http2Pool {
@@ -253,5 +296,23 @@ export class HttpOutbound implements Outbound {
     if (pool.site !== undefined) this.#sites--
     // Upstreams of this pool find its successor by key.
     this.#poolByUpstream = new WeakMap()
+  }
+}
+
+/** To balancers and retries, a connection is a request of which only the client's address is known. */
+function asConnectRequest(request: StreamRequest): OutboundRequest {
+  const { clientAddress } = request
+  const headers = new Headers()
+  const incoming = { headers, target: '' }
+  const origin = { clientAddress, consumer: null, credential: null, incoming, headers, query: undefined }
+  return {
+    ...request,
+    method: 'CONNECT',
+    target: '',
+    headers,
+    body: null,
+    trailers: () => [],
+    upgrade: null,
+    origin,
   }
 }

@@ -1,5 +1,6 @@
 // The interface of the upstream side: it sends a request and passes the response on chunk by chunk. Connections and
 // their reuse are its own business.
+import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { HashedRequest } from '../../balancing/hash-value.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
@@ -39,8 +40,15 @@ export interface OutboundRequest {
   readonly origin?: HashedRequest
 }
 
+export interface FailureReceiver {
+  /** An attempt at `upstream` has failed, and another one follows. */
+  onRetry(error: UpstreamFailed, upstream: Upstream): void
+  /** Before `onHead`, there is no response; after it, the response is incomplete. */
+  onFailure(error: UpstreamFailed): void
+}
+
 /** Receives the response. Nothing is called before `send` has returned, nor after `onEnd` or `onFailure`. */
-export interface ResponseReceiver {
+export interface ResponseReceiver extends FailureReceiver {
   /** An informational head (1xx), before `onHead`. */
   onInformational(status: number, headers: Headers): void
   onHead(status: number, reason: string, headers: Headers): void
@@ -54,10 +62,6 @@ export interface ResponseReceiver {
    * @returns  the client's connection, which is joined with the upstream's; undefined closes the latter
    */
   onUpgrade(protocol: string, headers: Headers): Duplex | undefined
-  /** An attempt at `upstream` has failed, and another one follows. */
-  onRetry(error: UpstreamFailed, upstream: Upstream): void
-  /** Before `onHead`, there is no response; after it, the response is incomplete. */
-  onFailure(error: UpstreamFailed): void
 }
 
 export interface Exchange {
@@ -84,6 +88,27 @@ export interface Outbound {
   forecast?(upstream: Upstream, origin: HashedRequest): TargetForecast | undefined
   /** @throws {TypeError} for an invalid target, or a Content-Length that doesn't fit the body */
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange
+  /** Opens a connection for a stream route. */
+  connect(request: StreamRequest, receiver: StreamReceiver): StreamExchange
   /** Closes idle connections now, and others after their request. */
   stop(): void
+}
+
+/** Asks for a connection of a stream route. */
+export interface StreamRequest extends Pick<OutboundRequest, 'upstream' | 'tlsHost'> {
+  /** For balancers that hash on it. */
+  readonly clientAddress: string
+}
+
+/** Gets either `onConnect` or `onFailure`, and nothing before `connect` has returned. */
+export interface StreamReceiver extends FailureReceiver {
+  /** The receiver has to close the socket. */
+  onConnect(socket: Socket): void
+}
+
+export interface StreamExchange extends Pick<Exchange, 'attempts'> {
+  /** That of the newest attempt: a target of the request's upstream, or the same. */
+  readonly upstream: Upstream
+  /** Gives up connecting. It has no effect after `onConnect`. */
+  abort(): void
 }

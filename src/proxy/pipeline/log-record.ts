@@ -1,7 +1,11 @@
 // What the log records of all models say about a request.
+import type { TLSSocket } from 'node:tls'
+import type { JsonObject } from '../../base/json.ts'
 import { parseQuery } from '../../base/query.ts'
+import { statusOf } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import { readableText } from '../http/readable-text.ts'
+import type { AttemptRecord } from '../http/upstream.ts'
 import type { Exchange } from '../outbound/outbound.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
@@ -47,6 +51,31 @@ export function recordParts(completed: CompletedRequest) {
     response: { status, headers: readable(responseHeaders), size: bytesSent },
     latencies: latencies(completed),
   }
+}
+
+export function tlsOf(socket: TLSSocket): JsonObject {
+  return { version: socket.getProtocol(), cipher: socket.getCipher()?.name ?? null, client_verify: 'NONE' }
+}
+
+/**
+ * @param sentAt    the start of the first attempt, on the monotonic clock
+ * @param offsetMs  turns such a time into milliseconds since 1970
+ */
+export function triesOf(attempts: readonly AttemptRecord[], sentAt: number, offsetMs: number): JsonObject[] {
+  let begunAt = sentAt
+  return attempts.map(({ address, port, failure }) => {
+    const startMs = offsetMs + begunAt
+    begunAt = failure?.at ?? begunAt
+    return {
+      ip: address,
+      port,
+      balancer_latency: 0,
+      balancer_start: Math.floor(startMs),
+      balancer_latency_ns: 0,
+      balancer_start_ns: Math.floor(startMs * 1e6),
+      ...(failure && { state: 'failed', code: statusOf(failure.error) }),
+    }
+  })
 }
 
 export const defaultPorts = { http: '80', https: '443' } as const

@@ -3,7 +3,7 @@
 import type { Row } from '../../base/json.ts'
 import type { Phases, PluginRequest } from '../../plugin-api/plugin.ts'
 
-const phases = ['open', 'certificate', 'access', 'headers', 'log', 'stop', 'rewrite'] as const
+const phases = ['open', 'certificate', 'access', 'headers', 'log', 'stop', 'preread', 'rewrite'] as const
 export type Phase = (typeof phases)[number]
 
 export interface PluginActivity {
@@ -56,7 +56,7 @@ export class PluginActivityTracker {
   /** Calls `open` and returns its phases, each recorded while it runs. */
   track(plugin: string, open: () => Phases): Phases {
     const given = this.#run(plugin, 'open', { of: open }, open)
-    const { rewrite, access, headers, log, logs, certificate, stop } = given
+    const { rewrite, access, headers, log, logs, certificate, stop, preread } = given
     // All plugins get an object with the same members, which V8 reads faster than several shapes.
     return {
       rewrite:
@@ -102,6 +102,12 @@ export class PluginActivityTracker {
         ((name, config, tools) =>
           this.#run(plugin, 'certificate', { of: tools, method: 'TLS', target: name }, () =>
             certificate.call(given, name, config, tools),
+          )),
+      preread:
+        preread &&
+        ((connection, config) =>
+          this.#run(plugin, 'preread', { of: connection, api: connection.route }, () =>
+            preread.call(given, connection, config),
           )),
       stop: stop && (() => this.#run(plugin, 'stop', { of: stop }, () => stop.call(given))),
     } satisfies AllPhases as Phases
@@ -183,6 +189,7 @@ function ofRequest(request: PluginRequest): Subject {
 }
 
 function ofRecord(record: Parameters<NonNullable<Phases['log']>>[0]): Subject {
+  if (!record.request) return { of: record, api: record.route as Row }
   const { method, uri } = record.request as { method: string; uri: string }
   return { of: record, api: record.api as Row, method, target: uri }
 }

@@ -89,6 +89,10 @@ export class PluginChains {
     if (failures.length > 0) throw new AggregateError(failures, 'plugins failed to stop')
   }
 
+  pluginNamed(name: string): Plugin | undefined {
+    return this.#installed.get(name)?.plugin
+  }
+
   phasesOf(plugin: Plugin): Phases | undefined {
     const installed = this.#installed.get(plugin.name)
     return installed?.plugin === plugin ? installed.phases : undefined
@@ -116,7 +120,7 @@ export class PluginChains {
     const { plugin, phases } = installed
     const complete = cachedConfig(installed, row.config as JsonObject)
     const config = fillConfig(plugin, complete, row, vaults)
-    const fault = findConfigFault(plugin, complete, config, phases.access !== undefined)
+    const fault = findConfigFault(plugin, complete, config, (phases.access ?? phases.preread) !== undefined)
     return fault?.closes
       ? new RowUnusable('plugin', row, fault.reason)
       : { ...installed, row, config, vaults }

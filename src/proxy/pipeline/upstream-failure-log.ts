@@ -5,7 +5,9 @@ import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { Upstream } from '../http/upstream.ts'
-import type { Match } from './match.ts'
+import type { Dialect, Match } from './match.ts'
+
+type FailedMatch = Pick<Match, 'subject'> & { readonly dialect: Pick<Dialect, 'subject'> }
 
 interface UpstreamState {
   /** Time and reason of the last line about a failure. */
@@ -33,7 +35,7 @@ export class UpstreamFailureLog {
   }
 
   /** @param match  of the request that failed */
-  failed(upstream: Upstream, error: UpstreamFailed, match: Pick<Match, 'subject' | 'dialect'> | null): void {
+  failed(upstream: Upstream, error: UpstreamFailed, match: FailedMatch | null): void {
     const now = this.#clock.monotonic()
     const name = nameOf(upstream)
     const state = this.#failing.get(name) ?? newState()
@@ -77,7 +79,12 @@ function newState(): UpstreamState {
 }
 
 /** Targets fail one by one, so each is named by its own address. */
-function nameOf({ isGrpc, encrypted, host, port, target }: Upstream): string {
-  const scheme = `${isGrpc ? 'grpc' : 'http'}${encrypted ? 's' : ''}`
-  return `${scheme}://${formatAddress({ host: target?.address ?? host, port })}`
+function nameOf(upstream: Upstream): string {
+  const { host, port, target } = upstream
+  return `${schemeOf(upstream)}://${formatAddress({ host: target?.address ?? host, port })}`
+}
+
+function schemeOf({ isStream, isGrpc, encrypted }: Upstream): string {
+  if (isStream) return encrypted ? 'tls' : 'tcp'
+  return `${isGrpc ? 'grpc' : 'http'}${encrypted ? 's' : ''}`
 }

@@ -1,5 +1,6 @@
 // The plugins without a consumer, by what they are for, and Kong's choice among the configurations of one plugin.
 import type { Row } from '../../base/json.ts'
+import { isStreamProtocol } from '../../model/fields.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
 /** Lists by the id of the route, else of the service, else ''. */
@@ -14,11 +15,26 @@ function scopeOf({ route, service }: Row): string {
 }
 
 /**
- * Returns the configuration of each plugin that applies: the most specific one that is enabled.
+ * Returns the configuration of each plugin that applies to requests.
  * @param rows  for this consumer or none
  */
 export function selectPlugins(rows: readonly Row[], route: Row | null, service: Row | null): readonly Row[] {
-  if (rows.length === 0) return []
+  return rows.length === 0 ? [] : mostSpecificPlugins(rows.filter(concernsRequests), route, service)
+}
+
+/** A configuration on a route applies in any case, so that a route keeps its guards when its protocols change. */
+function concernsRequests({ route, protocols }: Row): boolean {
+  return (
+    route != null || !Array.isArray(protocols) || protocols.length === 0 || !protocols.every(isStreamProtocol)
+  )
+}
+
+/** Returns for each plugin the most specific configuration that is enabled. */
+export function mostSpecificPlugins(
+  rows: readonly Row[],
+  route: Row | null,
+  service: Row | null,
+): readonly Row[] {
   const chosen = new Map<string, Row>()
   for (const row of rows) {
     if (row.enabled === false || !isFor(row.route, route) || !isFor(row.service, service)) continue

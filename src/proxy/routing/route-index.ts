@@ -14,6 +14,7 @@ import type { RequestAttributes } from './request-attributes.ts'
 import type { Route } from './route.ts'
 import { type IsServed, RouteSearch } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
+import { StreamIndex } from './stream-index.ts'
 import { type TableLimits, tableLimits } from './table-limits.ts'
 
 export interface RouteMatch {
@@ -35,6 +36,8 @@ export interface RouteIndexOptions {
 }
 
 export class RouteIndex {
+  /** Has the routes of connections. */
+  readonly streams = new StreamIndex()
   readonly #isServed: IsServed
   readonly #routes: ShardedMap<string, Route>
   readonly #table: HostTable
@@ -68,6 +71,7 @@ export class RouteIndex {
     this.remove(route.id)
     this.#routes.set(route.id, route)
     if (route.snis?.length) this.#withServerNames++
+    this.streams.insert(route)
     for (const candidate of candidatesOf(route)) this.#table.insert(candidate)
   }
 
@@ -76,6 +80,7 @@ export class RouteIndex {
     if (!route) return
     this.#routes.delete(id)
     if (route.snis?.length) this.#withServerNames--
+    this.streams.remove(route)
     for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
   }
 

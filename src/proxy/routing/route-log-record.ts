@@ -4,18 +4,14 @@ import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { loggedRow, loggedSubject, workspace } from '../../model/logged-row.ts'
 import { statusOf } from '../http/errors.ts'
-import { type CompletedRequest, recordParts } from '../pipeline/log-record.ts'
+import { type CompletedRequest, recordParts, tlsOf, triesOf } from '../pipeline/log-record.ts'
 
 /** Records get copies, which plugins may change. */
 const subjectOf = memoize(loggedSubject)
 const rowOf = memoize(loggedRow)
 
 /** Asking OpenSSL for each request would cost a tenth of the record. */
-const tlsOf = memoize((socket: TLSSocket) => ({
-  version: socket.getProtocol(),
-  cipher: socket.getCipher()?.name ?? null,
-  client_verify: 'NONE',
-}))
+const cachedTlsOf = memoize(tlsOf)
 
 const credentialHeaders = ['authorization', 'proxy-authorization']
 
@@ -39,7 +35,11 @@ export function routeLogRecord(completed: CompletedRequest): JsonObject {
   }
   if (service) record.upstream_uri = query === undefined ? path : `${path}?${query}`
   record.upstream_status = statusesOf(completed)
-  record.tries = triesOf(completed)
+  record.tries = triesOf(
+    completed.exchange?.attempts ?? [],
+    sentAt ?? startedAt,
+    incoming.receivedAt - startedAt,
+  )
   if (route) record.route = { ...subjectOf(route) }
   if (service) record.service = { ...subjectOf(service) }
   if (consumer) record.consumer = { ...rowOf(consumer) }
@@ -59,7 +59,7 @@ function requestOf(
   for (const name of credentialHeaders) if (headers[name] !== undefined) headers[name] = 'REDACTED'
   const request: Members = { id: id ?? null, uri, url, querystring, method, headers, size }
   const { encrypted, connection } = incoming
-  if (encrypted && connection instanceof TLSSocket) request.tls = { ...tlsOf(connection) }
+  if (encrypted && connection instanceof TLSSocket) request.tls = { ...cachedTlsOf(connection) }
   return request
 }
 
@@ -70,21 +70,4 @@ function statusesOf({ exchange, upstreamStatus }: CompletedRequest): string {
   for (const { failure } of upstreamStatus === undefined ? attempts : attempts.slice(0, -1))
     if (failure) list += `${statusOf(failure.error)}, `
   return upstreamStatus === undefined ? list.slice(0, -', '.length) : `${list}${upstreamStatus}`
-}
-
-function triesOf({ exchange, request, startedAt, sentAt = startedAt }: CompletedRequest): JsonObject[] {
-  let begunAt = sentAt
-  return (exchange?.attempts ?? []).map(({ address, port, failure }) => {
-    const startMs = request.incoming.receivedAt + begunAt - startedAt
-    begunAt = failure?.at ?? begunAt
-    return {
-      ip: address,
-      port,
-      balancer_latency: 0,
-      balancer_start: Math.floor(startMs),
-      balancer_latency_ns: 0,
-      balancer_start_ns: Math.floor(startMs * 1e6),
-      ...(failure && { state: 'failed', code: statusOf(failure.error) }),
-    }
-  })
 }

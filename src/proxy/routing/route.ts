@@ -12,6 +12,9 @@ export type Route = {
   /** Values by name; one that starts with `~*` is a regular expression. */
   readonly headers?: { readonly [name: string]: readonly string[] } | null
   readonly snis?: readonly string[] | null
+  /** These two are for routes of connections. */
+  readonly sources?: readonly RouteAddress[] | null
+  readonly destinations?: readonly RouteAddress[] | null
   readonly regex_priority?: number | null
   /** Default: true. */
   readonly https_redirect_status_code?: number | null
@@ -21,6 +24,12 @@ export type Route = {
   readonly request_buffering?: boolean | null
   /** Its id. */
   readonly service?: string | null
+}
+
+export type RouteAddress = {
+  /** An address or a range. */
+  readonly ip?: string | null
+  readonly port?: number | null
 }
 
 /** False for routes of connections (tcp, tls, udp, tls_passthrough), which no request can match. */

@@ -375,6 +375,22 @@ describe("Kong's variables", () => {
     expect(await noticesOf(env)).to.have.members(expected)
   })
 
+  it('open the ports for TCP and TLS, and name the ones for UDP', async () => {
+    const { config, warnings } = await load({
+      KONG_STREAM_LISTEN: '0.0.0.0:9000 reuseport, 0.0.0.0:9000 udp, 0.0.0.0:9443 ssl',
+    })
+    expect(maskConfiguration(config).stream_listen).to.equal('0.0.0.0:9000 reuseport, 0.0.0.0:9443 ssl')
+    expect(warnings.map(({ property }) => property)).to.deep.equal(['KONG_STREAM_LISTEN'])
+    expect((await configOf({ KONG_STREAM_LISTEN: '0.0.0.0:53 udp' })).stream_listen).to.deep.equal([])
+  })
+
+  it('stop the start for a directive that may guard connections, if a port takes them', async () => {
+    const directive = { KONG_NGINX_SPROXY_DENY: 'all' }
+    expect(await noticesOf({ ...directive, KONG_STREAM_LISTEN: 'off' })).to.match(/no stream_listen/)
+    for (const name of ['KONG_STREAM_LISTEN', 'TROOP_STREAM_LISTEN'])
+      expect(await faultsOf({ ...directive, [name]: '0.0.0.0:9000' })).to.match(/^KONG_NGINX_SPROXY_DENY/)
+  })
+
   describe('that guard something', () => {
     const guards: Variables = {
       KONG_ROLE: 'data_plane',

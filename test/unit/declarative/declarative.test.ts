@@ -518,6 +518,20 @@ filter_chains: [{name: f}]`),
     expect((await read(older)).warnings).to.deep.equal([])
   })
 
+  it('are warnings for plugins that close a stream route', async () => {
+    const { warnings } = await read(`_format_version: "3.0"
+plugins: [{name: key-auth}]
+services:
+- url: tcp://db:5432
+  plugins: [{name: basic-auth}, {name: cors}]
+  routes:
+  - {name: db, protocols: [tcp], destinations: [{port: 5432}], plugins: [{name: ip-restriction, config: {deny: ['::1']}}]}
+  - {paths: [/], plugins: [{name: jwt}]}
+`)
+    expect(warnings.map(String)).to.have.length(1)
+    expect(String(warnings[0])).to.match(/^kong.yml:5: plugin basic-auth .*, so route db closes them$/)
+  })
+
   it('are warnings for routes with the same conditions', async () => {
     const text = `${v3}routes:
 - {name: a, paths: [/data, /rows], headers: {X-Team: [x, y]}}

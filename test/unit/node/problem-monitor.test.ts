@@ -97,6 +97,33 @@ describe('ProblemMonitor', () => {
     expect(lines.map(({ fields }) => fields.id)).to.deep.equal(['long', 'short'])
   })
 
+  it('names a plugin for as long as it closes a stream route', async () => {
+    const [guard, limit] = [
+      { id: 'guard', name: 'acl', service: 's', config: {} },
+      { id: 'limit', name: 'rate-limiting', route: 'r', config: { fault_tolerant: true } },
+    ]
+    const route = { id: 'r', name: 'db', service: 's', protocols: ['tcp'] }
+    tables.gateway_plugins = [
+      guard,
+      limit,
+      { ...guard, id: 'global', service: null },
+      { ...guard, id: 'other', service: 't' },
+    ]
+    await start()
+    tables.gateway_routes = [route]
+    change('gateway_routes', null, route)
+    await nextTurn()
+    const reason = 'the plugin cannot run on tcp and tls connections, so route db'
+    expect(monitor.problems.map(({ id, closes, reason }) => [id, closes, reason])).to.deep.equal([
+      ['guard', true, `${reason} closes them`],
+      ['limit', false, `${reason} runs without it`],
+    ])
+    tables.gateway_routes = []
+    change('gateway_routes', route, null)
+    await nextTurn()
+    expect(ids()).to.deep.equal([])
+  })
+
   it('reports a row whose form makes its check fail', async () => {
     tables.gateway_routes = [{ id: 'odd', paths: 7 }, deadRoute]
     await start()

@@ -1,0 +1,59 @@
+// Decides which configurations of plugins concern the connections of stream routes, and which of them close these routes.
+// Workers, `troop status` and the checks of files all ask here.
+import type { JsonObject, Row } from '../base/json.ts'
+import { isStreamProtocol } from './fields.ts'
+
+/** See `Plugin.streams`. Undefined for a plugin that says nothing about connections or is not installed: it may be a guard. */
+export type StreamRole = 'guards' | 'logs' | 'skips' | undefined
+
+export interface StreamFault {
+  readonly reason: string
+  readonly closes: boolean
+}
+
+export const cannotRunOnStreams = 'the plugin cannot run on tcp and tls connections'
+
+/** True for the routes that take connections. */
+export function isStreamRoute({ protocols }: Row): boolean {
+  return Array.isArray(protocols) && protocols.some((one) => isStreamProtocol(one) && one !== 'udp')
+}
+
+/**
+ * A guard on a route or a service concerns their connections whatever its `protocols` say, because most guards can list only
+ * the protocols of HTTP. Connections have no consumer.
+ */
+export function concernsStreams(
+  { enabled, protocols, route, service, consumer }: Row,
+  role: StreamRole,
+): boolean {
+  if (enabled === false || consumer != null || role === 'skips') return false
+  const isListed = Array.isArray(protocols) && protocols.some(isStreamProtocol)
+  return isListed || (role !== 'logs' && (route ?? service) != null)
+}
+
+export function runsOnStreams(role: StreamRole): boolean {
+  return role === 'guards' || role === 'logs'
+}
+
+/** For a configuration that concerns connections and can't run on them. A limit with `fault_tolerant` is no guard. */
+export function closesStreams({ config }: Row): boolean {
+  return (config as JsonObject | null)?.fault_tolerant !== true
+}
+
+/** Names the first of the routes on which a configuration should run, and can't. */
+export function findStreamFault(
+  row: Row,
+  role: StreamRole,
+  streamRoutes: readonly Row[],
+): StreamFault | undefined {
+  if (runsOnStreams(role) || !concernsStreams(row, role)) return undefined
+  const route = streamRoutes.find((route) => isOnRoute(row, route))
+  if (!route) return undefined
+  const closes = closesStreams(row)
+  const effect = closes ? 'closes them' : 'runs without it'
+  return { reason: `${cannotRunOnStreams}, so route ${route.name ?? route.id} ${effect}`, closes }
+}
+
+function isOnRoute({ route, service }: Row, { id, service: ofRoute }: Row): boolean {
+  return (route ?? id) === id && (service ?? ofRoute) === ofRoute
+}

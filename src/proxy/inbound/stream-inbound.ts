@@ -1,0 +1,189 @@
+// The listener for the connections of stream routes (`stream_listen`). With `ssl`, it reads the server name from the client's
+// hello, and leaves it to the route whether TLS ends here.
+import { createServer, type Server, type Socket } from 'node:net'
+import type { TLSSocket, Server as TlsServer } from 'node:tls'
+import { type Address, formatAddress } from '../../base/address.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
+import type { Listener } from '../../base/listener.ts'
+import { LogThrottle } from '../../base/log-throttle.ts'
+import type { Logger } from '../../base/logger.ts'
+import { bindOptions, listen } from '../../base/os/port.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
+import { plainAddress } from '../http/client-address.ts'
+import { ListenFailed } from '../http/errors.ts'
+import { ProxyCounters } from '../stats/proxy-counters.ts'
+import { parentOf, readServerName } from './client-hello.ts'
+import type { HttpInboundOptions } from './http-inbound.ts'
+import type { Inbound } from './inbound.ts'
+import { backlog, connectionsRemedy, defaultLimits } from './limits.ts'
+import { ProxyProtocol } from './proxy-protocol.ts'
+import { createStreamTlsServer, defaultHandshakeTimeoutMs, setCertificate } from './tls-server.ts'
+
+/** A connection of which nothing has been consumed, except for a PROXY header. */
+export interface IncomingStream {
+  readonly socket: Socket
+  /** With the PROXY protocol, it is the client that the header names. */
+  readonly source: Address
+  readonly destination: Address
+  /** Empty if a TLS client has named no server, and undefined on a listener without `ssl`. */
+  readonly serverName: string | undefined
+  /** Ends TLS at the gateway. Resolves with undefined if the handshake fails, which closes the connection. */
+  readonly decrypt: (() => Promise<TLSSocket | undefined>) | undefined
+}
+
+/** Must not throw. It closes the socket in the end. */
+export type StreamHandler = (stream: IncomingStream) => void
+
+export interface StreamInboundOptions
+  extends Pick<
+    HttpInboundOptions,
+    'clock' | 'logger' | 'counters' | 'reusePort' | 'limits' | 'graceMs' | 'tls' | 'proxyProtocol'
+  > {
+  readonly handler: StreamHandler
+}
+
+export class StreamInbound implements Inbound {
+  readonly #options: StreamInboundOptions
+  readonly #logger: Logger
+  readonly #logThrottle: LogThrottle
+  readonly #counters: ProxyCounters
+  readonly #server: Server
+  /** It does not listen, but gets the sockets whose TLS ends here. */
+  readonly #tlsServer: TlsServer | undefined
+  readonly #proxyProtocol: ProxyProtocol | undefined
+  readonly #sockets = new Set<Socket>()
+  /** By TCP socket, the callback for the end of its handshake. */
+  readonly #handshakes = new WeakMap<Socket, (socket: TLSSocket) => void>()
+
+  constructor(options: StreamInboundOptions) {
+    const { clock, tls, proxyProtocol } = options
+    const { connectionsMax, headMs: timeoutMs } = { ...defaultLimits, ...options.limits }
+    this.#options = options
+    this.#logger = options.logger.scope('proxy')
+    this.#logThrottle = new LogThrottle(clock)
+    this.#counters = new ProxyCounters(options.counters)
+    // A client that has ended its side may still wait for the answer.
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#onAccept(socket))
+    // The limit is shared with this thread's other listeners.
+    Object.defineProperty(this.#server, 'maxConnections', {
+      get: () => connectionsMax - (this.#counters.get('active') - this.#sockets.size),
+    })
+    this.#server.on('drop', (dropped) => this.#onDrop(dropped?.remoteAddress))
+    this.#tlsServer = tls && createStreamTlsServer(tls)
+    this.#tlsServer?.on('secureConnection', (socket) => this.#onHandshake(socket))
+    this.#tlsServer?.on('tlsClientError', (error, socket) => this.#onHandshakeError(error, socket))
+    this.#proxyProtocol =
+      proxyProtocol &&
+      new ProxyProtocol(this.#server, { ...proxyProtocol, clock, logger: this.#logger, timeoutMs })
+  }
+
+  async start(address: Listener): Promise<Address> {
+    const options = { backlog, ...bindOptions(address), reusePort: this.#options.reusePort ?? false }
+    const { port } = await listen(this.#server, options, this.#logger).catch((cause) => {
+      throw new ListenFailed(formatAddress(address), cause)
+    })
+    return { host: address.host, port }
+  }
+
+  /** Replaces the certificate from the next handshake on, if `tls` is set. @throws {Error} as `contextOf` */
+  present(pair: KeyPair): void {
+    if (this.#tlsServer) setCertificate(this.#tlsServer, pair, this.#options.tls?.policy)
+  }
+
+  /** The gateway does not know the protocol, so it can't ask a client to leave. */
+  endKeepAlive(): void {}
+
+  drain(): Promise<void> {
+    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
+    this.#proxyProtocol?.stop()
+    return closed
+  }
+
+  async stop(): Promise<void> {
+    const { clock, graceMs = 1000 } = this.#options
+    const cut = clock.after(graceMs, () => {
+      for (const socket of this.#sockets) socket.destroy()
+    })
+    await this.drain()
+    cut.cancel()
+  }
+
+  #onAccept(socket: Socket): void {
+    // An error is followed by `close`.
+    socket.on('error', () => {})
+    this.#count(socket)
+    const { clock, tls } = this.#options
+    if (!tls) this.#serve(socket, undefined)
+    else
+      readServerName(socket, clock, tls.handshakeTimeoutMs ?? defaultHandshakeTimeoutMs).then(
+        (serverName) => this.#serve(socket, serverName),
+        (error) => this.#onHandshakeError(error, socket),
+      )
+  }
+
+  #count(socket: Socket): void {
+    this.#sockets.add(socket)
+    for (const counter of ['accepted', 'handled', 'active', 'writing'] as const)
+      this.#counters.add(counter, 1)
+    socket.once('close', () => {
+      this.#sockets.delete(socket)
+      this.#counters.add('active', -1)
+      this.#counters.add('writing', -1)
+    })
+  }
+
+  #serve(socket: Socket, serverName: string | undefined): void {
+    const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = socket
+    // A connection that its client has reset has no address any more.
+    if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
+    this.#options.handler({
+      socket,
+      source: { host: plainAddress(remoteAddress), port: remotePort },
+      destination: { host: plainAddress(localAddress), port: localPort },
+      serverName,
+      decrypt: this.#tlsServer && (() => this.#decrypt(socket)),
+    })
+  }
+
+  #decrypt(socket: Socket): Promise<TLSSocket | undefined> {
+    return new Promise((resolve) => {
+      if (socket.destroyed) return resolve(undefined)
+      this.#handshakes.set(socket, resolve)
+      socket.once('close', () => resolve(undefined))
+      // Otherwise a client that gives up would hold the connection until the handshake times out.
+      socket.allowHalfOpen = false
+      this.#tlsServer?.emit('connection', socket)
+    })
+  }
+
+  #onHandshake(socket: TLSSocket): void {
+    socket.allowHalfOpen = true
+    socket.on('error', () => {})
+    this.#handshakes.get(parentOf(socket))?.(socket)
+  }
+
+  #onHandshakeError(error: Error, socket: Socket): void {
+    const code = codeOf(error) ?? ''
+    const fields = { reason: describeError(error), peer: socket.remoteAddress }
+    this.#counters.add('handshakesFailed', 1)
+    // Port checks connect and disconnect.
+    const level = code === 'ECONNRESET' ? 'debug' : 'warn'
+    this.#logThrottle.log(code, (keptBack) =>
+      this.#logger[level]('a TLS handshake failed', { ...fields, keptBack }),
+    )
+    socket.destroy()
+  }
+
+  #onDrop(peer: string | undefined): void {
+    const fields = {
+      reason: 'connections',
+      peer,
+      open: this.#counters.get('active'),
+      remedy: connectionsRemedy,
+    }
+    this.#counters.countRefusal('connections')
+    this.#logThrottle.log('refused', (keptBack) =>
+      this.#logger.warn('a client was refused', { ...fields, keptBack }),
+    )
+  }
+}

@@ -1,0 +1,108 @@
+// An attempt to open a connection for a stream route. Once it is open, its bytes belong to the receiver.
+import net, { type Socket } from 'node:net'
+import tls from 'node:tls'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
+import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
+import type { ProxyCounters } from '../stats/proxy-counters.ts'
+import { type Attempt, type AttemptOwner, type Repeatable, targetsUnknown } from './attempt.ts'
+import { type Endpoint, tcpOptions, tlsOptions } from './endpoint.ts'
+import { describeReason, failureReason } from './failure-reason.ts'
+import type { StreamReceiver } from './outbound.ts'
+
+export interface StreamAttemptContext {
+  readonly clock: Clock
+  readonly counters: ProxyCounters
+}
+
+export class StreamAttempt implements Attempt {
+  /** Connections have no body. */
+  readonly bodyBytes = 0
+  address: string | undefined
+  readonly #context: StreamAttemptContext
+  readonly #endpoint: Endpoint
+  readonly #owner: AttemptOwner<StreamReceiver>
+  #socket: Socket | undefined
+  #timer: Timer | undefined
+  #isConnecting = true
+
+  constructor(context: StreamAttemptContext, endpoint: Endpoint, owner: AttemptOwner<StreamReceiver>) {
+    this.#context = context
+    this.#endpoint = endpoint
+    this.#owner = owner
+  }
+
+  start(): void {
+    const { encrypted } = this.#endpoint.upstream
+    const { connectMs } = this.#owner.timeouts
+    // A service that has ended its side may still read.
+    const options = { allowHalfOpen: true }
+    const socket = encrypted
+      ? tls.connect({ ...tlsOptions(this.#endpoint), ...options })
+      : net.connect({ ...tcpOptions(this.#endpoint), ...options })
+    this.#socket = socket
+    this.#timer = this.#context.clock.after(connectMs, () =>
+      this.#fail('connect-timeout', `the upstream accepted no connection within ${connectMs} ms`, 'all'),
+    )
+    socket.once('lookup', (_error, address) => {
+      this.address = address
+    })
+    socket.once(encrypted ? 'secureConnect' : 'connect', () => this.#onConnect(socket))
+    socket.on('error', (error) => {
+      const reason = failureReason(error, true, encrypted)
+      this.#fail(reason, `${describeReason(reason)}: ${describeError(error)}`, 'all', error)
+    })
+  }
+
+  /** The socket itself is paused and resumed. */
+  resume(): void {}
+
+  abort(): void {
+    this.#giveUp()
+  }
+
+  /** A target that has left meanwhile gets no byte of the client. */
+  #onConnect(socket: Socket): void {
+    this.address = socket.remoteAddress
+    if (this.#endpoint.upstream.target?.memory.isAvailable === false)
+      this.#fail('refused', 'the target was removed or found unhealthy', 'all')
+    else if (!this.#owner.knowsTargets) this.#fail('no-target', targetsUnknown, undefined)
+    else this.#handOver(socket)
+  }
+
+  /** The target counts the connection as open until it closes. For health checks, it counts as a status of 200, as in Kong. */
+  #handOver(socket: Socket): void {
+    const { counters } = this.#context
+    this.#isConnecting = false
+    this.#timer?.cancel()
+    for (const counter of ['upstreamOpened', 'upstreamOpen', 'upstreamInUse'] as const)
+      counters.add(counter, 1)
+    socket.once('close', () => {
+      counters.add('upstreamOpen', -1)
+      counters.add('upstreamInUse', -1)
+      this.#owner.onRelease()
+    })
+    this.#owner.onStatus(200)
+    this.#owner.receiver.onConnect(socket)
+  }
+
+  #fail(reason: UpstreamFailureReason, message: string, repeatable: Repeatable, cause?: Error): void {
+    if (!this.#giveUp()) return
+    this.#context.counters.add('upstreamNotOpened', 1)
+    this.#owner.onFailure({
+      error: new UpstreamFailed(reason, message, cause),
+      repeatable,
+      isHarmless: false,
+    })
+  }
+
+  /** Returns false if the attempt is over, or its connection is handed over. */
+  #giveUp(): boolean {
+    if (!this.#isConnecting) return false
+    this.#isConnecting = false
+    this.#timer?.cancel()
+    this.#socket?.destroy()
+    this.#owner.onRelease()
+    return true
+  }
+}

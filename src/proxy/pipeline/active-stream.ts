@@ -1,0 +1,201 @@
+// The life of one connection of a stream route: its match, the plugins' `preread` phase, the end of TLS, the connection to the
+// service, the relay, and the plugins' `log` phase. A refused client gets no text, since its protocol is unknown: the connection
+// is closed, and the status is in the log record only.
+import type { Socket } from 'node:net'
+import { formatAddress } from '../../base/address.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { LogFields } from '../../base/logger.ts'
+import { type PluginConnection, Refusal } from '../../plugin-api/plugin.ts'
+import { clientClosedRequest } from '../access-log/line-formats.ts'
+import { PluginFailed, RowUnusable, resolutionFailed, statusOf } from '../http/errors.ts'
+import type { ServiceConnection, Upstream } from '../http/upstream.ts'
+import type { IncomingStream } from '../inbound/stream-inbound.ts'
+import type { Exchange, StreamRequest } from '../outbound/outbound.ts'
+import type { ActiveRequestDeps } from './active-request.ts'
+import { tlsOf } from './log-record.ts'
+import type { Chain, PluginStep } from './plugin-chains.ts'
+import { relay, waitForClose } from './relay.ts'
+import { streamLogRecord } from './stream-log-record.ts'
+
+export interface StreamMatch {
+  /** Null if no route matches. The chain then has the plugins for all connections. */
+  readonly route: Row | null
+  readonly service: Row | null
+  /** The service gets the client's TLS as it is. */
+  readonly passesTls: boolean
+  /** Undefined without a service that takes connections. */
+  readonly upstream: Upstream | undefined
+  readonly chain: Chain
+}
+
+export interface ActiveStreamDeps
+  extends Pick<
+    ActiveRequestDeps,
+    'clock' | 'logger' | 'logThrottle' | 'upstreamFailures' | 'counters' | 'outbound'
+  > {
+  /** @throws {NotFresh}, and {LookupUnavailable} when the catalog can't tell what is configured */
+  readonly match: (stream: IncomingStream) => StreamMatch
+}
+
+export class ActiveStream {
+  readonly #deps: ActiveStreamDeps
+  readonly #stream: IncomingStream
+  /** The TLS socket, once TLS has ended here. */
+  #client: Socket
+  /** A closed socket no longer tells its version and cipher. */
+  #tls: JsonObject | undefined
+  #match: StreamMatch | undefined
+  #exchange: Pick<Exchange, 'attempts'> | undefined
+  #upstream: Socket | undefined
+  readonly #startedAt: number
+  readonly #acceptedAtMs: number
+  #sentAt: number | undefined
+
+  constructor(deps: ActiveStreamDeps, stream: IncomingStream) {
+    this.#deps = deps
+    this.#stream = stream
+    this.#client = stream.socket
+    this.#startedAt = deps.clock.monotonic()
+    this.#acceptedAtMs = deps.clock.now()
+  }
+
+  /** Resolves when the connection is closed and logged. Never rejects. */
+  async run(): Promise<void> {
+    const status = await this.#serve().catch((error) => this.#statusOfError(error))
+    this.#client.destroy()
+    try {
+      this.#runLogPhase(status)
+    } catch (error) {
+      this.#log('warn', 'a connection cannot be logged', { error })
+    }
+  }
+
+  /** Returns the status of the session. */
+  async #serve(): Promise<number> {
+    const match = this.#deps.match(this.#stream)
+    this.#match = match
+    const { route, upstream, chain } = match
+    if (!route) return this.#refuse(500, 'connections closed: no route matches them')
+    if (chain.unusable) throw chain.unusable
+    const refusal = await this.#runPrereadPhase(match)
+    if (refusal !== undefined) return refusal
+    if (!upstream) return this.#refuse(503, 'connections closed: their route has no service that takes them')
+    const { decrypt } = this.#stream
+    if (decrypt && !match.passesTls) {
+      const decrypted = await decrypt()
+      if (!decrypted) return 400
+      this.#client = decrypted
+      this.#tls = tlsOf(decrypted)
+    }
+    return this.#forward(route, upstream)
+  }
+
+  #refuse(status: number, sentence: string): number {
+    const { source, destination, serverName } = this.#stream
+    this.#log('warn', sentence, { peer: source.host, listener: formatAddress(destination), serverName })
+    return status
+  }
+
+  /** Returns the status with which a plugin has refused the connection. @throws {PluginFailed} */
+  async #runPrereadPhase({ route, service, chain }: StreamMatch): Promise<number | undefined> {
+    const { source, destination, serverName } = this.#stream
+    const connection: PluginConnection = {
+      clientAddress: source.host,
+      localPort: destination.port,
+      serverName: serverName || undefined,
+      route: route as Row,
+      service,
+    }
+    for (const { plugin, phases, config } of chain.steps) {
+      try {
+        const answer = await phases.preread?.(connection, config)
+        if (answer) return answer.status ?? 403
+      } catch (error) {
+        if (error instanceof Refusal) return error.answer.status
+        throw new PluginFailed(plugin.name, 'preread', error)
+      }
+    }
+    return undefined
+  }
+
+  async #forward(route: Row, upstream: Upstream): Promise<number> {
+    const { clock } = this.#deps
+    if (this.#client.destroyed) return clientClosedRequest
+    this.#sentAt = clock.monotonic()
+    const { source, serverName } = this.#stream
+    const tlsHost = (route.preserve_host === true && serverName) || undefined
+    const connected = await this.#connect(route, { upstream, clientAddress: source.host, tlsHost })
+    if (typeof connected === 'number') return connected
+    this.#upstream = connected
+    const { readMs, sendMs } = upstream.service as ServiceConnection
+    await relay(this.#client, connected, Math.max(readMs, sendMs), clock)
+    return 200
+  }
+
+  /** Resolves with the connection to the service, or with the status of the session if there will be no connection. */
+  #connect(route: Row, request: StreamRequest): Promise<Socket | number> {
+    const { outbound, upstreamFailures, counters } = this.#deps
+    const match = { subject: route, dialect: { subject: 'route' } } as const
+    return new Promise((resolve) => {
+      const exchange = outbound.connect(request, {
+        onConnect(socket) {
+          upstreamFailures.recovered(exchange.upstream)
+          resolve(socket)
+        },
+        onRetry: (error, upstream) => upstreamFailures.failed(upstream, error, match),
+        onFailure(error) {
+          counters.countFailure(error.reason)
+          upstreamFailures.failed(exchange.upstream, error, match)
+          resolve(statusOf(error))
+        },
+      })
+      this.#exchange = exchange
+      void waitForClose(this.#client).then(() => {
+        exchange.abort()
+        resolve(clientClosedRequest)
+      })
+    })
+  }
+
+  #statusOfError(error: unknown): number {
+    const { status } = resolutionFailed(error)
+    if (error instanceof RowUnusable)
+      this.#log('error', 'connections closed: this node cannot run a row that concerns them', { error })
+    else if (status === 503)
+      this.#log('warn', 'connections closed: this node may be missing changes', { error })
+    else this.#log('error', 'a connection failed in the gateway', { error })
+    return status
+  }
+
+  #runLogPhase(status: number): void {
+    const steps = this.#match?.chain.steps.filter(({ phases }) => phases.log) ?? []
+    if (!this.#match || steps.length === 0) return
+    const record = streamLogRecord({
+      stream: this.#stream,
+      route: this.#match.route,
+      service: this.#match.service,
+      client: this.#client,
+      tls: this.#tls,
+      upstream: this.#upstream,
+      attempts: this.#exchange?.attempts ?? [],
+      status,
+      acceptedAtMs: this.#acceptedAtMs,
+      startedAt: this.#startedAt,
+      sentAt: this.#sentAt,
+      endedAt: this.#deps.clock.monotonic(),
+    })
+    const log = async ({ phases, config }: PluginStep) => phases.log?.(record, config)
+    for (const step of steps)
+      log(step).catch((error) =>
+        this.#log('warn', 'a plugin failed to log', { error, plugin: step.plugin.name }),
+      )
+  }
+
+  #log(level: 'warn' | 'error', sentence: string, fields: LogFields): void {
+    const { logThrottle, logger } = this.#deps
+    const route = this.#match?.route?.id
+    logThrottle.log(`${sentence} ${route} ${fields.plugin}`, (keptBack) =>
+      logger[level](sentence, { ...fields, route, keptBack }),
+    )
+  }
+}

@@ -1,0 +1,45 @@
+// Passes the bytes of two connections on unchanged, in both directions.
+import type { Socket } from 'node:net'
+import type { Clock, Timer } from '../../base/clock.ts'
+
+/** The bytes are compared this often within the idle time, which therefore ends up to a quarter late. */
+const checksPerIdleTime = 4
+
+/**
+ * Resolves when both sockets are closed. A side that has ended can still receive.
+ * @param idleMs  both are closed after this time without a byte in either direction
+ */
+export async function relay(client: Socket, upstream: Socket, idleMs: number, clock: Clock): Promise<void> {
+  const sockets = [client, upstream]
+  const timer = whenIdle(sockets, idleMs, clock, () => {
+    for (const socket of sockets) socket.destroy()
+  })
+  await Promise.all([forward(client, upstream), forward(upstream, client)])
+  timer.cancel()
+}
+
+/** Resolves when `from` is closed. If it has ended in order, `to` still gets all its bytes. */
+async function forward(from: Socket, to: Socket): Promise<void> {
+  from.pipe(to)
+  await waitForClose(from)
+  if (from.readableEnded) to.destroySoon()
+  else to.destroy()
+}
+
+/** Unlike `once` of node:events, it does not reject at an error. */
+export function waitForClose(socket: Socket): Promise<void> {
+  return new Promise((resolve) => (socket.closed ? resolve() : socket.once('close', () => resolve())))
+}
+
+function whenIdle(sockets: readonly Socket[], idleMs: number, clock: Clock, onIdle: () => void): Timer {
+  const countBytes = () => sockets.reduce((sum, { bytesRead }) => sum + bytesRead, 0)
+  const checkLater = (bytesBefore: number, idleChecks: number): Timer =>
+    clock.after(Math.ceil(idleMs / checksPerIdleTime), () => {
+      const bytes = countBytes()
+      const checks = bytes === bytesBefore ? idleChecks + 1 : 0
+      if (checks === checksPerIdleTime) onIdle()
+      else timer = checkLater(bytes, checks)
+    })
+  let timer = checkLater(countBytes(), 0)
+  return { cancel: () => timer.cancel() }
+}

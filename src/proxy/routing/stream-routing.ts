@@ -1,0 +1,98 @@
+// Matches connections to routes, and works out their service, plugins and upstream.
+import { comparedName } from '../../base/host-name.ts'
+import type { Row } from '../../base/json.ts'
+import {
+  cannotRunOnStreams,
+  closesStreams,
+  concernsStreams,
+  runsOnStreams,
+} from '../../model/stream-plugins.ts'
+import { RowUnusable } from '../http/errors.ts'
+import type { Upstream } from '../http/upstream.ts'
+import type { IncomingStream } from '../inbound/stream-inbound.ts'
+import type { StreamMatch } from '../pipeline/active-stream.ts'
+import type { Chain, PluginChains } from '../pipeline/plugin-chains.ts'
+import { mostSpecificPlugins } from './plugin-scopes.ts'
+import type { Route } from './route.ts'
+import type { RouteTables } from './route-tables.ts'
+import { serviceUpstream } from './service-upstream.ts'
+import { findAddressFault } from './stream-index.ts'
+
+export interface StreamRoutingOptions {
+  readonly tables: RouteTables
+  readonly chains: PluginChains
+  /** The port that clients use, by the port of a listener. */
+  readonly publicPorts: ReadonlyMap<number, number>
+}
+
+export class StreamRouting {
+  readonly #options: StreamRoutingOptions
+  /** Holds for `#revision` of the tables. */
+  readonly #matches = new Map<Route | null, StreamMatch>()
+  #revision = -1
+
+  constructor(options: StreamRoutingOptions) {
+    this.#options = options
+  }
+
+  match(stream: IncomingStream): StreamMatch {
+    const { tables } = this.#options
+    if (this.#revision !== tables.revision) this.#matches.clear()
+    this.#revision = tables.revision
+    const route = this.#findRoute(stream)
+    const match = this.#matches.get(route) ?? this.#matchOf(route)
+    this.#matches.set(route, match)
+    return match
+  }
+
+  /** As in Kong, `port_maps` applies to plain connections only. */
+  #findRoute({ source, destination, serverName }: IncomingStream): Route | null {
+    const { tables, publicPorts } = this.#options
+    const port = publicPorts.get(destination.port) ?? destination.port
+    const attributes =
+      serverName === undefined
+        ? { source, destination: { ...destination, port }, serverName }
+        : { source, destination, serverName: comparedName(serverName) }
+    return tables.routes.streams.match(attributes, (route) => tables.isServed(route))
+  }
+
+  #matchOf(route: Route | null): StreamMatch {
+    const service = this.#options.tables.service(route?.service)
+    const passesTls = route?.protocols?.includes('tls_passthrough') ?? false
+    const chain = this.#chainOf(route, service)
+    const fault = route && findAddressFault(route)
+    return {
+      route: route as Row | null,
+      service,
+      passesTls,
+      upstream: service ? this.#upstreamOf(service, passesTls) : undefined,
+      chain: fault ? { ...chain, unusable: new RowUnusable('route', route as Row, fault.reason) } : chain,
+    }
+  }
+
+  /** Bytes that pass through are encrypted already. */
+  #upstreamOf(service: Row, passesTls: boolean): Upstream | undefined {
+    if (service.protocol === 'udp') return undefined
+    const { tables } = this.#options
+    const certificate = tables.certificate(service.client_certificate)
+    const upstream = serviceUpstream(service, certificate, tables.authoritiesOf(service))
+    const encrypted = !passesTls && (upstream.encrypted || service.protocol === 'tls')
+    return { ...upstream, isGrpc: false, isStream: true, encrypted }
+  }
+
+  #chainOf(route: Route | null, service: Row | null): Chain {
+    const { tables, chains } = this.#options
+    const roleOf = ({ name }: Row) => chains.pluginNamed(name as string)?.streams
+    const scopes = ['', service?.id, route?.id].filter((id) => typeof id === 'string')
+    const rows = scopes
+      .flatMap((id) => tables.plugins.list(id))
+      .filter((row) => concernsStreams(row, roleOf(row)))
+    const selected = mostSpecificPlugins(rows, route as Row | null, service)
+    const runnable = selected.filter((row) => runsOnStreams(roleOf(row)))
+    const chain = chains.makeChain(runnable, tables.vaults)
+    const closing =
+      selected.find((row) => !runnable.includes(row) && closesStreams(row)) ??
+      chain.steps.find(({ plugin, phases }) => plugin.streams === 'guards' && !phases.preread)?.row
+    return closing ? { ...chain, unusable: new RowUnusable('plugin', closing, cannotRunOnStreams) } : chain
+  }
+}

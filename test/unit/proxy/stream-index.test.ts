@@ -1,0 +1,73 @@
+import { expect } from 'chai'
+import type { Route } from '../../../src/proxy/routing/route.ts'
+import { RouteIndex } from '../../../src/proxy/routing/route-index.ts'
+
+describe('the index of stream routes', () => {
+  const connection = {
+    source: { host: '10.0.0.1', port: 4000 },
+    destination: { host: '10.9.9.9', port: 5432 },
+  }
+  const port = [{ port: 5432 }]
+
+  function indexOf(...routes: Route[]): RouteIndex {
+    const index = new RouteIndex()
+    for (const route of routes) index.insert(route)
+    return index
+  }
+  const match = ({ streams }: RouteIndex, serverName?: string) =>
+    streams.match({ ...connection, serverName }, () => true)?.id
+  const matches = (route: Omit<Route, 'id'>, serverName?: string) =>
+    match(indexOf({ id: 'r', protocols: ['tcp', 'tls'], ...route }), serverName) === 'r'
+
+  it("chooses in Kong's order, and an exact name before a wildcard", () => {
+    const ordered: Omit<Route, 'id'>[] = [
+      { sources: [{ ip: '10.0.0.0/8' }], destinations: port },
+      { snis: ['db.example'], destinations: port },
+      { snis: ['db.example'] },
+      { snis: ['*.example'] },
+      { sources: [{ ip: '10.0.0.1' }] },
+      { sources: [{ port: 4000 }] },
+      { sources: [{ ip: '10.0.0.0/8' }] },
+      { destinations: [{ ip: '10.9.9.9' }] },
+      { destinations: port },
+      { destinations: [{ ip: '10.9.0.0/16' }] },
+    ]
+    // The higher id wins a tie, so the ids work against the expected order.
+    const index = indexOf(...ordered.map((route, i) => ({ id: String(i), protocols: ['tls'], ...route })))
+    for (const id of Object.keys(ordered)) {
+      expect(match(index, 'db.example')).to.equal(id)
+      index.remove(id)
+    }
+    expect(match(index, 'db.example')).to.equal(undefined)
+  })
+
+  it('needs address and port of one element, and an element of each list', () => {
+    expect(matches({ sources: [{ ip: '10.0.0.2' }, { ip: '10.0.0.1', port: 4000 }] })).to.equal(true)
+    expect(
+      matches({
+        sources: [
+          { ip: '10.0.0.1', port: 1 },
+          { ip: '::1', port: 4000 },
+        ],
+      }),
+    ).to.equal(false)
+    expect(matches({ sources: [{ ip: '10.0.0.2' }], destinations: port })).to.equal(false)
+    expect(matches({ destinations: [{ port: 1 }, { ip: '10.9.9.9' }] })).to.equal(true)
+  })
+
+  it('keeps plain connections and TLS to their protocols, and serves no udp', () => {
+    const takes = (protocol: string) =>
+      [undefined, ''].map((serverName) => matches({ protocols: [protocol], destinations: port }, serverName))
+    expect(takes('tcp')).to.deep.equal([true, false])
+    expect(takes('tls')).to.deep.equal([false, true])
+    expect(takes('udp')).to.deep.equal([false, false])
+  })
+
+  it('asks TLS clients for the server name, and plain clients only for the addresses', () => {
+    const named = { snis: ['DB.example'], destinations: port }
+    const results = ['db.example', 'other.example', '', undefined].map((name) => matches(named, name))
+    expect(results).to.deep.equal([true, false, false, true])
+    expect(matches({ snis: ['db.example'] })).to.equal(false)
+    expect(matches({}, 'db.example')).to.equal(false)
+  })
+})
