@@ -1,6 +1,6 @@
 import type { Json, Row } from '../../base/json.ts'
-import { algorithmNames, isAlgorithm, publicKeyKind } from '../../plugins/jwt/algorithms.ts'
-import { pemOf, readPublicKey } from '../../plugins/jwt/public-key.ts'
+import { pemOf, readPublicKey } from '../../plugin-kit/auth/public-key.ts'
+import { algorithmNames, isAlgorithm, publicKeyKind } from '../../plugin-kit/auth/token-algorithms.ts'
 import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
 import { mask } from '../../tables/masks.ts'
 

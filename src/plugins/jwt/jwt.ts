@@ -11,10 +11,10 @@ import {
   Denial,
   runOnPreflight,
 } from '../../plugin-kit/auth/authenticator.ts'
+import { algorithmNames, unusable } from '../../plugin-kit/auth/token-algorithms.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { lookupBy } from '../../tables/define.ts'
-import { algorithmNames, unusable } from './algorithms.ts'
 import { bearerTokens } from './bearer.ts'
 import { jwtSecrets } from './jwt-secrets.ts'
 import { faultsOfTimes, isTime } from './times.ts'

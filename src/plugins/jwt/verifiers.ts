@@ -2,9 +2,15 @@ import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { needsSecret } from '../../model/unusable-secrets.ts'
 import type { VaultValues } from '../../plugin-api/plugin.ts'
+import { pemOf } from '../../plugin-kit/auth/public-key.ts'
 import { withSharedSecret } from '../../plugin-kit/auth/shared-secret.ts'
-import { isAlgorithm, publicKeyKind, unusable, type Verify, verifier } from './algorithms.ts'
-import { pemOf } from './public-key.ts'
+import {
+  isAlgorithm,
+  publicKeyKind,
+  unusable,
+  type Verify,
+  verifier,
+} from '../../plugin-kit/auth/token-algorithms.ts'
 
 /** Cached by row, as parsing a key takes longer than verifying a signature. */
 const plain = memoize((credential: Row) => makeVerifier(credential, false))

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { algorithmNames, type Verify } from '../../../src/plugins/jwt/algorithms.ts'
+import { algorithmNames, type Verify } from '../../../src/plugin-kit/auth/token-algorithms.ts'
 import { BadToken } from '../../../src/plugins/jwt/token.ts'
 import { TokenCache } from '../../../src/plugins/jwt/token-cache.ts'
 import { signedToken } from '../../support/token.ts'

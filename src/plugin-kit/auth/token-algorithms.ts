@@ -1,6 +1,13 @@
 // Signature algorithms of tokens (RFC 7518, 3.1, and RFC 8037, 3.1).
-import { constants, createSecretKey, type KeyObject, verify as verifySignature } from 'node:crypto'
-import { verifyHmac } from '../../plugin-kit/auth/mac.ts'
+import {
+  constants,
+  createHmac,
+  createSecretKey,
+  type KeyObject,
+  sign,
+  verify as verifySignature,
+} from 'node:crypto'
+import { verifyHmac } from './mac.ts'
 import { readPublicKey } from './public-key.ts'
 
 interface Family {
@@ -55,6 +62,19 @@ export function verifier(algorithm: Algorithm, key: Buffer | null): Verify {
   if (family.key === undefined) return sharedSecret(family, key)
   const publicKey = readPublicKey(key)
   return publicKey?.kind === family.key ? signatureBy(family, publicKey.key) : unusable
+}
+
+/**
+ * @param key  the shared secret, or the private key in PEM
+ * @throws {Error} if the key cannot be read
+ */
+export function signatureOf(algorithm: Algorithm, key: Buffer, signed: string): Buffer {
+  const { digest, key: kind, isPss }: Family = algorithms[algorithm]
+  if (kind === undefined) return createHmac(digest, key).update(signed).digest()
+  return sign(kind === 'ed25519' ? null : digest, Buffer.from(signed), {
+    key,
+    ...(isPss ? pss : joseNumbers),
+  })
 }
 
 function sharedSecret({ digest }: Family, secret: Buffer): Verify {
