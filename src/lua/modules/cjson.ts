@@ -102,7 +102,6 @@ const kongTools: LuaLibrary<unknown> = {
   source: `
 local json = require("cjson.safe").new()
 json.decode_array_with_array_mt(true)
-json.encode_sparse_array(false)
 return { encode = json.encode, decode_with_array_mt = json.decode, array_mt = json.array_mt }
 `,
 }

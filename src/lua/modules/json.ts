@@ -73,8 +73,7 @@ function encodeKey(key: LuaValue, options: JsonOptions): string {
 
 /** @returns undefined if the table is written as an object */
 function arrayLength(table: LuaTable, options: JsonOptions): number | undefined {
-  if (table.markedAsArray) return table.list().length
-  if (table.size === 0) return options.emptyTableAsObject ? undefined : 0
+  if (table.size === 0) return options.emptyTableAsObject && !table.markedAsArray ? undefined : 0
   let last = 0
   for (const key of table.keys()) {
     if (typeof key !== 'number' || !Number.isInteger(key) || key < 1) return undefined

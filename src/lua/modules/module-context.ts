@@ -1,4 +1,5 @@
 import type { PluginHost } from '../../plugin-api/plugin.ts'
+import { LuaFault } from '../runtime/errors.ts'
 
 /** The part of a call's context that the modules use. */
 export interface ModuleContext {
@@ -7,4 +8,9 @@ export interface ModuleContext {
   readonly mayWait: boolean
   /** If `access` runs again, the n-th call with a key receives the promise of the n-th such call of the first run. */
   once<T>(key: string, act: () => Promise<T>): Promise<T>
+}
+
+/** Call this before anything is sent. */
+export function checkMayWait({ mayWait }: ModuleContext): void {
+  if (!mayWait) throw new LuaFault('API disabled in this phase: it cannot wait for the network')
 }

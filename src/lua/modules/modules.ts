@@ -1,6 +1,26 @@
 // The modules that `require` finds, besides those of the standard library and those for the schemas of plugins.
 import type { LuaLibrary } from '../runtime/library.ts'
 import { cjsonModules } from './cjson.ts'
+import { jwtParser } from './jwt-parser.ts'
+import { kongTools } from './kong-tools.ts'
 import type { ModuleContext } from './module-context.ts'
+import { cipherModules } from './resty-ciphers.ts'
+import { restyCookie } from './resty-cookie.ts'
+import { digestModules } from './resty-digests.ts'
+import { restyHttp } from './resty-http.ts'
+import { restyJwtModules } from './resty-jwt.ts'
+import { keyModules } from './resty-keys.ts'
+import { restyRedis } from './resty-redis.ts'
 
-export const luaModules: readonly LuaLibrary<ModuleContext>[] = [...cjsonModules]
+export const luaModules: readonly LuaLibrary<ModuleContext>[] = [
+  ...cjsonModules,
+  jwtParser,
+  ...kongTools,
+  restyHttp,
+  restyRedis,
+  restyCookie,
+  ...restyJwtModules,
+  ...digestModules,
+  ...cipherModules,
+  ...keyModules,
+]
