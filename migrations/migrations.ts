@@ -16,6 +16,7 @@ import * as history from './history.ts'
 import * as hostCollation from './host-collation.ts'
 import * as newerPlugins from './newer-plugins.ts'
 import * as requiredVersions from './required-versions.ts'
+import * as routeExpressions from './route-expressions.ts'
 import * as secretReferences from './secret-references.ts'
 import * as upstreams from './upstreams.ts'
 
@@ -48,4 +49,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0008_secret_references': secretReferences,
   '0009_newer_plugins': newerPlugins,
   '0010_history': history,
+  '0011_route_expressions': routeExpressions,
 }

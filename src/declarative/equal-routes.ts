@@ -5,7 +5,7 @@ import { ValueDoubtful } from './errors.ts'
 import { placeOf } from './places.ts'
 import type { Report } from './report.ts'
 
-const conditions = ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations']
+const conditions = ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression']
 
 /** Warns of each route that has the conditions of an earlier one. */
 export function checkEqualRoutes(entries: readonly Entry[], report: Report): void {

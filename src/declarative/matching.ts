@@ -27,7 +27,18 @@ export interface Match {
 
 /** What tells entries without a unique value apart. Equal ones are counted. For credentials it is their consumer. */
 const describingFields: Readonly<Record<string, readonly string[]>> = {
-  routes: ['service', 'protocols', 'methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations'],
+  routes: [
+    'service',
+    'protocols',
+    'methods',
+    'hosts',
+    'paths',
+    'headers',
+    'snis',
+    'sources',
+    'destinations',
+    'expression',
+  ],
   certificates: ['cert'],
   ca_certificates: ['cert_digest'],
 }

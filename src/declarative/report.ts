@@ -96,7 +96,6 @@ function hintFor(
   value: Json | undefined,
   known: readonly string[],
 ): string | undefined {
-  if (fault.rule === 'no-expression-router') return expressionHint(value)
   if (fault.rule === 'unknown-field') {
     const typed = String(path.at(-1))
     const name = nearest(typed, known) ?? longerForm(typed, known)
@@ -107,14 +106,6 @@ function hintFor(
   if (variable) return `--env fills ${variable} from the environment`
   if (fault.rule === 'route-path-start') return `write /${value}`
   return fault.rule === 'type' && typeof value === 'string' ? typeHint(fault, value) : undefined
-}
-
-/** A path in `paths` also matches all that begins with it, so the route would take the requests of its neighbours. */
-function expressionHint(expression: Json | undefined): string {
-  const [, path = '/a'] = /\bhttp\.path\s*==\s*"([^"'\\]*)"/.exec(String(expression)) ?? []
-  const pattern = `${path.replace(/[$()*+.?[\]^{|}]/g, '\\$&')}$`
-  const exact = `http.path == "${path}" is paths: ['~${pattern}'], before format 3.0 ['${pattern}']`
-  return `write what it compares as paths, hosts, methods, headers or snis; ${exact}`
 }
 
 function shorten(text: string): string {

@@ -28,7 +28,7 @@ const variableName = /^\$[A-Z\d]*_[A-Z\d_]+$|(?:KEY|TOKEN|SECRET|PASS|PASSWORD|_
 const guardingFields: readonly unknown[] = ['deny', 'trigger', 'vary_headers', 'vary_query_params']
 
 /** A route with a wrong text in these does not match, and a route without its plugins may take the requests. */
-const conditions: readonly unknown[] = ['hosts', 'paths', 'methods', 'headers', 'snis']
+const conditions: readonly unknown[] = ['hosts', 'paths', 'methods', 'headers', 'snis', 'expression']
 
 const fillIt = 'write $NAME and fill it from the environment with --env or the setting apply_env'
 

@@ -14,7 +14,7 @@ import { Fault, RecordFaults } from './fault.ts'
 import { resolveReferences } from './reference-resolution.ts'
 import type { References } from './references.ts'
 import { convertForm, fillRow, type Generate, mergeRow, valuesBehindPlaceholders } from './row.ts'
-import type { Entity, Field, Shape } from './schema.ts'
+import type { Entity, Field, Fields, Shape } from './schema.ts'
 import { SecretHasher } from './secret-hasher.ts'
 import type { StreamRole } from './stream-plugins.ts'
 import { findWarnings, type Warning } from './warnings.ts'
@@ -92,8 +92,6 @@ export class GatewayModel {
     { input, isForm, old, replaced }: Write,
     references?: References,
   ): Promise<Prepared> {
-    const unsupported = findUnsupported(entity, input)
-    if (unsupported) return { kind: 'invalid', faults: unsupported }
     const expanded = entity.expand?.(input) ?? input
     const shape = chooseShape(entity, expanded, old)
     if (shape instanceof RecordFaults) return { kind: 'invalid', faults: shape }
@@ -126,7 +124,7 @@ export class GatewayModel {
   /** A stored row as replies show it. */
   show(entity: Entity, row: Row): Row {
     const shape = chooseShape(entity, row, undefined)
-    return shape instanceof RecordFaults ? row : showAliases(shape.fields, row)
+    return shape instanceof RecordFaults ? row : showAliases(shape.fields, withoutUnset(shape.fields, row))
   }
 
   /** Clients may choose when a row was made, not when it was changed. */
@@ -152,9 +150,10 @@ export class GatewayModel {
   }
 }
 
-function findUnsupported({ unsupported = {} }: Entity, input: JsonObject): RecordFaults | undefined {
-  const used = Object.entries(unsupported).filter(([name]) => input[name] != null)
-  return used.length > 0 ? RecordFaults.of(Object.fromEntries(used)) : undefined
+function withoutUnset(fields: Fields, row: Row): Row {
+  const isShown = ([name, value]: [string, Json]) => value !== null || !fields[name]?.isShownIfSet
+  const members = Object.entries(row)
+  return members.every(isShown) ? row : Object.fromEntries(members.filter(isShown))
 }
 
 /** @returns  faults where the fields cannot be known: nothing else is checked then */

@@ -1,4 +1,5 @@
 // A regular expression for the beginning of a path.
+import type { Matcher } from 're2js'
 import { withRe2Spelling } from './regex-dialect.ts'
 import { hasTexts, literalsOf } from './regex-literals.ts'
 import { faultOfProgram, regexProgram } from './regex-programs.ts'
@@ -67,13 +68,18 @@ export class PathRegex {
     const matcher = this.#regex === undefined ? undefined : regexProgram(this.#regex, text)?.matcher(text)
     if (!matcher?.lookingAt()) return { text: this.beginning, captures: undefined }
     const matched = path.slice(0, this.#skipped + matcher.end())
-    if (matcher.groupCount() === 0) return { text: matched, captures: undefined }
-    const captures: Record<string, string> = Object.create(null)
-    captures[0] = matched
-    for (let i = 1; i <= matcher.groupCount(); i++) setCapture(captures, String(i), matcher.group(i))
-    for (const [name, value] of Object.entries(matcher.getNamedGroups())) setCapture(captures, name, value)
-    return { text: matched, captures }
+    return { text: matched, captures: capturesOf(matcher, matched) }
   }
+}
+
+/** Returns undefined for an expression without groups. @param matcher  has found `matched` */
+export function capturesOf(matcher: Matcher, matched: string): Captures | undefined {
+  if (matcher.groupCount() === 0) return undefined
+  const captures: Record<string, string> = Object.create(null)
+  captures[0] = matched
+  for (let i = 1; i <= matcher.groupCount(); i++) setCapture(captures, String(i), matcher.group(i))
+  for (const [name, value] of Object.entries(matcher.getNamedGroups())) setCapture(captures, name, value)
+  return captures
 }
 
 function setCapture(captures: Record<string, string>, name: string, value: string | null): void {

@@ -1,18 +1,23 @@
 // Checks the patterns of a route with the code that runs them. A pattern that never matched would leave its requests to other
 // routes, which may lack the plugins of this one.
 import type { Row } from '../base/json.ts'
+import { faultOfExpression } from './expression/checks.ts'
 import { HeaderRegex } from './header-regex.ts'
 import { PathRegex } from './path-regex.ts'
 
 export interface PatternFault {
-  readonly field: 'paths' | 'headers'
+  readonly field: 'paths' | 'headers' | 'expression'
   readonly pattern: string
-  /** Names the pattern. */
+  /** Names the regular expression, or the place in an expression. */
   readonly reason: string
 }
 
-/** Returns the first regular expression of the route that the router can't run. */
-export function findPatternFault({ paths, headers }: Row): PatternFault | undefined {
+/** Returns the expression, or the first regular expression, of the route that the router can't run. */
+export function findPatternFault({ paths, headers, expression }: Row): PatternFault | undefined {
+  if (typeof expression === 'string') {
+    const reason = faultOfExpression(expression)
+    if (reason) return { field: 'expression', pattern: expression, reason }
+  }
   for (const path of (paths ?? []) as readonly string[]) {
     const reason = path.startsWith(PathRegex.mark) && new PathRegex(path).fault
     if (reason) return patternFault('paths', path, reason)

@@ -79,6 +79,8 @@ export interface Field extends Constraints {
   readonly transient?: boolean
   /** A column that clients do not know of. */
   readonly isInternal?: boolean
+  /** Replies leave it out while it is null, since Kong has the field only with certain settings. */
+  readonly isShownIfSet?: boolean
   /** Its fields come from the variant. */
   readonly abstract?: boolean
   readonly elements?: Field
@@ -186,8 +188,6 @@ export interface Entity extends Shape {
   readonly hashed?: HashedField
   /** Fields by which requests look other rows up: one row if the field is unique, else a list. */
   readonly lookups?: readonly string[]
-  /** Fields of Kong whose feature Troop lacks. One of them refuses a row alone, since other faults may follow from it. */
-  readonly unsupported?: Readonly<Record<string, Fault>>
   /** Replaces write-only fields by those that they stand for. */
   readonly expand?: (input: JsonObject) => JsonObject
   /** Adds what the fields of the input mean for others. */

@@ -36,10 +36,21 @@ export const routes: Kind = {
   path: 'routes',
   noun: 'route',
   key: 'name',
-  nameOf: named('name', 'paths', 'hosts'),
+  nameOf: named('name', 'paths', 'hosts', 'expression'),
   mainFields: ['name', 'service', 'protocols', 'hosts', 'paths', 'methods', 'headers', 'strip_path', 'tags'],
   deletion: 'Its plugins go with it, and other routes may take its requests.',
 }
+
+/** In place of `mainFields` for a route with an expression, which has no other conditions. */
+export const expressionRouteFields = [
+  'name',
+  'service',
+  'protocols',
+  'expression',
+  'priority',
+  'strip_path',
+  'tags',
+]
 
 export const services: Kind = {
   entity: 'services',

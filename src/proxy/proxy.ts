@@ -130,6 +130,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       chains: routeChains,
       headers,
       peerTrust,
+      clientAddress,
       random: host.random,
       kong08: options.kong08(chains, product),
     })

@@ -1,5 +1,6 @@
 // Time to find the route of a request, and to change one route, by the number of routes and by how they differ.
 import { availableParallelism, loadavg } from 'node:os'
+import { clientAddressRule } from '../../src/proxy/http/client-address.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import type { RequestAttributes } from '../../src/proxy/routing/request-attributes.ts'
 import type { Route } from '../../src/proxy/routing/route.ts'
@@ -54,6 +55,24 @@ const tables: readonly Table[] = [
     name: 'one path, a header value per route',
     route: (i) => ({ paths: ['/'], headers: { 'x-tenant': [`tenant-${i}`] } }),
     request: (i) => ({ host: 'api.test', path: '/items/7', header: `tenant-${i}` }),
+  },
+  {
+    name: 'expressions, a host each',
+    route: (i) => ({ expression: `http.host == "h${i}.test" && http.method != "DELETE"`, priority: i % 7 }),
+    request: (i) => ({ host: `h${i}.test`, path: '/items/7' }),
+  },
+  {
+    name: 'expressions, a path each',
+    route: (i) => ({
+      expression: `(http.path == "/service-${i}" || http.path ^= "/service-${i}/") && http.method != "DELETE"`,
+      priority: i % 7,
+    }),
+    request: (i) => ({ host: 'api.test', path: `/service-${i}/v1/items/7` }),
+  },
+  {
+    name: 'expressions, a regex each',
+    route: (i) => ({ expression: `http.path ~ r#"^/service-${i}/v\\d+"#`, priority: i % 7 }),
+    request: (i) => ({ host: 'api.test', path: `/service-${i}/v1/items/7` }),
   },
 ]
 
@@ -117,8 +136,14 @@ function requestOf(table: Table, i: number): RequestAttributes {
     path: own(path),
     headers,
     serverName: undefined,
+    query: undefined,
+    peer,
+    clientAddress,
   }
 }
+
+const peer = { remoteAddress: '10.0.0.7' }
+const clientAddress = clientAddressRule([])
 
 /** In nanoseconds of this thread, so that other programs on the machine count little. */
 function time(act: () => void): number {

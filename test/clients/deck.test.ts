@@ -201,6 +201,19 @@ describe('decK', () => {
     }
     const everything = () => ({ ...shop('3.0'), ...later })
 
+    it('finds no difference in routes with an expression, with or without priority, or in those beside them', async () => {
+      const routes = [
+        { name: 'plain', paths: ['/plain'] },
+        { name: 'dumped', paths: ['/dumped'], priority: 0 },
+        { name: 'first', expression: 'http.path == "/a"', priority: 2 ** 40 },
+        { name: 'second', expression: 'http.path ^= "/a"' },
+      ]
+      expect(
+        await expectSynced(fileOf({ services: [{ name: 'shop', url: group.upstream.url, routes }] })),
+      ).length(5)
+      expect(await statuses('/a')).deep.equal(Array(6).fill(200))
+    })
+
     it('syncs a file that all nodes serve at once, resets the gateway, and restores it from a dump', async () => {
       expect(await deck.diff(fileOf(everything()))).length(32)
       expect(await statuses('/goods')).deep.equal(Array(6).fill(404))

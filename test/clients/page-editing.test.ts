@@ -279,6 +279,24 @@ describe('forms of the page', () => {
     expect(await page.locator('.diff th').allInnerTexts()).to.deep.equal(['Paths', 'Service', 'Plugins'])
   })
 
+  it('add a guarded route with an expression, and show the expression in its form and in the list', async () => {
+    const expression = 'http.path == "/expressed" &&\nhttp.method != "PUT"'
+    const page = await cluster.open('/routes/new?service=orders&name=expressed')
+    await button(page, /more field/).click()
+    await field(page, 'Expression').fill('http.path = "/expressed"')
+    await page.getByText('at character 11').waitFor()
+    await field(page, 'Expression').fill(expression)
+    await field(page, 'Plugin to add').selectOption('key-auth')
+    await save(page)
+    expect((await cluster.nodes[1].call('/expressed')).status).to.equal(401)
+    expect(await field(await cluster.open('/routes/expressed'), 'Expression').inputValue()).to.equal(
+      expression,
+    )
+    await (await cluster.open('/routes'))
+      .locator('.c-takes', { hasText: 'http.path == "/expressed"' })
+      .waitFor()
+  })
+
   it('cannot be discarded while they save, and explain a route that was left unfinished', async () => {
     const page = await cluster.open('/routes/new?service=orders&name=left&paths=/left')
     await field(page, 'Plugin to add').selectOption('key-auth')

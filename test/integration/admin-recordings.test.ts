@@ -37,7 +37,8 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'route.headers = {"x-a":[]}',
     'route.headers = {"x-a":["~*("]}',
   ],
-  'Troop says that it has no router for expressions, where Kong calls the field unknown': [
+  'Troop refuses these fields beside paths, where the default router of Kong does not know them': [
+    'route.priority = 1',
     'route.expression = "http.path == \\"/x\\""',
   ],
   'Kong blames the primary key or the protocols, and Troop the field that is wrong': [

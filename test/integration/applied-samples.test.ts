@@ -8,7 +8,7 @@ import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gatew
 import { kongFiles } from '../support/kong-files.ts'
 
 /** What Troop refuses, and samples.test.ts explains. */
-const refused = /^bad-|^not-state-|^21-block-anchor|^21-plugins-key-written-twice|^30-only-comment/
+const refused = /^bad-|^not-state-|^21-plugins-key-written-twice|^30-only-comment/
 
 describe('sample files', () => {
   let admin: GatewayAdmin

@@ -389,12 +389,6 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
         '9 licenses: left out, since this gateway does not have them',
       ])
     })
-
-    it('never leave out a route with an expression', async () => {
-      const route = `  - {name: index, paths: [/data], expression: 'http.path == "/data/"'}`
-      const { told } = await change('plan', shop + route, { skip_unknown: true })
-      expect(told.errors.map(({ field }) => field)).to.deep.equal(['expression'])
-    })
   })
 
   it('are refused if a row has changed since the plan', async () => {

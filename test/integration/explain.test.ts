@@ -57,6 +57,31 @@ describe('explain', () => {
   const addRoute = (name: string, row: Row) =>
     gateway.add('routes', { name, service: service.id as string, hosts: ['shop.test'], ...row })
 
+  it('quotes the expression that takes a request, and the comparisons that others need', async () => {
+    const add = (name: string, expression: string, priority = 0) =>
+      addRoute(name, { hosts: null, expression, priority })
+    add('office', 'http.path ^= "/a" &&\n  net.src.ip in 10.0.0.0/8', 1)
+    add('export', 'http.path ^= "/a" && (http.queries.as == "csv" || http.queries.as == "xml")', 2)
+    add('rest', 'http.path ^= "/"')
+    const told = await explain('http://shop.test/a/7?as=json', { from: '10.1.2.3' })
+    expect(told).deep.include({
+      reason: 'expression http.path ^= "/a" && net.src.ip in 10.0.0.0/8',
+      url: 'http://orders.test:8080/api/7?as=json',
+    })
+    expect(told.close.map(({ route, reason }) => `${route?.name}: ${reason}`)).deep.equal([
+      'export: needs (http.queries.as == "csv" || http.queries.as == "xml")',
+      'rest: its priority is lower',
+    ])
+  })
+
+  it('names a stored expression that cannot run, whose route refuses requests', async () => {
+    addRoute('open', { paths: ['/'] })
+    addRoute('guarded', { hosts: null, expression: 'http.cookies.a == "b"' })
+    const { status, message } = await explain('http://shop.test/a')
+    expect(status).equal(503)
+    expect(message).include('guarded').and.include('http.cookies.a is no field')
+  })
+
   it('says where a request goes, and which routes came close', async () => {
     const route = addRoute('orders', { paths: ['/v1/orders'] })
     addRoute('beta', { paths: ['/v1/orders'], headers: { 'X-Channel': ['beta'] } })

@@ -248,11 +248,13 @@ describe("Kong 3's Admin API", () => {
     })
   })
 
-  it('says that there is no router for the expression of a route, and asks for no other field', async () => {
-    const { status, body } = await ask('POST /routes', { expression: 'http.path == "/a"', priority: 1 })
-    expect(status).to.equal(400)
-    expect(body.fields).to.have.keys('expression')
-    expect(body.fields.expression).to.include('Troop has no router for expressions')
+  it('shows expression and priority only in routes that have them, as decK compares all fields', async () => {
+    const own = { expression: 'http.path == "/a"', priority: 2 ** 46 - 1 }
+    expect((await ask('PUT /routes/expressed', own)).body).to.include(own)
+    expect((await ask('GET /routes/expressed')).body).to.include(own)
+    const { body } = await ask('PATCH /routes/expressed', { expression: null, priority: null, paths: ['/a'] })
+    expect(body).to.include.keys('paths').and.not.have.any.keys('expression', 'priority')
+    await ask('DELETE /routes/expressed')
   })
 
   it('forgets a key when its time is over, which other changes do not move', async () => {

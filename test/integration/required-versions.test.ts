@@ -208,6 +208,27 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal(['requires-0.2.0'])
   })
 
+  it('prevent a route that has or gets an expression, and may register once the last one is gone', async () => {
+    const addRoute = (expression: string | null) =>
+      owned.query(`insert into gateway_routes (protocols, expression) values ('["http"]', $1)`, [expression])
+    const setExpression = (expression: string | null) =>
+      owned.query('update gateway_routes set expression = $1', [expression])
+    const message = 'nodes with a version before 0.3.0 cannot serve a route with an expression: old'
+    await register('old', '0.2.0')
+    await addRoute(null)
+    expect(await refusal(addRoute('http.path == "/"'))).to.include({ message })
+    expect(await refusal(setExpression('http.path == "/"'))).to.include({ message })
+
+    await owned.query('delete from nodes')
+    await setExpression('http.path == "/"')
+    expect((await refusal(register('old', '0.2.0'))).message).to.include('requires troop 0.3.0 or newer')
+    await setExpression(null)
+    expect(await requirements()).to.deep.equal(['requires-0.2.0'])
+    await addRoute('http.path == "/"')
+    await owned.query('delete from gateway_routes where expression is not null')
+    await register('old', '0.2.0')
+  })
+
   it('are kept away by a record that is no migration', async () => {
     await add('a')
     const listed = await listMigrations(database.primary, ownModules)

@@ -219,6 +219,26 @@ describe('requests through routes and services', () => {
       .not.have.property('x-forwarded-prefix')
   })
 
+  it('matches an expression by the query, the connection and the client behind a trusted proxy', async () => {
+    const behind = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
+    behind.catalog.put('gateway_services', service)
+    const direct = 'net.src.port > 0 && net.dst.ip == 127.0.0.1 && http.path ^= "/direct"'
+    for (const expression of [direct, 'net.src.ip in 10.0.0.0/8 && http.queries.a == "1"'])
+      behind.add('routes', { expression, service: service.id as string })
+    const statusOf = async (target: string, ...headers: string[]) =>
+      (await ask(behind.port, target, { headers: ['Host', 'a', ...headers] })).status
+    const claim = ['X-Forwarded-For', '10.0.0.1']
+    const statuses = [
+      [await statusOf('/direct'), await statusOf('/direct', ...claim)],
+      [await statusOf('/?a=1', ...claim), await statusOf('/?a=1'), await statusOf('/?a=2', ...claim)],
+    ]
+    await behind.stop()
+    expect(statuses).deep.equal([
+      [200, 404],
+      [200, 404, 404],
+    ])
+  })
+
   it('drops empty values of a trusted proxy, and passes a single protocol as it is', async () => {
     const behind = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
     behind.catalog.put('gateway_services', service)

@@ -1,6 +1,7 @@
 // Requests and routes in the short form that tests of routing write.
 
 import { normalizePath } from '../../src/base/request-path.ts'
+import { clientAddressRule } from '../../src/proxy/http/client-address.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import { hostAttributes, type RequestAttributes } from '../../src/proxy/routing/request-attributes.ts'
 import type { Route } from '../../src/proxy/routing/route.ts'
@@ -14,6 +15,8 @@ export interface RequestText {
   readonly headers?: Readonly<Record<string, string | readonly string[]>>
   /** Set for a request over TLS. */
   readonly serverName?: string | undefined
+  /** The address of the client. */
+  readonly from?: string
 }
 
 /** Default: `GET /shop/7`, `Host: s.test`, header `v: 1`. */
@@ -26,8 +29,16 @@ export function requestOf(request: RequestText = {}): RequestAttributes {
     ...{ method, headers: Headers.from(fields), serverName },
     ...hostAttributes(host ?? undefined, serverName === undefined ? 80 : 443),
     path: normalizePath(uri.replace(/\?.*/, '')) ?? '',
+    query: /\?(.*)/.exec(uri)?.[1],
+    peer: {
+      remoteAddress: request.from ?? '10.0.0.7',
+      connection: { remotePort: 50_000, localAddress: '10.0.0.1' },
+    },
+    clientAddress,
   }
 }
+
+const clientAddress = clientAddressRule([])
 
 /** `routeId('07')` is smaller than `routeId('10')`. */
 export function routeId(number: string): string {

@@ -21,6 +21,7 @@ interface Route {
   readonly protocols?: readonly string[]
   readonly methods?: readonly string[]
   readonly hosts?: readonly string[]
+  readonly expression?: string
   readonly paths?: readonly string[]
   readonly plugins?: readonly Plugin[]
 }
@@ -45,9 +46,6 @@ interface Config {
   readonly plugins?: readonly Plugin[]
 }
 
-/** Kong also refuses it, unless its router is for expressions. */
-const expressionRoute = /^ *routes:\n *- name: charts-v2-root\n(?: {8}.*\n)*/m
-
 /** Requests that do not get 200 from the route that they are for: who answers, and how. */
 const expected = [
   // The request has no credentials that the route accepts.
@@ -58,6 +56,8 @@ const expected = [
   ...['live-v2-doc: live-v2-doc 403', 'live-v2-tenants: live-v2-tenants 403'],
   // A route with methods and paths goes before one with paths alone, and a regular expression before a prefix.
   ...['voice-live: voice-rest 200', 'unmarked: regex 200'],
+  // An expression takes the bare prefix of this route.
+  'charts-v2-all: charts-v2-root 200',
 ]
 
 /** Plugins that open no connection. Others would send to the addresses in the files, or to their default ones. */
@@ -136,8 +136,7 @@ describe('configuration files of people', () => {
     let count = 0
     for (const { name, text, environment } of kongFiles(this)) {
       const options = { skip_unknown: true, env: true, environment }
-      const known = text.replace(expressionRoute, '')
-      if ((await apply(admin.origin, name, known, options)).outcome === 'refused') continue
+      if ((await apply(admin.origin, name, text, options)).outcome === 'refused') continue
       const exported = (await (await fetch(`${admin.origin}/config`)).json()) as { config: string }
       const config: Config = parse(exported.config)
       const { file, routes } = redirect(config, group.upstream.port)
@@ -156,9 +155,10 @@ describe('configuration files of people', () => {
     expect(count).above(150)
   })
 
-  function send({ protocols, methods, hosts, paths }: Route, headers: readonly string[]) {
+  function send({ protocols, methods, hosts, paths, expression }: Route, headers: readonly string[]) {
     const isEncrypted = protocols !== undefined && !protocols.includes('http')
-    return ask(isEncrypted ? node.tlsPort : Number(new URL(node.proxy).port), exampleOf(paths?.[0] ?? '/'), {
+    const path = /^http\.path == "(.*)"$/.exec(expression ?? '')?.[1] ?? exampleOf(paths?.[0] ?? '/')
+    return ask(isEncrypted ? node.tlsPort : Number(new URL(node.proxy).port), path, {
       ...(methods && { method: methods[0] as string }),
       ...(isEncrypted && { tls: { rejectUnauthorized: false } }),
       headers: ['Host', hosts?.[0] ?? 'localhost', ...headers],

@@ -27,7 +27,7 @@ export const searchParameters: readonly Parameter[] = [
 
 /** In the order in which they name a row. */
 const namingFields = ['name', 'username', 'target', 'group', 'custom_id', 'instance_name']
-const searchedFields = [...namingFields, 'host', 'hosts', 'paths', 'methods', 'tags']
+const searchedFields = [...namingFields, 'host', 'hosts', 'paths', 'expression', 'methods', 'tags']
 
 const owner = (own: string, entity: keyof typeof gatewayTables, column: string) => ({
   own,

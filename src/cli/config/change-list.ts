@@ -36,9 +36,11 @@ function createdPair({ label, entity, fields }: ReportedChange): [string, string
   const list = (name: string) => (value(name) || []) as readonly string[]
   const port = value('port') && `:${value('port')}`
   const target = value('service') && `, to ${value('service')}`
+  const taken =
+    value('expression') || `${list('methods').join('|')} ${list('hosts')[0] ?? ''}${list('paths')[0] ?? ''}`
   const texts: Readonly<Record<string, string>> = {
     services: `${value('protocol') || 'http'}://${value('host')}${port}${value('path')}`,
-    routes: `${list('methods').join('|')} ${list('hosts')[0] ?? ''}${list('paths')[0] ?? ''}${target}`.trim(),
+    routes: `${taken}${target}`.trim(),
   }
   return [`+ ${label}`, texts[entity] ?? '']
 }

@@ -88,7 +88,7 @@ const nodeRows: Record<string, Row> = {
     unneeded('Troop loads no plugins that were written for Kong, and refuses a configuration that uses one'),
   ),
   ...luaRows,
-  ROUTER_FLAVOR: unneeded('Troop has one router, and refuses a route that it cannot match as Kong does'),
+  ROUTER_FLAVOR: unneeded('Troop has one router, which serves routes with an expression beside the others'),
   ...each(
     'ERROR_DEFAULT_TYPE ERROR_TEMPLATE_HTML ERROR_TEMPLATE_JSON ERROR_TEMPLATE_XML ERROR_TEMPLATE_PLAIN',
     unneeded("errors have the bodies that are Kong's default"),

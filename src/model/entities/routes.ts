@@ -1,4 +1,5 @@
 import { isObject, type Json, type Row } from '../../base/json.ts'
+import { faultOfExpression, warnOfExpression } from '../expression/checks.ts'
 import { Fault } from '../fault.ts'
 import {
   described,
@@ -107,6 +108,15 @@ const fields: Fields = {
     addresses,
     'The addresses of the gateway that match. This is only for `tcp`, `tls` and `tls_passthrough`.',
   ),
+  // They have no defaults: decK would fill these in, and then find a difference in each route.
+  expression: described(
+    text({ isShownIfSet: true, format: checkExpression, warn: warnOfExpression }),
+    'The requests that match, in the language of Kong\'s router, as in `http.path == "/a" && http.method != "GET"`. It takes the place of all other conditions.',
+  ),
+  priority: described(
+    integer(0, 2 ** 46 - 1, { isShownIfSet: true }),
+    'If the expressions of two routes match, the route with the higher number wins. Without a value it counts as 0.',
+  ),
   https_redirect_status_code: described(
     {
       type: 'integer',
@@ -191,7 +201,7 @@ const groups: readonly { readonly protocols: readonly string[]; readonly shape: 
   ),
   group(
     streamProtocols,
-    ['methods', 'hosts', 'paths', 'headers'],
+    ['methods', 'hosts', 'paths', 'headers', 'expression'],
     matcher({ one_of: ['tcp', 'tls', 'udp'] }, ['sources', 'destinations', 'snis'], ['tcp', 'tls', 'udp']),
     {
       conditional_at_least_one_of: {
@@ -212,7 +222,6 @@ export const routes: Entity = {
   key: 'name',
   fields,
   entity_checks: entityChecks,
-  unsupported: { expression: new Fault('no-expression-router') },
   variants: { by: 'protocols', shapeOf },
 }
 
@@ -250,7 +259,7 @@ function group(protocols: readonly string[], refused: readonly string[], ...chec
 }
 
 /**
- * A route needs something to match by.
+ * A route needs something to match by. The messages are those of Kong's default router, which do not name `expression`.
  * @param secure  the protocol of routes that can match by server name too
  */
 function matcher(
@@ -264,17 +273,33 @@ function matcher(
     conditional_at_least_one_of: {
       if_field: 'protocols',
       if_match: { elements },
-      then_at_least_one_of: names,
-      ...(secure && { else_then_at_least_one_of: withSnis }),
+      then_at_least_one_of: [...names, 'expression'],
+      ...(secure && { else_then_at_least_one_of: [...withSnis, 'expression'] }),
     },
     fault: new Fault('matcher', names, protocols),
     ...(secure && { elseFault: new Fault('matcher', withSnis, [secure]) }),
   }
 }
 
+function checkExpression(expression: string): Fault | undefined {
+  const reason = faultOfExpression(expression)
+  return reason === undefined ? undefined : new Fault('route-expression', reason)
+}
+
+const conditions = ['methods', 'hosts', 'paths', 'headers', 'snis']
+
+/** Empty lists and a priority of 0 count as not set, since Kong's dumps have them in routes of both kinds. */
+function checkBesideExpression(route: Row): Fault | undefined {
+  const condition = conditions.find((name) => Object.keys(route[name] ?? {}).length > 0)
+  const field = condition ?? (route.regex_priority ? 'regex_priority' : undefined)
+  return field === undefined ? undefined : new Fault('not-with-expression', field)
+}
+
 /** The router matches in linear time, and compares each header with at least one value. */
 function checkMatching(route: Row): Fault | undefined {
-  const { headers } = route
+  const { headers, expression, priority } = route
+  if (expression) return checkBesideExpression(route)
+  if (priority) return new Fault('priority-without-expression')
   const values = isObject(headers) ? Object.values(headers).map((list) => list as readonly string[]) : []
   if (values.some((list) => list.length === 0)) return new Fault('route-expression', 'expected term')
   const fault = findPatternFault(route)

@@ -73,7 +73,8 @@ export class Editor {
 
   /** True for a new route that is stored, but waits for its plugins. */
   get isUnfinished(): boolean {
-    return String(this.main.stored.value?.row.hosts).endsWith(unfinishedDomain)
+    const row = this.main.stored.value?.row
+    return String(row?.expression ?? row?.hosts).includes(unfinishedDomain)
   }
 
   setPlugin(name: string, draft: Draft | undefined): void {
@@ -150,15 +151,18 @@ export class Editor {
 
   /**
    * Stores a new row, so that its plugins can refer to it. A route would be open until they are stored too, so it begins with a
-   * host that no client can guess, and its own hosts remain to be saved. No request reaches a new service or consumer.
+   * host that no client can guess, and its own hosts or its expression remain to be saved.
+   * No request reaches a new service or consumer.
    */
   async #createOwner(): Promise<boolean> {
     const { main } = this
     if (main.kind !== routes) return this.#write(main)
-    const { hosts = { text: '' } } = main.entries.peek()
-    const label = crypto.getRandomValues(new Uint32Array(4)).join('-')
-    const isCreated = await this.#write(main, { hosts: [label + unfinishedDomain] })
-    if (isCreated) main.set('hosts', hosts)
+    const hasExpression = main.fields.some((field) => field.path === 'expression' && main.valueOf(field))
+    const name = hasExpression ? 'expression' : 'hosts'
+    const { [name]: own = { text: '' } } = main.entries.peek()
+    const host = crypto.getRandomValues(new Uint32Array(4)).join('-') + unfinishedDomain
+    const isCreated = await this.#write(main, { [name]: hasExpression ? `http.host == "${host}"` : [host] })
+    if (isCreated) main.set(name, own)
     return isCreated
   }
 

@@ -19,7 +19,9 @@ export function notationOf({ path, type, elements, values, encrypted }: FormFiel
   if (type === 'foreign') return 'reference'
   if (type === 'array' || type === 'set') return isScalar(elements) ? 'list' : 'json'
   if (type === 'map') return isScalar(values?.elements ?? values) ? 'map' : 'json'
-  return pemFields.test(path) || (path === 'key' && encrypted) || path === 'config.body' ? 'block' : 'line'
+  const hasLines =
+    pemFields.test(path) || (path === 'key' && encrypted) || ['config.body', 'expression'].includes(path)
+  return hasLines ? 'block' : 'line'
 }
 
 export function formatValue(field: FormField, value: Json): string {

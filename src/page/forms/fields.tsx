@@ -1,6 +1,7 @@
 // The fields of a draft: the main ones, and the others folded away.
 
 import { useState } from 'preact/hooks'
+import { expressionRouteFields } from '../kinds.ts'
 import { canWrite } from '../state/rights.ts'
 import { isSame } from '../words/differences.ts'
 import { counted } from '../words/numbers.ts'
@@ -65,5 +66,5 @@ function mainFieldsOf({ kind, fields, plugin = '', stored }: Draft): readonly Fo
   const isExpert = (field: FormField) => /^config\.(redis|queue|memory)\./.test(field.path) || isRare(field)
   const named = (name: string) =>
     fields.filter((field) => `${field.path}.`.startsWith(`${name}.`) && !isExpert(field))
-  return kind.mainFields?.flatMap(named) ?? fields
+  return (row?.expression ? expressionRouteFields : kind.mainFields)?.flatMap(named) ?? fields
 }

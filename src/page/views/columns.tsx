@@ -43,7 +43,7 @@ const changed: Column = {
 export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
   routes: [
     { title: 'Takes', classes: 'wide c-takes', cell: takenBy },
-    { title: 'Methods', classes: 'wide old c-short', cell: ({ methods }) => joined(methods, ' ') || 'any' },
+    { title: 'Methods', classes: 'wide old c-short', cell: methodsOf },
     {
       title: 'Service',
       classes: 'wide c-short',
@@ -88,15 +88,22 @@ export const detailOf: Readonly<Record<string, (row: Row) => string>> = {
   upstreams: ({ algorithm }) => joined(algorithm),
 }
 
-function takenBy({ hosts, paths }: Row): string {
+function takenBy({ hosts, paths, expression }: Row): string {
+  if (expression) return String(expression)
   const [host = '', ...otherHosts] = (hosts ?? []) as string[]
   const [path = '/', ...otherPaths] = (paths ?? []) as string[]
   const others = otherHosts.length + otherPaths.length
   return `${host}${path}${others > 0 ? ` and ${others} more` : ''}`
 }
 
+function methodsOf({ methods, expression }: Row): string {
+  if (String(expression).includes('http.method')) return 'some'
+  return joined(methods, ' ') || 'any'
+}
+
 /** A narrow screen cuts the end of the line, and the path tells routes apart best. */
-function pathFirst({ paths, hosts, methods }: Row): string {
+function pathFirst({ paths, hosts, methods, expression }: Row): string {
+  if (expression) return String(expression)
   const parts = [joined(paths) || '/', joined(hosts), joined(methods, ' ')]
   return parts.filter((part) => part).join(' · ')
 }
@@ -142,11 +149,23 @@ function targetHealth({ id }: Row, { health }: LiveData) {
 }
 
 /** Returns the link that explains a request made for this route. */
-export function explainLinkOf({ protocols, methods, hosts, paths }: Row): string {
+export function explainLinkOf(route: Row): string {
+  const { protocols, methods, hosts, paths } = route.expression
+    ? { ...route, ...guessConditions(String(route.expression)) }
+    : route
   const first = (list: Json | undefined) => (list as string[] | null)?.[0]
   const scheme = joined(protocols).split(', ').includes('http') ? 'http' : 'https'
   const host =
     first(hosts)?.replace('*', 'any') ?? `${location.hostname}:${ownNode.value?.proxy_port ?? 8000}`
   const path = first(paths)?.replace(/^~([^[(\\.*+?$]*).*/, '$1') ?? '/'
   return href('/explain', { method: first(methods) ?? 'GET', url: `${scheme}://${host}${path}` })
+}
+
+/** Takes the first plain text that an expression asks of each field. The link only fills a form, so a guess is enough. */
+function guessConditions(expression: string): Row {
+  const compared = (field: string) => {
+    const text = new RegExp(`http\\.${field}\\s*[=^]=\\s*(?:r#)?"([^"]*)"`).exec(expression)?.[1]
+    return text === undefined ? null : [text]
+  }
+  return { methods: compared('method'), hosts: compared('host'), paths: compared('path') }
 }

@@ -173,7 +173,10 @@ function UnfinishedRoute() {
   return (
     <div class="notice" role="alert">
       <h2 class="warn">! This route takes no requests, since its save was interrupted.</h2>
-      <p>It may lack plugins, such as its authentication. Add them and replace its host, or delete it.</p>
+      <p>
+        It may lack plugins, such as its authentication. Add them and replace its host or expression, or
+        delete it.
+      </p>
     </div>
   )
 }

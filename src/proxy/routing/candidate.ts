@@ -1,21 +1,24 @@
 // What competes for a request: a route, or a part of it. Kong splits a route whose `paths` have several lengths, or prefixes and
 // regular expressions, and each part has a priority of its own. Here every value of `paths` is a candidate, and those of one part
-// share id and priority.
+// share id and priority. A route with an expression has a candidate for each of its keys (expression-keys.ts).
 //
 // There is one for each path of each route, so what few routes set is in an object of its own.
 import { hash } from 'node:crypto'
+import type { Expression } from '../../model/expression/expression.ts'
 import { PathRegex } from '../../model/path-regex.ts'
+import { keysOf } from './expression-keys.ts'
 import { type HeaderCondition, headerConditions } from './header-condition.ts'
 import { type NamePattern, parseNamePattern } from './name-pattern.ts'
-import { type Priority, priorityOf } from './priority.ts'
+import { expressionPriority, type Priority, priorityOf } from './priority.ts'
 import { isForRequests, type Route } from './route.ts'
+import { conditionOf } from './route-expression.ts'
 import type { CachedPlan } from './route-plan.ts'
 
 export interface Candidate extends Priority {
   readonly route: Route
   /** The route's id, or that of the part. */
   readonly id: string
-  /** Index in `paths`: of several regular expressions of one route, the first that matches counts. */
+  /** Index in `paths`, or among the keys of an expression. Of several regular expressions of one route, the first that matches counts. */
   readonly rank: number
   /** The path has to start with this. */
   readonly path: string
@@ -26,22 +29,43 @@ export interface Candidate extends Priority {
 }
 
 export interface FurtherConditions {
-  /** Set if one names a port: without ports, finding the candidate by its host says enough. */
+  /** Set if one names a port, or if `hosts` of the route does not have them. Otherwise finding the candidate by its host says enough. */
   readonly hosts: readonly NamePattern[] | undefined
   readonly serverNames: readonly NamePattern[] | undefined
   readonly headers: readonly HeaderCondition[]
   readonly regex: PathRegex | undefined
+  readonly expression: Expression | undefined
 }
 
 /** Returns none for a route that no request can match. */
 export function candidatesOf(route: Route): Candidate[] {
+  if (!isForRequests(route)) return []
+  return route.expression ? expressionCandidates(route) : attributeCandidates(route)
+}
+
+/** Returns the hosts of which the request's has to be one; empty for any host. */
+export function hostsOf({ route, further }: Candidate): readonly NamePattern[] {
+  return further?.hosts ?? route.hosts?.map(parseNamePattern) ?? []
+}
+
+function expressionCandidates(route: Route): Candidate[] {
+  const expression = conditionOf(route)
+  const { tier, withinTier } = expressionPriority(route.priority ?? 0)
+  return keysOf(expression).map(({ host, path, header }, rank) => {
+    const headers = header ? [header] : nothingFurther.headers
+    const further = { ...nothingFurther, hosts: host && [host], headers, expression }
+    return { route, id: route.id, tier, withinTier, rank, path, methods: undefined, further, plan: undefined }
+  })
+}
+
+function attributeCandidates(route: Route): Candidate[] {
   const attributes = [route.methods, route.hosts, Object.keys(route.headers ?? {}), route.snis, route.paths]
   const input = {
     attributes: attributes.filter((values) => values && values.length > 0).length,
     headers: Object.keys(route.headers ?? {}).length,
     hasPlainHosts: listed(route.hosts)?.every((host) => !host.includes('*')) ?? false,
   }
-  if (input.attributes === 0 || !isForRequests(route)) return []
+  if (input.attributes === 0) return []
   const methods = listed(route.methods)
   const shared = furtherConditions(route)
   return partsOf(route).flatMap(({ id, paths }) => {
@@ -68,6 +92,7 @@ const nothingFurther: FurtherConditions = {
   serverNames: undefined,
   headers: [],
   regex: undefined,
+  expression: undefined,
 }
 
 function listed<T>(values: readonly T[] | null | undefined): readonly T[] | undefined {
@@ -81,6 +106,7 @@ function furtherConditions({ hosts, snis, headers }: Route): FurtherConditions |
     serverNames: listed(snis)?.map(parseNamePattern),
     headers: headerConditions(headers ?? {}),
     regex: undefined,
+    expression: undefined,
   }
   return further.hosts || further.serverNames || further.headers.length > 0 ? further : undefined
 }

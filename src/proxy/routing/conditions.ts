@@ -1,9 +1,11 @@
 // Whether a request meets what a candidate asks.
-import type { Candidate, FurtherConditions } from './candidate.ts'
+import { type Candidate, type FurtherConditions, hostsOf } from './candidate.ts'
+import { isExpressionMet } from './expression-evaluation.ts'
 import { isHeaderMet } from './header-condition.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
 import type { RequestAttributes } from './request-attributes.ts'
-import type { Route } from './route.ts'
+import type { Attribute, Route } from './route.ts'
+import { attributeOf, unmetTerms } from './route-expression.ts'
 
 /** Checks everything but host names without port. */
 export function isMet(candidate: Candidate, request: RequestAttributes): boolean {
@@ -15,17 +17,18 @@ export function isMet(candidate: Candidate, request: RequestAttributes): boolean
     (!further.hosts || further.hosts.some((host) => isHostMet(host, request))) &&
     isServerNameMet(further, request) &&
     further.headers.every((condition) => isHeaderMet(condition, request.headers)) &&
-    (!further.regex || further.regex.matches(request.path))
+    (!further.regex || further.regex.matches(request.path)) &&
+    (!further.expression || isExpressionMet(further.expression, request))
   )
 }
 
-export type Attribute = 'methods' | 'hosts' | 'headers' | 'snis' | 'paths'
-
 /** Returns all attributes that keep a candidate from matching. */
 export function unmetAttributes(candidate: Candidate, request: RequestAttributes): Attribute[] {
-  const { route, path, methods, further } = candidate
-  const hosts = route.hosts?.map(parseNamePattern) ?? []
-  const isMetBy: Readonly<Record<Attribute, boolean>> = {
+  const { path, methods, further } = candidate
+  const terms = further?.expression ? unmetTerms(further.expression, request) : []
+  if (terms.length > 0) return [...new Set(terms.map(attributeOf))]
+  const hosts = hostsOf(candidate)
+  const isMetBy: Readonly<Partial<Record<Attribute, boolean>>> = {
     methods: !methods || methods.includes(request.method),
     hosts: hosts.length === 0 || hosts.some((host) => isHostMet(host, request)),
     headers: !further || further.headers.every((condition) => isHeaderMet(condition, request.headers)),

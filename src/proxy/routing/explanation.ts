@@ -3,11 +3,11 @@
 
 import type { Exactness } from '../pipeline/match.ts'
 import { type Candidate, candidatesOf, compareCandidates } from './candidate.ts'
-import { type Attribute, unmetAttributes } from './conditions.ts'
+import { unmetAttributes } from './conditions.ts'
 import { exactnessOf, isMoreExact } from './exactness.ts'
 import { attributesOf, type Criterion, decisiveCriterion } from './priority.ts'
 import type { RequestAttributes } from './request-attributes.ts'
-import type { Route } from './route.ts'
+import type { Attribute, Route } from './route.ts'
 
 export interface LosingRoute {
   readonly route: Route

@@ -1,5 +1,5 @@
 // All candidates, found by the name of the host.
-import type { Candidate } from './candidate.ts'
+import { type Candidate, hostsOf } from './candidate.ts'
 import {
   type CandidateList,
   type Growth,
@@ -7,16 +7,13 @@ import {
   withCandidate,
   withoutCandidate,
 } from './candidate-list.ts'
-import { type NamePattern, parseNamePattern } from './name-pattern.ts'
+import { type NamePattern, nameCharsMax } from './name-pattern.ts'
 import { PathTable } from './path-table.ts'
 import type { RouteSearch } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
 import type { TableLimits } from './table-limits.ts'
 
 type Lists = ShardedMap<string, CandidateList>
-
-/** Names in DNS are shorter (RFC 1035, 2.3.4). It bounds the look-ups for a `Host` with thousands of dots. */
-const nameCharsMax = 255
 
 export class HostTable {
   readonly #growth: Growth
@@ -68,10 +65,9 @@ export class HostTable {
   }
 
   /** Values that differ only in their port are one place. */
-  #placesOf({ route }: Candidate): { lists: Lists; text: string }[] {
+  #placesOf(candidate: Candidate): { lists: Lists; text: string }[] {
     const places: { lists: Lists; text: string }[] = []
-    for (const host of route.hosts ?? []) {
-      const { kind, text } = parseNamePattern(host)
+    for (const { kind, text } of hostsOf(candidate)) {
       const lists = this.#lists[kind]
       if (!places.some((place) => place.lists === lists && place.text === text)) places.push({ lists, text })
     }

@@ -9,6 +9,9 @@ export interface NamePattern {
   readonly port: number | undefined
 }
 
+/** Names in DNS are shorter (RFC 1035, 2.3.4). It bounds the look-ups for a `Host` with thousands of dots. */
+export const nameCharsMax = 255
+
 export function parseNamePattern(value: string): NamePattern {
   const { name: written, port } = splitHost(value)
   const name = comparedName(written)

@@ -16,12 +16,19 @@ export interface PriorityInput {
 export interface Priority {
   /** Compared first: the criteria of `tierBits`, in one small integer. */
   readonly tier: number
-  /** Decides within a tier: the `regex_priority` of a regular expression, or the length of a prefix. */
+  /** Decides within a tier: the `regex_priority` of a regular expression, the length of a prefix, or `priority`. */
   readonly withinTier: number
 }
 
 /** The lowest bit of each criterion in a tier, the most important first. */
-const tierBits = { 'four-attributes': 25, 'plain-host': 24, regex: 23, attributes: 20, headers: 0 } as const
+const tierBits = {
+  expression: 26,
+  'four-attributes': 25,
+  'plain-host': 24,
+  regex: 23,
+  attributes: 20,
+  headers: 0,
+} as const
 
 const headersMax = 2 ** tierBits.attributes - 1
 
@@ -36,12 +43,17 @@ export function priorityOf(input: PriorityInput): Priority {
   return { tier, withinTier: isRegex ? regexPriority : pathLength }
 }
 
+/** A route with an expression wins over all others. The expression counts as one attribute. */
+export function expressionPriority(priority: number): Priority {
+  return { tier: (1 << tierBits.expression) | (1 << tierBits.attributes), withinTier: priority }
+}
+
 /** Returns how many attributes the route sets. */
 export function attributesOf({ tier }: Priority): number {
   return (tier >> tierBits.attributes) & 0b111
 }
 
-export type Criterion = keyof typeof tierBits | 'regex-priority' | 'path-length' | 'id'
+export type Criterion = keyof typeof tierBits | 'priority' | 'regex-priority' | 'path-length' | 'id'
 
 /** Returns what tells two priorities apart: their ids if nothing else does. */
 export function decisiveCriterion(a: Priority, b: Priority): Criterion {
@@ -49,6 +61,7 @@ export function decisiveCriterion(a: Priority, b: Priority): Criterion {
   const ofTier = criteria.find((criterion) => a.tier >> tierBits[criterion] !== b.tier >> tierBits[criterion])
   if (ofTier) return ofTier
   if (a.withinTier === b.withinTier) return 'id'
+  if (a.tier >> tierBits.expression === 1) return 'priority'
   const isRegex = ((a.tier >> tierBits.regex) & 1) === 1
   return isRegex ? 'regex-priority' : 'path-length'
 }

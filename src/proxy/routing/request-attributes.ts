@@ -1,6 +1,8 @@
 // What routes look at in a request.
 import { comparedName } from '../../base/host-name.ts'
+import type { ClientAddress, Peer } from '../http/client-address.ts'
 import type { Headers } from '../http/headers.ts'
+import type { IncomingRequest } from '../http/request.ts'
 
 export interface RequestAttributes {
   readonly method: string
@@ -13,6 +15,11 @@ export interface RequestAttributes {
   readonly headers: Headers
   /** The name that the TLS client asked for, empty if it named none; undefined without TLS. */
   readonly serverName: string | undefined
+  /** As sent, without `?`. */
+  readonly query: string | undefined
+  /** Only expressions ask for addresses, so these are worked out on demand. */
+  readonly peer: Peer & Pick<IncomingRequest, 'connection'>
+  readonly clientAddress: ClientAddress
 }
 
 /**

@@ -8,6 +8,7 @@ import { Explanation, type LosingRoute, type NearMiss } from './explanation.ts'
 import { headerConditions, isHeaderMet } from './header-condition.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 import type { Route } from './route.ts'
+import { conditionOf, unmetTerms } from './route-expression.ts'
 import type { RouteTables } from './route-tables.ts'
 
 /** Routes compared before the clock is read: about 0.1 ms. */
@@ -61,6 +62,7 @@ export async function compareRoutes(
 }
 
 function reasonOf(route: Route, path: string | undefined, request: RequestAttributes): string {
+  if (route.expression) return `expression ${oneLine(route.expression)}`
   const host = matchedHost(route, request)
   const parts = [
     host && `host ${host}`,
@@ -73,6 +75,13 @@ function reasonOf(route: Route, path: string | undefined, request: RequestAttrib
 }
 
 function lackOf({ route, unmet }: NearMiss, request: RequestAttributes, api: Reference | null): string {
+  if (unmet === 'service') return 'its service is disabled'
+  if (unmet === 'exactness')
+    return `its host and path are no more exact than those of the API ${api?.name ?? api?.id}`
+  if (unmet === 'expression' || route.expression) {
+    const terms = unmetTerms(conditionOf(route), request)
+    return `needs ${oneLine(terms.map(({ source }) => source).join(' && '))}`
+  }
   switch (unmet) {
     case 'methods':
       return `takes ${inWords(route.methods)}`
@@ -88,11 +97,11 @@ function lackOf({ route, unmet }: NearMiss, request: RequestAttributes, api: Ref
       )
       return `needs the header ${unmetFields.map(([name, values]) => `${name}: ${inWords(values)}`).join(' and ')}`
     }
-    case 'service':
-      return 'its service is disabled'
-    case 'exactness':
-      return `its host and path are no more exact than those of the API ${api?.name ?? api?.id}`
   }
+}
+
+function oneLine(expression: string): string {
+  return expression.trim().replace(/\s*\n\s*/g, ' ')
 }
 
 function defeatOf({ lostBy, path }: LosingRoute): string {
@@ -100,6 +109,8 @@ function defeatOf({ lostBy, path }: LosingRoute): string {
 }
 
 const defeats: Readonly<Record<Exclude<LosingRoute['lostBy'], 'path-length'>, string>> = {
+  expression: 'has no expression',
+  priority: 'its priority is lower',
   'four-attributes': 'has fewer conditions',
   attributes: 'has fewer conditions',
   'plain-host': 'names no exact host',

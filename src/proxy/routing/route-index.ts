@@ -9,9 +9,10 @@ import type { Captures } from '../../model/path-regex.ts'
 import type { Exactness } from '../pipeline/match.ts'
 import { type Candidate, candidatesOf } from './candidate.ts'
 import { matchedHost } from './conditions.ts'
+import { expressionMatch } from './expression-evaluation.ts'
 import { HostTable } from './host-table.ts'
 import type { RequestAttributes } from './request-attributes.ts'
-import type { Route } from './route.ts'
+import { comparesServerName, type Route } from './route.ts'
 import { type IsServed, RouteSearch } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
 import { StreamIndex } from './stream-index.ts'
@@ -53,7 +54,7 @@ export class RouteIndex {
     return this.#routes.size
   }
 
-  /** Whether any route has `snis`. */
+  /** Whether any route compares the server name. */
   get hasServerNames(): boolean {
     return this.#withServerNames > 0
   }
@@ -70,7 +71,7 @@ export class RouteIndex {
   insert(route: Route): void {
     this.remove(route.id)
     this.#routes.set(route.id, route)
-    if (route.snis?.length) this.#withServerNames++
+    if (comparesServerName(route)) this.#withServerNames++
     this.streams.insert(route)
     for (const candidate of candidatesOf(route)) this.#table.insert(candidate)
   }
@@ -79,7 +80,7 @@ export class RouteIndex {
     const route = this.#routes.get(id)
     if (!route) return
     this.#routes.delete(id)
-    if (route.snis?.length) this.#withServerNames--
+    if (comparesServerName(route)) this.#withServerNames--
     this.streams.remove(route)
     for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
   }
@@ -95,6 +96,10 @@ export class RouteIndex {
 function matchOf(candidate: Candidate, request: RequestAttributes): RouteMatch {
   const { route, path, further } = candidate
   const host = matchedHost(route, request)
+  if (further?.expression) {
+    const { path, captures } = expressionMatch(further.expression, request)
+    return { candidate, route, host, path, isRegex: false, captures }
+  }
   const regex = further?.regex?.match(request.path)
   if (!regex) return { candidate, route, host, path, isRegex: false, captures: undefined }
   return { candidate, route, host, path: regex.text, isRegex: true, captures: regex.captures }

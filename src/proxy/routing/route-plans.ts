@@ -116,6 +116,7 @@ function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
   const fault = findPatternFault({
     paths: route.paths?.slice(rank, rank + 1) ?? null,
     headers: route.headers ?? null,
+    expression: route.expression ?? null,
   })
   return fault && new RowUnusable('route', route as Row, fault.reason)
 }

@@ -6,7 +6,7 @@ import type { Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { encodePath, normalizePath } from '../../base/request-path.ts'
 import { andThen, type KeyPair } from '../../plugin-api/plugin.ts'
-import type { PeerTrust } from '../http/client-address.ts'
+import type { ClientAddress, PeerTrust } from '../http/client-address.ts'
 import { PathAmbiguous } from '../http/errors.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import type {
@@ -25,6 +25,7 @@ import { MatchedRoute } from './matched-route.ts'
 import { protocolAnswer } from './protocol-answer.ts'
 import { hostAttributes, type RequestAttributes } from './request-attributes.ts'
 import { RequestIds } from './request-ids.ts'
+import { comparesServerName } from './route.ts'
 import { type Comparison, compareRoutes } from './route-comparison.ts'
 import { badRequest, misdirected, noRouteMatched, routeDialect } from './route-dialect.ts'
 import type { RouteMatch } from './route-index.ts'
@@ -40,6 +41,7 @@ export interface RouteRoutingOptions {
   readonly chains: PluginChains
   readonly headers: GatewayHeaders
   readonly peerTrust: PeerTrust
+  readonly clientAddress: ClientAddress
   readonly random: Random
   /** True if a gateway without routes and APIs answers as one with routes does. Default false. */
   readonly expectsRoutes?: boolean | undefined
@@ -109,15 +111,35 @@ export class RouteRouting implements Routing {
     const path = normalizePath(request.target.path)
     if (path === undefined) return { reason: null, close: [] }
     const { tables, kong08 } = this.#options
-    return compareRoutes(tables, attributesOf(request, path), kong08.match(request), clock)
+    return compareRoutes(tables, this.#attributesOf(request, path), kong08.match(request), clock)
+  }
+
+  #attributesOf(
+    { incoming: peer, headers, target: { query } }: RoutedRequest,
+    path: string,
+  ): RequestAttributes {
+    const { method, localPort } = peer
+    const { hostName, port } = hostAttributes(headers.get('host'), localPort)
+    const { clientAddress } = this.#options
+    return {
+      method,
+      hostName,
+      port,
+      path,
+      headers,
+      serverName: serverNameOf(peer),
+      query,
+      peer,
+      clientAddress,
+    }
   }
 
   #find(request: RoutedRequest, path: string, kong08: Kong08Match | null): RouteMatch | null {
-    return this.#options.tables.routes.match(attributesOf(request, path), kong08?.exactness)
+    return this.#options.tables.routes.match(this.#attributesOf(request, path), kong08?.exactness)
   }
 
   /**
-   * True if a route with `snis` would take the request on a connection that was opened for its host. Browsers send it on an open
+   * True if a route for server names would take the request on a connection that was opened for its host. Browsers send it on an open
    * connection for another name of the same certificate, where it would reach a route without that route's plugins.
    */
   #isMisdirected(
@@ -128,11 +150,11 @@ export class RouteRouting implements Routing {
   ): boolean {
     const { routes } = this.#options.tables
     if (!routes.hasServerNames || !request.incoming.encrypted) return false
-    const attributes = attributesOf(request, path)
+    const attributes = this.#attributesOf(request, path)
     const { hostName, serverName } = attributes
     if (hostName === undefined || hostName === serverName) return false
     const meant = routes.match({ ...attributes, serverName: hostName }, kong08?.exactness)?.route
-    return meant !== found?.route && Boolean(meant?.snis?.length)
+    return meant !== found?.route && meant !== undefined && comparesServerName(meant)
   }
 
   #misdirected({ incoming }: RoutedRequest, path: string): MatchedRoute {
@@ -182,12 +204,6 @@ export class RouteRouting implements Routing {
     const { incoming } = request
     return path === undefined ? badRequest(incoming, id) : noRouteMatched(incoming, id)
   }
-}
-
-function attributesOf({ incoming, headers }: RoutedRequest, path: string): RequestAttributes {
-  const { method, localPort } = incoming
-  const { hostName, port } = hostAttributes(headers.get('host'), localPort)
-  return { method, hostName, port, path, headers, serverName: serverNameOf(incoming) }
 }
 
 /** The name that the TLS client asked for; empty if it named none. */

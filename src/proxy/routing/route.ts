@@ -16,6 +16,9 @@ export type Route = {
   readonly sources?: readonly RouteAddress[] | null
   readonly destinations?: readonly RouteAddress[] | null
   readonly regex_priority?: number | null
+  /** Takes the place of the conditions above. */
+  readonly expression?: string | null
+  readonly priority?: number | null
   /** Default: true. */
   readonly https_redirect_status_code?: number | null
   readonly strip_path?: boolean | null
@@ -32,9 +35,17 @@ export type RouteAddress = {
   readonly port?: number | null
 }
 
+/** The fields by which a route chooses its requests. */
+export type Attribute = 'methods' | 'hosts' | 'headers' | 'snis' | 'paths' | 'expression'
+
 /** False for routes of connections (tcp, tls, udp, tls_passthrough), which no request can match. */
 export function isForRequests({ protocols }: Route): boolean {
   return !protocols || protocols.length === 0 || protocols.some((one) => /^(http|grpc)s?$/.test(one))
+}
+
+/** True also for an expression that only has the name of the field in a text, which is harmless. */
+export function comparesServerName({ snis, expression }: Route): boolean {
+  return Boolean(snis?.length || expression?.includes('tls.sni'))
 }
 
 export function isForGrpc({ protocols }: Route): boolean {

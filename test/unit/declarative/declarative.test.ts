@@ -456,11 +456,9 @@ filter_chains: [{name: f}]`),
     ])
   })
 
-  it('say what takes the place of expressions', async () => {
-    const route = `{name: r, expression: 'http.path == "/a.json"', paths: [/a]}`
-    expect(await errorsOf(`${v3}routes: [${route}]`)).to.deep.equal([
-      'kong.yml:2: route r, expression: Troop has no router for expressions / write what it compares as paths, hosts, methods, headers or snis; ' +
-        `http.path == "/a.json" is paths: ['~/a\\.json$'], before format 3.0 ['/a\\.json$']`,
+  it('name the line of an expression, and the place of its fault', async () => {
+    expect(await errorsOf(`${v3}routes:\n- name: r\n  expression: http.path == /a`)).to.deep.equal([
+      'kong.yml:4: route r, expression: Router Expression failed validation: expected a text in double quotes at character 14, got /a',
     ])
   })
 

@@ -21,7 +21,6 @@ const refused: Readonly<Record<string, RegExp>> = {
 /** What each of the others is refused for, or warned of. */
 const causes: Readonly<Record<string, RegExp>> = {
   '11-deck-dump-oidc-nulls.yml': /:17: plugin oidc: this gateway does not have it$/,
-  '21-block-anchor-expression-route.yml': /:157: route charts-v2-root, expression: Troop has no router/,
   '30-certificate-chain-with-snis.yaml':
     /:29: plugin client-certificate-headers: this gateway does not have it$/,
   '30-custom-plugins-quoted-yes.yml':

@@ -80,7 +80,7 @@ describe('schema documents', () => {
     })
     for (const name of model.entities.keys())
       expect(comparable(model.entityDocument(name) ?? null), name).to.deep.equal(
-        comparable(withOwnReferences(name, read(`${name}.json`))),
+        comparable(withExpression(name, withOwnReferences(name, read(`${name}.json`)))),
       )
     for (const { name } of plugins)
       expect(comparable(model.pluginDocument(name) ?? null), name).to.deep.equal(
@@ -122,4 +122,14 @@ function withOwnReferences(entity: string, document: JsonObject): JsonObject {
     field.secret ? { secret: { ...(field.secret as JsonObject), referenceable: true } } : field,
   )
   return { ...document, fields }
+}
+
+/** Kong has these fields only with its router for expressions. There, `priority` has a default, which decK would fill in. */
+function withExpression(entity: string, document: JsonObject): JsonObject {
+  if (entity !== 'routes') return document
+  const added = [
+    { expression: { type: 'string' } },
+    { priority: { type: 'integer', between: [0, 2 ** 46 - 1] } },
+  ]
+  return { ...document, fields: [...(document.fields as readonly JsonObject[]), ...added] }
 }

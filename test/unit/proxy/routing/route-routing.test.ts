@@ -5,6 +5,7 @@ import type { Row } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { ApiRouting } from '../../../../src/kong08/routing/api-routing.ts'
 import { Router } from '../../../../src/kong08/routing/router.ts'
+import { clientAddressRule } from '../../../../src/proxy/http/client-address.ts'
 import { PathAmbiguous } from '../../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { RoutedRequest } from '../../../../src/proxy/pipeline/match.ts'
@@ -71,6 +72,7 @@ describe('RouteRouting', () => {
     const { tables, routing } = routingOfBoth()
     for (const [i, name] of ['c.test', 'd.test'].entries())
       tables.projections.gateway_routes?.patch(null, { id: routeId(`${i + 1}`), hosts: [name], snis: [name] })
+    tables.projections.gateway_routes?.patch(null, { id: routeId('4'), expression: 'tls.sni == "e.test"' })
     tables.projections.gateway_routes?.patch(null, { id: routeId('3'), paths: ['/'] })
     const outcome = (host: string, servername: string | false) => {
       const request = requestOf(host, '/')
@@ -85,6 +87,7 @@ describe('RouteRouting', () => {
       routeId('2'),
       routeId('2'),
     ])
+    expect([outcome('e.test', 'c.test'), outcome('e.test', 'e.test')]).deep.equal([421, routeId('4')])
     expect(outcome('other.test', 'c.test')).equal(routeId('3'))
   })
 
@@ -126,6 +129,7 @@ function routingOfBoth(expectsRoutes = false) {
   const chains = new PluginChains([], undefined as never)
   const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
+    clientAddress: clientAddressRule([]),
     ...{ tables, kong08, chains, peerTrust: undefined, random: systemRandom },
     headers: gatewayHeaders('troop/1'),
     expectsRoutes,

@@ -1,0 +1,36 @@
+// What a write says about an expression.
+import { faultOfLinearRegex } from '../regex.ts'
+import { comparisonsOf, type Expression } from './expression.ts'
+import { parseExpression } from './parser.ts'
+
+/** Says why the router can't run the expression. */
+export function faultOfExpression(text: string): string | undefined {
+  const expression = parseExpression(text)
+  if (expression instanceof SyntaxError) return expression.message
+  for (const { operator, operand, source } of comparisonsOf(expression)) {
+    const fault = operator === '~' && operand.fault
+    if (fault) return `the regular expression of ${source} cannot run: ${faultOfLinearRegex(source) ?? fault}`
+  }
+  return undefined
+}
+
+/** Most languages read `a && b || c` as `(a && b) || c`, and Kong does not. */
+export function warnOfExpression(text: string): string | undefined {
+  const expression = parseExpression(text)
+  const choice = expression instanceof SyntaxError ? undefined : findBareChoice(expression)
+  return (
+    choice && `|| binds tighter than &&, as in Kong, so this is read as (${choice.source}): add parentheses`
+  )
+}
+
+/** Returns an `||` that stands beside `&&` without parentheses of its own. */
+function findBareChoice(expression: Expression): Expression | undefined {
+  if (expression.kind === 'comparison') return undefined
+  if (expression.kind === 'not') return findBareChoice(expression.part)
+  const { kind, parts } = expression
+  return (kind === 'and' ? parts.find(isBareChoice) : undefined) ?? parts.map(findBareChoice).find(Boolean)
+}
+
+function isBareChoice(expression: Expression): boolean {
+  return expression.kind === 'or' && !expression.isEnclosed
+}

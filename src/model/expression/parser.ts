@@ -1,0 +1,107 @@
+// Parses the `expression` of a route, and checks its types. The grammar is Kong's, in which `||` binds tighter than `&&`:
+//
+//   expression  = choice { "&&" choice }
+//   choice      = term { "||" term }
+//   term        = [ "!" ] "(" expression ")" | left operator literal
+//   left        = field | ( "lower" | "any" ) "(" left ")"
+import { comparedName } from '../../base/host-name.ts'
+import type { Comparison, Expression, Junction, Operator, Test } from './expression.ts'
+import { readLiteral } from './literal.ts'
+import { Scanner } from './scanner.ts'
+import { parseSubject, type Subject, type ValueType } from './subjects.ts'
+import { valueRegexOf } from './value-regex.ts'
+
+/** Parentheses within each other. Parsing and matching recurse, so a deeper expression could exhaust the stack. */
+const depthMax = 200
+
+const operators: Readonly<Record<ValueType, readonly Operator[]>> = {
+  text: ['==', '!=', '^=', '=^', '~', 'contains'],
+  integer: ['==', '!=', '<=', '<', '>=', '>'],
+  address: ['==', '!=', 'in', 'not in'],
+}
+
+const word = /[a-zA-Z][\w.]*/y
+
+/** Returns the tree, or the first fault. Regular expressions are compiled later, at their first use. */
+export function parseExpression(text: string): Expression | SyntaxError {
+  const scanner = new Scanner(text)
+  try {
+    const expression = readExpression(scanner, 0)
+    return scanner.isAtEnd ? expression : scanner.unexpected('&& or ||')
+  } catch (error) {
+    if (error instanceof SyntaxError) return error
+    throw error
+  }
+}
+
+function readExpression(scanner: Scanner, depth: number): Expression {
+  if (depth > depthMax) throw new SyntaxError(`parentheses are nested deeper than ${depthMax}`)
+  const readChoice = () => readJunction(scanner, 'or', () => readTerm(scanner, depth))
+  return readJunction(scanner, 'and', readChoice)
+}
+
+function readJunction(scanner: Scanner, kind: Junction['kind'], readPart: () => Expression): Expression {
+  const { place } = scanner
+  const parts = [readPart()]
+  while (scanner.take(kind === 'and' ? '&&' : '||')) parts.push(readPart())
+  if (parts.length === 1) return parts[0] as Expression
+  return { kind, parts, source: scanner.textSince(place), isEnclosed: false }
+}
+
+function readTerm(scanner: Scanner, depth: number): Expression {
+  const { place } = scanner
+  const isNegated = scanner.take('!') !== undefined
+  if (isNegated) scanner.require('(', '( after !')
+  else if (!scanner.take('(')) return readComparison(scanner)
+  const part = readExpression(scanner, depth + 1)
+  scanner.require(')', '&&, || or )')
+  const source = scanner.textSince(place)
+  if (isNegated) return { kind: 'not', part, source }
+  return 'parts' in part ? { ...part, source, isEnclosed: true } : part
+}
+
+function readComparison(scanner: Scanner): Comparison {
+  const { place } = scanner
+  const { subject, isLower, isAny } = readLeft(scanner)
+  const test = readTest(scanner, subject)
+  return { kind: 'comparison', subject, isLower, isAny, ...test, source: scanner.textSince(place) }
+}
+
+function readLeft(scanner: Scanner): Pick<Comparison, 'subject' | 'isLower' | 'isAny'> {
+  const functions: string[] = []
+  const readName = () => scanner.require(word, 'a field such as http.path')
+  let name = readName()
+  for (; scanner.take('('); name = readName()) {
+    if (name !== 'lower' && name !== 'any')
+      throw new SyntaxError(`${name} is no function: there are lower and any`)
+    functions.push(name)
+  }
+  const subject = parseSubject(name)
+  if (subject.name === 'http.headers' && scanner.take('-'))
+    throw new SyntaxError('write _ for each - in the name of a header')
+  for (const _ of functions) scanner.require(')', ')')
+  const isLower = functions.includes('lower')
+  if (isLower && subject.type !== 'text') throw new SyntaxError(`lower takes a text, and ${name} is no text`)
+  return { subject, isLower, isAny: functions.includes('any') }
+}
+
+function readTest(scanner: Scanner, { name, type }: Subject): Test {
+  const possible = operators[type]
+  const operator = possible.find((one) => scanner.take(one))
+  if (!operator) throw scanner.unexpected(`one of ${possible.join(', ')}`)
+  const literal = readLiteral(scanner, operator === 'in' || operator === 'not in' ? 'range' : type)
+  const isName = name === 'http.host' || name === 'tls.sni'
+  if (operator === '~')
+    return { operator, operand: valueRegexOf(isName ? nameRegex(String(literal)) : String(literal)) }
+  return { operator, operand: isName ? nameOperand(operator, String(literal)) : literal } as Test
+}
+
+/** The flag is only added for capitals, since the index can't use the texts of an expression that has it. */
+function nameRegex(regex: string): string {
+  return /[A-Z]/.test(regex.replace(/\\./g, '')) ? `(?i)${regex}` : regex
+}
+
+/** The names in a request are compared in lower case and without the dot of the root, so the operand gets the same form. */
+function nameOperand(operator: Operator, text: string): string {
+  return operator === '^=' || operator === 'contains' ? text.toLowerCase() : comparedName(text)
+}

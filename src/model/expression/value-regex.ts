@@ -1,0 +1,51 @@
+// The regular expression after `~` in an expression. It matches anywhere in a value, unless it begins with `^`.
+import { capturesOf, PathRegex, type RegexMatch } from '../path-regex.ts'
+import { withRe2Spelling } from '../regex-dialect.ts'
+import { hasTexts, literalsOf } from '../regex-literals.ts'
+import { faultOfProgram, regexProgram } from '../regex-programs.ts'
+
+export interface ValueRegex {
+  /** All values that match begin with this text. */
+  readonly beginning: string
+  /** Why the expression can't run. */
+  readonly fault: string | undefined
+  /** True also if the expression can't run and the value could be meant. @param value  starts with `beginning` */
+  matches(value: string): boolean
+  /** Takes several times as long as `matches`. @param value  one that matches */
+  match(value: string): RegexMatch
+}
+
+/** Anchored expressions run like those of `paths`, so that routes which differ in their beginning alone share one program. */
+export function valueRegexOf(regex: string): ValueRegex {
+  const anchored = regex.startsWith('^') ? new PathRegex(PathRegex.mark + regex.slice(1)) : undefined
+  // Without a beginning, the anchor may belong to the first alternative alone.
+  return anchored?.beginning ? anchored : new SearchingRegex(withRe2Spelling(regex))
+}
+
+class SearchingRegex implements ValueRegex {
+  readonly beginning = ''
+  readonly #regex: string
+  /** All matches have these. */
+  readonly #texts: readonly string[]
+
+  constructor(regex: string) {
+    const { beginning, others } = literalsOf(regex)
+    this.#regex = regex
+    this.#texts = [beginning, ...others]
+  }
+
+  get fault(): string | undefined {
+    return faultOfProgram(this.#regex)
+  }
+
+  matches(value: string): boolean {
+    return hasTexts(value, this.#texts) && (regexProgram(this.#regex, value)?.test(value) ?? true)
+  }
+
+  match(value: string): RegexMatch {
+    const matcher = regexProgram(this.#regex, value)?.matcher(value)
+    if (!matcher?.find()) return { text: '', captures: undefined }
+    const text = matcher.group(0) ?? ''
+    return { text, captures: capturesOf(matcher, text) }
+  }
+}
