@@ -148,7 +148,7 @@ export const settings = {
     type: 'boolean',
     default: true,
     reload: true,
-    help: 'Runs the Lua in configurations, such as that of pre-function. With `false`, the requests that need it get 500. Plugins of `custom_plugins` run in either case.',
+    help: 'Runs the [Lua in configurations](lua.md), such as that of pre-function. With `false`, the requests that need it get 500. Plugins of `custom_plugins` run in either case.',
   },
   'lua.modules': {
     type: 'list',
@@ -158,7 +158,7 @@ export const settings = {
   },
   'lua.instructions_max': {
     type: 'number',
-    default: 5_000_000,
+    default: 10_000_000,
     minimum: 10_000,
     reload: true,
     help: 'Instructions that one call of Lua may run before its request gets 500. More lets an endless loop hold up the other requests of its worker for longer.',

@@ -2,7 +2,6 @@
 // are named too: a plugin of another gateway may be what guards them.
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
-import { replacementOf } from '../model/plugin-replacements.ts'
 import type { Entry, Omission } from './entry.ts'
 import { type FileFault, NotSupported } from './errors.ts'
 import { type Member, membersOf, placeOf, textOf } from './places.ts'
@@ -19,8 +18,7 @@ function refusalOf(omissions: readonly Omission[]): FileFault {
   const isOne = group !== 'lists' && names.size === 1
   const kind = group === 'lists' ? '' : `${isOne ? group.replace(/s$/, '') : group} `
   const place = { ...placeOf(source), entity: kind + listTimes(names) }
-  const hint = [...names.keys()].map(replacementOf).find((text) => text !== undefined)
-  return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, place, hint)
+  return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, place)
 }
 
 /** `oidc (2 times) and saml` */
@@ -42,7 +40,7 @@ export function describeOmissions(omissions: readonly Omission[], plan: Plan): F
     const pronoun = group === 'lists' ? 'them' : 'it'
     const reason = `left out${otherLines(uses)}, since this gateway does not have ${pronoun}`
     const message = routes.size === 0 ? reason : `${reason}; ${routesRun([...routes])} without ${pronoun}`
-    return new NotSupported(message, { ...placeOf(source), entity }, replacementOf(name))
+    return new NotSupported(message, { ...placeOf(source), entity })
   })
 }
 

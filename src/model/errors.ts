@@ -4,7 +4,6 @@ import type { Json, JsonObject } from '../base/json.ts'
 import { takesNoMask } from '../tables/masks.ts'
 import { takesNoReference } from '../tables/reference-text.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
-import { replacementOf } from './plugin-replacements.ts'
 
 export interface ErrorResponse {
   readonly status: number
@@ -106,8 +105,7 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
   'same-key-type': () =>
     'certificate and alternative certificate need to have different type (e.g. RSA and ECDSA), ' +
     'the provided certificates were both of the same type',
-  'plugin-name': (name) =>
-    `plugin '${name}' not enabled; ${replacementOf(String(name)) ?? "add it to the 'plugins' configuration property"}`,
+  'plugin-name': (name) => `plugin '${name}' not enabled; add it to the 'plugins' configuration property`,
   'secret-reference': () => takesNoReference,
   'secret-mask': () => takesNoMask,
   'partial-reference': () => 'a vault reference must be the whole value, such as {vault://env/name}',

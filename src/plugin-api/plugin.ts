@@ -257,12 +257,16 @@ export interface PluginRequest {
   serviceChanges?: Row | undefined
   /** Change the request's log record before the first plugin gets it. */
   recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
+  /** Run when the request has ended, after `log`. They must not throw. */
+  cleanups?: readonly (() => void)[] | undefined
   /** Limit of the body; plugins may only lower it. */
   bodyLimit: BodyLimit | undefined
   consumer: Row | null
   credential: Row | null
   /** Tells apart callers that share a credential, as the users of an application do: each can get other responses. */
   callerToken?: string | undefined
+  /** The token that the plugin jwt has accepted. */
+  verifiedJwt?: string | undefined
   /** Groups of the caller that an authentication plugin has got from elsewhere, for `acl` on routes. */
   authenticatedGroups: readonly string[] | null
   /**
@@ -423,7 +427,11 @@ export interface Phases<Config = JsonObject> {
    * Like `access`, but before that phase of all plugins, and also for requests without a route. It gets the configuration
    * for all routes, even if the route has its own. It cannot change the route, and does not run for APIs.
    */
-  rewrite?: Phases<Config>['access']
+  rewrite?(
+    request: PluginRequest,
+    config: Config,
+    tools: AccessTools,
+  ): undefined | PluginAnswer | Promise<undefined | PluginAnswer>
   access?(
     request: PluginRequest,
     config: Config,

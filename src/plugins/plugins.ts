@@ -20,6 +20,8 @@ import { keyAuth } from './key-auth/key-auth.ts'
 import { ldapAuth } from './ldap-auth/ldap-auth.ts'
 import { loggly } from './loggly/loggly.ts'
 import { oauth2 } from './oauth2/oauth2.ts'
+import { postFunction } from './post-function/post-function.ts'
+import { preFunction } from './pre-function/pre-function.ts'
 import { prometheus } from './prometheus/prometheus.ts'
 import { proxyCache } from './proxy-cache/proxy-cache.ts'
 import { rateLimiting } from './rate-limiting/rate-limiting.ts'
@@ -38,6 +40,7 @@ import { udpLog } from './udp-log/udp-log.ts'
 
 /** For routes and services, with Kong 3's behaviour. The order decides between equal priorities. */
 export const gatewayPlugins: readonly Plugin[] = [
+  preFunction,
   correlationId,
   session,
   cors,
@@ -71,6 +74,7 @@ export const gatewayPlugins: readonly Plugin[] = [
   grpcWeb,
   grpcGateway,
   requestTermination,
+  postFunction,
 ]
 
 /** The tables of Kong 3's model and of the plugins above, in the order that references need. */

@@ -57,6 +57,8 @@ export interface DataPlaneOptions {
   readonly writer?: Writer | undefined
   /** Decides which servers plugins trust. */
   readonly trust?: Pick<PluginHost, 'authorities' | 'verifiesLogReceivers'> | undefined
+  /** The settings `lua.*`. */
+  readonly lua?: PluginHost['lua'] | undefined
   /** Default: requests are not logged. */
   readonly accessLog?: Pick<AccessLogOptions, 'format' | 'lines'> | undefined
   /** Adds a TLS listener. */
@@ -114,6 +116,7 @@ export class DataPlane {
         writer: options.writer ?? noWriter,
         series: this.series,
         ...options.trust,
+        ...(options.lua && { lua: options.lua }),
       },
       outbound: this.outbound,
       trustedIps: options.trustedIps ?? [],

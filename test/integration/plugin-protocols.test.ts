@@ -210,6 +210,16 @@ const cases: Readonly<Record<string, Case>> = {
     passes: [200, /set-cookie: session=/, withKey],
     refused: [401, /No API key/],
   },
+  'pre-function': {
+    config: { access: ['if kong.request.get_raw_body() ~= "a" then kong.response.exit(403, "no") end'] },
+    passes: [200, /"body":"a"/, post('a')],
+    refused: [403, /no$/, post('b')],
+  },
+  'post-function': {
+    ...{ config: { body_filter: ['ngx.arg[1] = ngx.arg[1]:upper()'] }, isBehindKey: true },
+    passes: [200, /"METHOD":"GET"/, withKey],
+    refused: [401, /NO API KEY/],
+  },
   'standard-webhooks': {
     config: { secret_v1: 'secret', tolerance_second: 100_000 },
     passes: [200, /"body":"{}"/, post('{}', ...signedWebhook('{}'))],

@@ -27,7 +27,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'plugin-api': ['base', 'tables', 'catalog (types)', 'model'],
   'plugin-kit': ['base', 'tables', 'catalog (types)', 'model', 'plugin-api'],
   lua: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
-  plugins: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
+  plugins: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit', 'lua'],
   proxy: ['base', 'reports', 'tables', 'catalog', 'balancing', 'model', 'plugin-api/plugin.ts'],
   admin: [
     'base',

@@ -33,6 +33,7 @@ export function markedFile(word = marker): JsonObject {
     'request-termination': { message: `see https://ann:${word}@help.test` },
     session: { secret: word },
     oauth2: { provision_key: word, enable_client_credentials: true },
+    'pre-function': { access: [`local token = "${word}"`] },
     loggly: { key: word },
     redirect: { location: `https://other.test/?token=${word}` },
   }

@@ -15,6 +15,9 @@ const onFirstUse = [
   'node_modules/protobufjs/',
   'node_modules/re2js/',
   'node_modules/yaml/',
+  'node_modules/luaparse/',
+  'src/lua/runtime/',
+  'src/lua/pdk/',
   'src/dev/dev.ts',
   'src/testing/',
 ]

@@ -6,8 +6,8 @@ import type { Timer } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
 import { trustedContext } from '../../plugin-kit/trusted-context.ts'
+import type { ModuleHost } from './module-context.ts'
 
 export interface HttpCall {
   readonly host: string
@@ -47,13 +47,13 @@ const socketErrors: Readonly<Record<string, string>> = {
   ETIMEDOUT: 'timeout',
 }
 
-const agentsOf = memoize((_host: PluginHost) => {
+const agentsOf = memoize((_host: ModuleHost) => {
   const options = { keepAlive: true, timeout: idleMs, scheduling: 'lifo' } as const
   return { plain: new http.Agent(options), encrypted: new https.Agent(options) }
 })
 
 /** Never rejects. @returns the response, or the reason of the failure */
-export async function exchange(call: HttpCall, host: PluginHost): Promise<HttpAnswer | string> {
+export async function exchange(call: HttpCall, host: ModuleHost): Promise<HttpAnswer | string> {
   let request: ClientRequest | undefined
   try {
     request = open(call, host)
@@ -71,7 +71,7 @@ export function describeSocketError(error: unknown): string {
   return socketErrors[codeOf(error) ?? ''] ?? describeError(error)
 }
 
-function open(call: HttpCall, pluginHost: PluginHost): ClientRequest {
+function open(call: HttpCall, pluginHost: ModuleHost): ClientRequest {
   const { port, method, target: path, headers, tls, keepsAlive } = call
   const options = { host: call.host.replace(/^\[|\]$/g, ''), port, method, path, headers, setHost: false }
   if (!tls) return http.request({ ...options, agent: keepsAlive && agentsOf(pluginHost).plain })
@@ -84,7 +84,7 @@ function open(call: HttpCall, pluginHost: PluginHost): ClientRequest {
   })
 }
 
-function send(request: ClientRequest, call: HttpCall, host: PluginHost): Promise<HttpAnswer> {
+function send(request: ClientRequest, call: HttpCall, host: ModuleHost): Promise<HttpAnswer> {
   const { promise, resolve, reject } = Promise.withResolvers<HttpAnswer>()
   let timer: Timer | undefined
   const fail = (error: unknown) => {

@@ -1,9 +1,12 @@
 import type { PluginHost } from '../../plugin-api/plugin.ts'
 import { LuaFault } from '../runtime/errors.ts'
 
+/** Lua also runs in the main thread and in commands, which have no more than this. */
+export type ModuleHost = Pick<PluginHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities'>
+
 /** The part of a call's context that the modules use. */
 export interface ModuleContext {
-  readonly host: PluginHost
+  readonly host: ModuleHost
   /** False in the phases in which Kong forbids calls to the network. */
   readonly mayWait: boolean
   /** If `access` runs again, the n-th call with a key receives the promise of the n-th such call of the first run. */

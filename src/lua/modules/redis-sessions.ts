@@ -2,11 +2,11 @@
 // could forget to close.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../base/clock.ts'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
 import { openClient } from '../../plugin-kit/limits/redis-client.ts'
 import type { RedisSettings } from '../../plugin-kit/limits/redis-fields.ts'
 import type { HostValue } from '../runtime/values.ts'
 import { describeSocketError } from './http-exchange.ts'
+import type { ModuleHost } from './module-context.ts'
 
 /** A connection that is not used for this long is closed: the settings may have changed. */
 const idleMs = 60_000
@@ -22,10 +22,10 @@ interface Session {
 }
 
 export class RedisSessions {
-  readonly #host: PluginHost
+  readonly #host: ModuleHost
   readonly #sessions = new Map<string, Session>()
 
-  constructor(host: PluginHost) {
+  constructor(host: ModuleHost) {
     this.#host = host
   }
 

@@ -1,10 +1,10 @@
 // lua-resty-redis. Connections are shared, so the commands that block one or change its state are left out, and
 // `auth` and `select` choose another connection.
 import { memoize } from '../../base/memoize.ts'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
 import type { RedisSettings } from '../../plugin-kit/limits/redis-fields.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaTable, type LuaValue, toData } from '../runtime/values.ts'
+import type { ModuleHost } from './module-context.ts'
 import { checkMayWait, type ModuleContext } from './module-context.ts'
 import { RedisSessions } from './redis-sessions.ts'
 
@@ -23,7 +23,7 @@ const methods = `
   .trim()
   .split(/\s+/)
 
-const sessionsOf = memoize((host: PluginHost) => new RedisSessions(host))
+const sessionsOf = memoize((host: ModuleHost) => new RedisSessions(host))
 
 export const restyRedis: LuaLibrary<ModuleContext> = {
   name: 'resty.redis',

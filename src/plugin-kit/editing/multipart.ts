@@ -36,7 +36,14 @@ export class Multipart implements Editable {
   }
 
   values(name: string): string[] {
-    return this.#parts.filter((part) => part.name === name).map(({ source }) => contentOf(source))
+    return this.#parts
+      .filter((part) => part.name === name)
+      .map(({ source }) => Buffer.from(contentOf(source), 'latin1').toString('utf8'))
+  }
+
+  /** The names with their contents as bytes, one character each. */
+  contents(): [name: string, bytes: string][] {
+    return this.#parts.flatMap(({ name, source }) => (name === undefined ? [] : [[name, contentOf(source)]]))
   }
 
   has(name: string): boolean {
@@ -44,9 +51,13 @@ export class Multipart implements Editable {
   }
 
   set(name: string, value: string): void {
+    this.setBytes(name, Buffer.from(value, 'utf8').toString('latin1'))
+  }
+
+  setBytes(name: string, bytes: string): void {
     const at = this.#parts.findIndex((part) => part.name === name)
     const rest = this.#parts.filter((part) => part.name !== name)
-    this.#parts = rest.toSpliced(at < 0 ? rest.length : at, 0, { name, source: sourceOf(name, value) })
+    this.#parts = rest.toSpliced(at < 0 ? rest.length : at, 0, { name, source: headOf(name) + bytes })
     this.#isChanged = true
   }
 
@@ -107,10 +118,10 @@ function nameOf(source: string): string | undefined {
   return name === undefined ? undefined : unescaped(Buffer.from(name, 'latin1').toString('utf8'))
 }
 
-/** Returns the text after the head. */
+/** Returns the bytes after the head. */
 function contentOf(source: string): string {
   const end = source.indexOf('\r\n\r\n')
-  return end < 0 ? '' : Buffer.from(source.slice(end + 4), 'latin1').toString('utf8')
+  return end < 0 ? '' : source.slice(end + 4)
 }
 
 /** Escapes of browsers (https://html.spec.whatwg.org/#multipart-form-data). */
@@ -120,8 +131,8 @@ function unescaped(name: string): string {
   return name.replaceAll(/%(22|0D|0A)/gi, (hex) => decodeURIComponent(hex))
 }
 
-function sourceOf(name: string, value: string): string {
-  const text = `\r\nContent-Disposition: form-data; name="${escaped(name)}"\r\n\r\n${value}`
+function headOf(name: string): string {
+  const text = `\r\nContent-Disposition: form-data; name="${escaped(name)}"\r\n\r\n`
   return Buffer.from(text, 'utf8').toString('latin1')
 }
 

@@ -99,6 +99,7 @@ export const jwt = definePlugin({
         const faults = faultsOf(token, config, host.clock.now())
         if (faults) return new Denial(faults, invalidToken)
         request.callerToken = token.text
+        request.verifiedJwt = token.text
         return credential
       })
     }

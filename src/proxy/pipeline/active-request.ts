@@ -510,6 +510,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     try {
       this.#deps.accessLog?.write(this.#accessEntry(endedAt))
       this.#runLogPhase(endedAt)
+      if (this.#request?.cleanups) for (const cleanUp of this.#request.cleanups) cleanUp()
     } finally {
       onFinish()
     }

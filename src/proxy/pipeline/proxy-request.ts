@@ -53,12 +53,14 @@ export class ProxyRequest implements PluginRequest {
   query: string | undefined
   serviceChanges: Row | undefined = undefined
   recordEdits: PluginRequest['recordEdits'] = undefined
+  cleanups: PluginRequest['cleanups'] = undefined
   /** Undefined: the body may have any length. */
   bodyLimit: BodyLimit | undefined = undefined
   /** Set by an authentication plugin. */
   consumer: Row | null = null
   credential: Row | null = null
   callerToken: string | undefined = undefined
+  verifiedJwt: string | undefined = undefined
   authenticatedGroups: readonly string[] | null = null
   responseObservers: readonly ResponseObserver[] = noObservers
   readonly #heldBytesMax: number

@@ -137,6 +137,16 @@ const deciding: readonly Setup[] = [
 ]
 
 const changing: readonly Setup[] = [
+  {
+    name: 'pre-function',
+    config: {
+      access: [
+        `local tenant, user = kong.request.get_header('x-tenant'), kong.request.get_header('x-user')
+         kong.service.request.set_header('x-caller', tenant .. '/' .. user)`,
+      ],
+    },
+    headers: { 'x-tenant': 'shop', 'x-user': 'anna' },
+  },
   { name: 'correlation-id', config: { echo_downstream: true } },
   {
     name: 'request-transformer',

@@ -4,8 +4,6 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { type GatewayFiles, readGateway } from '../../../src/declarative/declarative.ts'
 import { type Entry, labelOf } from '../../../src/declarative/entry.ts'
-import { faultText } from '../../../src/model/errors.ts'
-import { Fault } from '../../../src/model/fault.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import { pluginTypeOf } from '../../../src/plugin-api/plugin-type.ts'
 import { gatewayPlugins } from '../../../src/plugins/plugins.ts'
@@ -468,16 +466,6 @@ filter_chains: [{name: f}]`),
       'kong.yml:2: consumer ann, name: unknown field / did you mean username?',
       'kong.yml:2: consumer ann, key_auth: unknown field / did you mean keyauth_credentials?',
     ])
-  })
-
-  it('say what serves in place of plugins that run Lua', async () => {
-    const [error] = await errorsOf(`${v3}plugins: [{name: oidc}, {name: post-function}]`)
-    expect(error).to.match(
-      /oidc and post-function: .* \/ Lua does not run here: request-transformer has templates/,
-    )
-    expect(faultText(new Fault('plugin-name', 'pre-function'))).to.match(
-      /^plugin 'pre-function' not enabled; Lua does not run here/,
-    )
   })
 
   it('are warnings for references that the gateway may answer', async () => {

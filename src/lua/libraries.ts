@@ -1,0 +1,7 @@
+// Everything that Lua can use besides its standard library. The runtime, the check and the manual read this list.
+import { luaModules } from './modules/modules.ts'
+import type { PdkContext } from './pdk/context.ts'
+import { pdkLibraries } from './pdk/pdk.ts'
+import type { LuaLibrary } from './runtime/library.ts'
+
+export const luaLibraries: readonly LuaLibrary<PdkContext>[] = [...pdkLibraries, ...luaModules]

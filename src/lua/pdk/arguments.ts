@@ -1,0 +1,21 @@
+// Checks of arguments, with the messages of Kong's PDK.
+import { LuaFault } from '../runtime/errors.ts'
+import type { LuaValue } from '../runtime/values.ts'
+
+export function text(value: LuaValue, name: string): string {
+  if (typeof value !== 'string') throw new LuaFault(`${name} must be a string`)
+  return value
+}
+
+export function integer(value: LuaValue, name: string, least: number, most: number): number {
+  if (typeof value !== 'number' || !Number.isInteger(value)) throw new LuaFault(`${name} must be an integer`)
+  if (value >= least && value <= most) return value
+  throw new LuaFault(`${name} must be an integer between ${least} and ${most}: given ${value}`)
+}
+
+/** Kong takes a status below 200 as well, after which the client would go on waiting. */
+export function statusCode(value: LuaValue, least = 200): number {
+  if (typeof value !== 'number') throw new LuaFault('code must be a number')
+  if (value >= least && value <= 599) return Math.floor(value)
+  throw new LuaFault(`code must be a number between ${least} and 599`)
+}

@@ -1,0 +1,43 @@
+// Facts about the client's request, which `kong.request`, `kong.client` and `ngx.var` report.
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { pathAndQuery } from '../../plugin-kit/request-target.ts'
+import { toBytes } from '../runtime/values.ts'
+
+export function schemeOf({ incoming }: PluginRequest): string {
+  return incoming.encrypted ? 'https' : 'http'
+}
+
+/** A target in absolute form names the host in place of the header. */
+export function hostOf({ incoming }: PluginRequest): string {
+  return nameIn(/^https?:\/\/([^/?#]+)/i.exec(incoming.target)?.[1] ?? incoming.headers.get('host') ?? '')
+}
+
+export function nameIn(authority: string): string {
+  return authority.replace(/:\d*$/, '').toLowerCase()
+}
+
+export function rawPathOf({ incoming }: PluginRequest): string {
+  return pathAndQuery(incoming.target).split('?', 1)[0] as string
+}
+
+/** The form that the router has compared, so that a guard in Lua and the route agree on the path. */
+export function pathOf(request: PluginRequest): string {
+  return request.matchedPath === undefined ? rawPathOf(request) : toBytes(request.matchedPath)
+}
+
+export function peerAddressOf({ incoming }: PluginRequest): string {
+  return incoming.remoteAddress.replace(/^::ffff:(?=\d+\.)/, '')
+}
+
+export function peerPortOf({ incoming }: PluginRequest): number | undefined {
+  return (incoming.connection as { readonly remotePort?: number } | undefined)?.remotePort
+}
+
+/** The gateway has removed these fields, unless a trusted proxy sent them. */
+export function forwarded({ headers }: PluginRequest, name: string): string | undefined {
+  return headers.get(`x-forwarded-${name}`)
+}
+
+export function forwardedSchemeOf(request: PluginRequest): string {
+  return forwarded(request, 'proto')?.toLowerCase() ?? schemeOf(request)
+}

@@ -1,0 +1,173 @@
+// `kong.service` changes where the request goes and what it says there, and reads the service's own response.
+import type { Row } from '../../base/json.ts'
+import { withoutParameter } from '../../plugin-kit/query.ts'
+import { LuaFault } from '../runtime/errors.ts'
+import { type LuaLibrary, results } from '../runtime/library.ts'
+import { LuaTable, type LuaValue, toText } from '../runtime/values.ts'
+import { integer, text } from './arguments.ts'
+import { encodeBody, parseBody } from './bodies.ts'
+import { beforeUpstream, during, type PdkContext, withResponse } from './context.ts'
+import {
+  addField,
+  fieldArgument,
+  fieldsArgument,
+  firstOf,
+  getHeadersSource,
+  nameArgument,
+  tableOfFields,
+} from './fields.ts'
+import { responseFieldsOf, sourceOf, statusOf } from './kong-response.ts'
+import type { RequestState } from './request-state.ts'
+import { encodeArguments, escapeTarget } from './uri-coding.ts'
+
+const timeoutMsMax = 2_147_483_646
+
+export const kongService: LuaLibrary<PdkContext> = {
+  name: 'kong.service',
+  kind: 'global',
+  functions: {
+    set_upstream(context, name) {
+      const state = context.stateIn(['access'])
+      const host = text(name, 'host')
+      if (!context.host.hasUpstream?.(host))
+        return results(undefined, `could not find an Upstream named '${host}'`)
+      changeService(state, { host })
+      return true
+    },
+    set_target: during(beforeUpstream, (state, name, port) => {
+      const host = text(name, 'host')
+      if (!/^[\w.:[\]-]+$/.test(host)) throw new LuaFault(`invalid host: ${host}`)
+      changeService(state, { host, port: integer(port, 'port', 0, 65_535) })
+      state.request.host = host
+    }),
+    set_retries: during(['access'], (state, retries) =>
+      changeService(state, { retries: integer(retries, 'retries', 0, 32_767) }),
+    ),
+    set_timeouts: during(['access'], (state, connect, write, read) =>
+      changeService(state, {
+        connect_timeout: integer(connect, 'connect_timeout', 1, timeoutMsMax),
+        write_timeout: integer(write, 'write_timeout', 1, timeoutMsMax),
+        read_timeout: integer(read, 'read_timeout', 1, timeoutMsMax),
+      }),
+    ),
+  },
+}
+
+/** `Host` follows the change, unless the route or a plugin has chosen it. */
+function changeService(state: RequestState, changes: Row): void {
+  const { request } = state
+  const follows = request.host === authorityOf(state.service)
+  request.serviceChanges = { ...request.serviceChanges, ...changes }
+  if (follows) request.host = authorityOf(state.service)
+}
+
+function authorityOf({ protocol, host, port }: Row): string {
+  const usualPort = protocol === 'https' || protocol === 'grpcs' ? 443 : 80
+  return port === usualPort ? String(host) : `${host}:${port}`
+}
+
+export const kongServiceRequest: LuaLibrary<PdkContext> = {
+  name: 'kong.service.request',
+  kind: 'global',
+  functions: {
+    enable_buffering: during(beforeUpstream, ({ response }) => {
+      response.isWanted = true
+    }),
+    set_scheme: during(beforeUpstream, setScheme),
+    set_path: during(beforeUpstream, setPath),
+    set_method: during(beforeUpstream, setMethod),
+    set_raw_query: during(beforeUpstream, (state, query) => setQuery(state, text(query, 'query'))),
+    set_query: during(beforeUpstream, (state, table) => setQuery(state, encodeArguments(table))),
+    clear_query_arg: during(beforeUpstream, ({ request }, name) => {
+      request.query = withoutParameter(request.query, toText(text(name, 'query argument name')))
+    }),
+    set_header: (context, name, value) =>
+      context.stateIn(beforeUpstream).fields.put(...fieldArgument(name, value)),
+    add_header: during(beforeUpstream, ({ fields }, name, value) =>
+      addField(fields, ...fieldArgument(name, value)),
+    ),
+    clear_header: during(beforeUpstream, ({ fields }, name) => fields.put(nameArgument(name), [])),
+    set_headers: during(beforeUpstream, ({ fields }, headers) => {
+      for (const field of fieldsArgument(headers)) fields.put(...field)
+    }),
+    set_raw_body: during(beforeUpstream, (state, body) => state.setBody(text(body, 'body'))),
+    set_body(context, table, type) {
+      const state = context.stateIn(beforeUpstream)
+      if (!(table instanceof LuaTable)) throw new LuaFault('args must be a table')
+      const given = type === undefined ? state.fields.all('content-type')[0] : text(type, 'mime')
+      if (given === undefined)
+        return results(
+          undefined,
+          'content type was neither explicitly given as an argument or received as a header',
+        )
+      const [body, contentType] = encodeBody(table, given, context.host.random.hex(16))
+      state.setBody(body)
+      state.fields.put(...fieldArgument('Content-Type', contentType))
+      return true
+    },
+  },
+}
+
+export function setScheme(state: RequestState, scheme: LuaValue): void {
+  const protocol = text(scheme, 'scheme')
+  if (protocol !== 'http' && protocol !== 'https') throw new LuaFault(`invalid scheme: ${protocol}`)
+  changeService(state, { protocol })
+}
+
+export function setPath({ request }: RequestState, path: LuaValue): void {
+  const given = text(path, 'path')
+  if (!given.startsWith('/')) throw new LuaFault('path must start with /')
+  request.path = escapeTarget(given)
+}
+
+export function setQuery({ request }: RequestState, query: string): void {
+  request.query = query === '' ? undefined : escapeTarget(query)
+}
+
+/** In the order of their numbers in nginx, which are the powers of 2. */
+export const methods =
+  'GET HEAD POST PUT DELETE MKCOL COPY MOVE OPTIONS PROPFIND PROPPATCH LOCK UNLOCK PATCH TRACE'.split(' ')
+
+export function setMethod({ request }: RequestState, method: LuaValue): void {
+  const name = text(method, 'method')
+  if (!methods.includes(name)) throw new LuaFault(`invalid method: ${name}`)
+  request.method = name
+}
+
+export const kongServiceResponse: LuaLibrary<PdkContext> = {
+  name: 'kong.service.response',
+  kind: 'global',
+  functions: {
+    get_status: during(withResponse, serviceStatusOf),
+    get_header: during(withResponse, serviceHeaderOf),
+    get_raw_body: during(withResponse, serviceBodyOf),
+    get_body: during(withResponse, (state, type) =>
+      parseBody(
+        serviceBodyOf(state),
+        typeof type === 'string' ? type : serviceHeaderOf(state, 'content-type'),
+      ),
+    ),
+  },
+  internals: {
+    headers: during(withResponse, (state) =>
+      sourceOf(state) === 'service' ? tableOfFields(responseFieldsOf(state)) : {},
+    ),
+  },
+  source: getHeadersSource,
+  names: ['get_headers'],
+}
+
+export function serviceStatusOf(state: RequestState): number | undefined {
+  return sourceOf(state) === 'exit' ? undefined : (state.response.head?.originalStatus ?? statusOf(state))
+}
+
+export function serviceHeaderOf(state: RequestState, name: LuaValue): string | undefined {
+  return sourceOf(state) === 'service' ? firstOf(responseFieldsOf(state), name) : undefined
+}
+
+function serviceBodyOf({ response }: RequestState): Buffer {
+  if (response.isWanted) return response.serviceBody ?? Buffer.alloc(0)
+  throw new LuaFault(
+    'service body is only available with buffered proxying (see: kong.service.request.enable_buffering function)',
+  )
+}

@@ -1,0 +1,51 @@
+// The table `kong` itself, and its small members.
+import { hostname } from 'node:os'
+import type { LuaLibrary } from '../runtime/library.ts'
+import type { PdkContext } from './context.ts'
+import { requestTableInternals, requestTableSource } from './request-tables.ts'
+
+export const kong: LuaLibrary<PdkContext> = {
+  name: 'kong',
+  kind: 'global',
+  constants: { version: '3.9.3', version_num: 3_009_003 },
+  internals: requestTableInternals,
+  source: `local M, host = ...
+${requestTableSource}
+M.ctx = setmetatable({}, {
+  __index = function(_, kind)
+    if kind == 'shared' or kind == 'plugin' then return request_table(kind) end
+  end,
+})
+setmetatable(M, {
+  __index = function(_, name)
+    if name == 'db' then error('kong.db does not exist in Troop: Lua cannot reach the datastore', 2) end
+  end,
+})`,
+  names: ['ctx'],
+}
+
+export const kongNode: LuaLibrary<PdkContext> = {
+  name: 'kong.node',
+  kind: 'global',
+  functions: {
+    get_id: ({ host }) => host.nodeId?.(),
+    get_hostname: () => hostname(),
+  },
+}
+
+export const kongTable: LuaLibrary<PdkContext> = {
+  name: 'kong.table',
+  kind: 'global',
+  source: `local M = ...
+function M.new() return {} end
+function M.clear(members)
+  for key in next, members do members[key] = nil end
+end
+function M.merge(first, second)
+  local merged = {}
+  for key, value in pairs(first or {}) do merged[key] = value end
+  for key, value in pairs(second or {}) do merged[key] = value end
+  return merged
+end`,
+  names: ['new', 'clear', 'merge'],
+}

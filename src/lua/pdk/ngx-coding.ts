@@ -1,0 +1,76 @@
+// The functions of `ngx` that need no request: encodings, digests and the time.
+import { createHash, createHmac } from 'node:crypto'
+import { crc32 } from 'node:zlib'
+import { type LuaLibrary, results } from '../runtime/library.ts'
+import { type HostValue, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
+import type { PdkContext, PdkFunction } from './context.ts'
+import {
+  decodeArguments,
+  encodeArguments,
+  escapeComponent,
+  percentEncode,
+  unescapeComponent,
+} from './uri-coding.ts'
+
+/** nginx takes nil for an empty string here. */
+function ofString(
+  name: string,
+  convert: (bytes: string, second: LuaValue) => HostValue,
+): Record<string, PdkFunction> {
+  return { [name]: (_, value, second) => convert(stringArgument(value ?? '', 1, name), second) }
+}
+
+const bufferOf = (bytes: string) => Buffer.from(bytes, 'latin1')
+const digestOf = (algorithm: string, bytes: string) => createHash(algorithm).update(bytes, 'latin1').digest()
+const httpTime = (seconds: LuaValue) => new Date(numberArgument(seconds, 1, 'http_time') * 1000).toUTCString()
+
+export const ngxCoding: LuaLibrary<PdkContext> = {
+  name: 'ngx',
+  kind: 'global',
+  functions: {
+    ...ofString('encode_base64', (bytes, omitsPadding) => {
+      const encoded = bufferOf(bytes).toString('base64')
+      return omitsPadding ? encoded.replaceAll('=', '') : encoded
+    }),
+    decode_base64: (_, text) => decodeBase64(stringArgument(text, 1, 'decode_base64'), /^[A-Za-z\d+/]*$/),
+    ...ofString('escape_uri', (bytes, type) =>
+      type === 0 ? bytes.replace(/[^!-~]|[#%?]/g, percentEncode) : escapeComponent(bytes),
+    ),
+    ...ofString('unescape_uri', unescapeComponent),
+    encode_args: (_, table) => encodeArguments(table),
+    ...ofString('decode_args', (query) => decodeArguments(query)),
+    ...ofString('md5', (bytes) => digestOf('md5', bytes).toString('hex')),
+    ...ofString('md5_bin', (bytes) => digestOf('md5', bytes)),
+    ...ofString('sha1_bin', (bytes) => digestOf('sha1', bytes)),
+    ...ofString('hmac_sha1', (key, bytes) =>
+      createHmac('sha1', bufferOf(key))
+        .update(stringArgument(bytes, 2, 'hmac_sha1'), 'latin1')
+        .digest(),
+    ),
+    ...ofString('crc32_short', (bytes) => crc32(bufferOf(bytes))),
+    ...ofString('crc32_long', (bytes) => crc32(bufferOf(bytes))),
+    time: ({ clock }) => Math.floor(clock.now() / 1000),
+    now: ({ clock }) => Math.floor(clock.now()) / 1000,
+    update_time() {},
+    utctime: ({ clock }) => new Date(clock.now()).toISOString().slice(0, 19).replace('T', ' '),
+    http_time: (_, seconds) => httpTime(seconds),
+    ...ofString('parse_http_time', (text) => (text.endsWith(' GMT') && Date.parse(text) / 1000) || undefined),
+  },
+}
+
+export const ngxBase64: LuaLibrary<PdkContext> = {
+  name: 'ngx.base64',
+  kind: 'module',
+  functions: {
+    ...ofString('encode_base64url', (bytes) => bufferOf(bytes).toString('base64url')),
+    decode_base64url: (_, text) =>
+      decodeBase64(stringArgument(text, 1, 'decode_base64url'), /^[\w-]*$/) ??
+      results(undefined, 'invalid input'),
+  },
+}
+
+/** nginx reads up to the first `=`, and needs no padding. Node alone would skip invalid characters. */
+function decodeBase64(text: string, alphabet: RegExp): Buffer | undefined {
+  const digits = text.split('=', 1)[0] as string
+  return alphabet.test(digits) && digits.length % 4 !== 1 ? Buffer.from(digits, 'base64') : undefined
+}

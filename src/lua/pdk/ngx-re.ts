@@ -1,0 +1,151 @@
+// `ngx.re` on RE2, whose time is linear in the subject. A pattern that RE2 cannot run raises an error. nginx would return
+// nil and a message, which a guard takes for "no match".
+import type { RE2JS } from 're2js'
+import { describeError } from '../../base/errors.ts'
+import { memoize } from '../../base/memoize.ts'
+import { compileProgram } from '../../plugin-kit/pattern.ts'
+import { LuaError, LuaFault } from '../runtime/errors.ts'
+import { type LuaLibrary, results } from '../runtime/library.ts'
+import { type HostValue, type LuaValue, stringArgument, toBytes, toText } from '../runtime/values.ts'
+import type { PdkContext } from './context.ts'
+
+/** As nginx's `lua_regex_cache_max_entries`. */
+const programsMax = 1024
+const programsOf = memoize((_thread: object) => new Map<string, RE2JS>())
+
+/** Offsets count bytes from 0. A group that took no part is undefined. */
+interface Match {
+  readonly groups: readonly (readonly [start: number, end: number] | undefined)[]
+  readonly captures: ReadonlyMap<HostValue, HostValue>
+}
+
+export const ngxRe: LuaLibrary<PdkContext> = {
+  name: 'ngx.re',
+  kind: 'global',
+  internals: {
+    /** Returns the captures, the start and the end of the n-th group, and the position after the match. */
+    first(context, subject, pattern, options, position, nth) {
+      const [match] = search(context, subject, pattern, options, 1, Number(position ?? 1) - 1)
+      if (!match) return undefined
+      const group = match.groups[Number(nth ?? 0)]
+      return results(match.captures, group && group[0] + 1, group?.[1], (match.groups[0]?.[1] ?? 0) + 1)
+    },
+    /** Returns the captures of each match, and the texts around the matches. */
+    split(context, subject, pattern, options, most) {
+      const matches = search(context, subject, pattern, options, Number(most ?? Number.POSITIVE_INFINITY), 0)
+      const bytes = stringArgument(subject, 1, 'ngx.re')
+      const ends = [0, ...matches.map(({ groups }) => groups[0]?.[1])]
+      const between = ends.map((end, i) => bytes.slice(end, matches[i]?.groups[0]?.[0]))
+      return results(
+        matches.map(({ captures }) => captures),
+        between,
+      )
+    },
+  },
+  source: `local M, host = ...
+local function first(subject, pattern, options, state, nth)
+  local captures, from, to, after = host.first(subject, pattern, options, state and state.pos, nth)
+  if captures and state then state.pos = after end
+  return captures, from, to
+end
+
+function M.match(subject, pattern, options, state)
+  return (first(subject, pattern, options, state))
+end
+
+function M.find(subject, pattern, options, state, nth)
+  local _, from, to = first(subject, pattern, options, state, nth)
+  return from, to
+end
+
+function M.gmatch(subject, pattern, options)
+  local matches, index = host.split(subject, pattern, options), 0
+  return function()
+    index = index + 1
+    return matches[index]
+  end
+end
+
+local function expand(template, captures)
+  return (template:gsub('%$(%$?){?(%d*)(}?)', function(dollar, number, brace)
+    if dollar == '$' then return '$' .. number .. brace end
+    if number == '' then error('failed to compile the replacement template', 2) end
+    return captures[tonumber(number)] or ''
+  end))
+end
+
+local function replace(subject, pattern, replacement, options, most)
+  local matches, between = host.split(subject, pattern, options, most)
+  local parts = { between[1] }
+  for index, captures in ipairs(matches) do
+    local is_function = type(replacement) == 'function'
+    parts[#parts + 1] = is_function and tostring(replacement(captures)) or expand(tostring(replacement), captures)
+    parts[#parts + 1] = between[index + 1]
+  end
+  return table.concat(parts), #matches
+end
+
+function M.sub(subject, pattern, replacement, options) return replace(subject, pattern, replacement, options, 1) end
+function M.gsub(subject, pattern, replacement, options) return replace(subject, pattern, replacement, options) end`,
+  names: ['match', 'find', 'gmatch', 'sub', 'gsub'],
+}
+
+function search(
+  context: PdkContext,
+  subject: LuaValue,
+  pattern: LuaValue,
+  flags: LuaValue,
+  most: number,
+  from: number,
+): Match[] {
+  const options = stringArgument(flags ?? '', 3, 'ngx.re')
+  const program = programOf(context, stringArgument(pattern, 2, 'ngx.re'), options)
+  const bytes = stringArgument(subject, 1, 'ngx.re')
+  const text = options.includes('u') ? toText(bytes) : bytes
+  const toOffset = (index: number) => (text === bytes ? index : toBytes(text.slice(0, index)).length)
+  const matcher = program.matcher(text)
+  const { clock, thread } = context
+  const deadline = clock.monotonic() + thread.options.bounds.cpuMs
+  const matches: Match[] = []
+  let at = text === bytes ? Math.max(from, 0) : toText(bytes.slice(0, from)).length
+  while (matches.length < most && at <= text.length && matcher.find(at)) {
+    if (options.includes('a') && matcher.start() !== at) break
+    // Each search is linear, but many of them on one subject need not be.
+    if (matches.length > 0 && clock.monotonic() > deadline)
+      throw new LuaError('ngx.re took longer than lua.cpu_time_max', undefined, 'time')
+    const groups = Array.from({ length: program.groupCount() + 1 }, (_, n) =>
+      matcher.start(n) < 0 ? undefined : ([toOffset(matcher.start(n)), toOffset(matcher.end(n))] as const),
+    )
+    matches.push({ groups, captures: capturesOf(program, bytes, groups) })
+    at = matcher.end() + (matcher.end() === matcher.start() ? 1 : 0)
+  }
+  return matches
+}
+
+function capturesOf(program: RE2JS, bytes: string, groups: Match['groups']): Match['captures'] {
+  const values = groups.map((group) => (group ? bytes.slice(...group) : false))
+  const named = Object.entries(program.namedGroups()).map(([name, n]) => [name, values[n as number]] as const)
+  return new Map<HostValue, HostValue>([...values.entries(), ...named])
+}
+
+function programOf({ thread }: PdkContext, pattern: string, options: string): RE2JS {
+  const programs = programsOf(thread)
+  const key = `${options}/${pattern}`
+  const program = programs.get(key) ?? compile(pattern, options)
+  if (programs.size >= programsMax) programs.clear()
+  programs.set(key, program)
+  return program
+}
+
+function compile(pattern: string, options: string): RE2JS {
+  const [unknown] = options.match(/[^aijmosu]/) ?? []
+  if (unknown) throw new LuaFault(`ngx.re has no option "${unknown}" in Troop`)
+  const inline = options.replace(/[^ims]/g, '')
+  try {
+    return compileProgram(options.includes('u') ? toText(pattern) : pattern, (source) =>
+      inline === '' ? source : `(?${inline})${source}`,
+    )
+  } catch (error) {
+    throw new LuaFault(`ngx.re cannot run "${pattern}": ${toBytes(describeError(error))}`)
+  }
+}

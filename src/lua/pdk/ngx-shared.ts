@@ -1,0 +1,124 @@
+// `ngx.shared`: dictionaries that all workers of a node share. Every name exists, so none has to be declared.
+import type { DictionaryEntry } from '../../base/shared-dictionary.ts'
+import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
+import { formatNumber, type LuaValue, numberArgument } from '../runtime/values.ts'
+import type { PdkContext, PdkFunction } from './context.ts'
+
+type Stored = string | number | boolean
+type Method = (context: PdkContext, key: string, ...args: LuaValue[]) => HostResult
+
+const prefixOf = (dictionary: LuaValue) => `shared ${dictionary}\0`
+
+/** Makes an internal function that takes the name of the dictionary and a key. */
+function withKey(method: Method): PdkFunction {
+  return (context, dictionary, key, ...args) => {
+    if (key === undefined) return results(undefined, 'nil key')
+    const name = typeof key === 'number' ? formatNumber(key) : String(key)
+    if (name === '') return results(undefined, 'empty key')
+    if (name.length > 65_535) return results(undefined, 'key too long')
+    return method(context, prefixOf(dictionary) + name, ...args)
+  }
+}
+
+/** @param refusalOf  says why the value is not stored */
+function storing(refusalOf: (exists: boolean) => string | false): PdkFunction {
+  return withKey((context, key, value, seconds, flags) => {
+    if (typeof value === 'object') return results(undefined, 'bad value type')
+    const { dictionary } = context.thread
+    const entry =
+      value === undefined ? undefined : entryOf(value, Number(flags ?? 0), expiryOf(context, seconds))
+    if (key.length + (entry?.value.length ?? 0) > dictionary.entryBytesMax)
+      return results(false, 'no memory', false)
+    let refusal: string | false = false
+    dictionary.update(key, (before) => {
+      refusal = refusalOf(before !== undefined)
+      return refusal ? before : entry
+    })
+    return results(!refusal, refusal || undefined, false)
+  })
+}
+
+const increment: Method = (context, key, step, first, seconds) => {
+  const by = numberArgument(step, 2, 'incr')
+  const start =
+    first === undefined ? undefined : entryOf(numberArgument(first, 3, 'incr'), 0, expiryOf(context, seconds))
+  const after = context.thread.dictionary.update(key, (entry = start) => {
+    const [value, flags] = entry ? contentOf(entry) : []
+    return entry && typeof value === 'number' ? entryOf(value + by, flags ?? 0, entry.expiresAt) : entry
+  })
+  if (!after) return results(undefined, 'not found')
+  const [value] = contentOf(after)
+  return typeof value === 'number' ? value : results(undefined, 'not a number')
+}
+
+const set = storing(() => false)
+const add = storing((exists) => exists && 'exists')
+
+const methods: Readonly<Record<string, PdkFunction>> = {
+  get: withKey(({ thread }, key) => {
+    const entry = thread.dictionary.get(key)
+    const [value, flags] = entry ? contentOf(entry) : []
+    return flags ? results(value, flags) : results(value)
+  }),
+  set,
+  safe_set: set,
+  add,
+  safe_add: add,
+  replace: storing((exists) => !exists && 'not found'),
+  delete: (context, dictionary, key) => set(context, dictionary, key),
+  incr: withKey(increment),
+  ttl: withKey(({ thread, clock }, key) => {
+    const expiresAt = thread.dictionary.get(key)?.expiresAt
+    if (expiresAt === undefined) return results(undefined, 'not found')
+    return Number.isFinite(expiresAt) ? Math.round(expiresAt - clock.monotonic()) / 1000 : 0
+  }),
+  expire: withKey((context, key, seconds) => {
+    const expiresAt = expiryOf(context, seconds)
+    const entry = context.thread.dictionary.update(key, (before) => before && { ...before, expiresAt })
+    return entry ? true : results(undefined, 'not found')
+  }),
+  get_keys: (context, dictionary, most = 1024) =>
+    keysOf(context, dictionary)
+      .slice(0, Number(most) || undefined)
+      .map((key) => key.slice(prefixOf(dictionary).length)),
+  flush_all(context, dictionary) {
+    for (const key of keysOf(context, dictionary)) context.thread.dictionary.update(key, () => undefined)
+  },
+}
+
+export const ngxShared: LuaLibrary<PdkContext> = {
+  name: 'ngx',
+  kind: 'global',
+  internals: methods,
+  source: `local M, host = ...
+local methods = {}
+for _, name in ipairs({ ${Object.keys(methods).map((name) => `'${name}'`)} }) do
+  methods[name] = function(self, ...) return host[name](self.name, ...) end
+end
+local dictionary = { __index = methods }
+rawset(M, 'shared', setmetatable({}, {
+  __index = function(_, name) return setmetatable({ name = name }, dictionary) end,
+}))`,
+  names: ['shared'],
+}
+
+function keysOf({ thread }: PdkContext, dictionary: LuaValue): string[] {
+  return thread.dictionary.keys().filter((key) => key.startsWith(prefixOf(dictionary)))
+}
+
+function expiryOf({ clock }: PdkContext, seconds: LuaValue): number {
+  const ms = numberArgument(seconds ?? 0, 3, 'exptime') * 1000
+  return ms > 0 ? clock.monotonic() + ms : Number.POSITIVE_INFINITY
+}
+
+/** The text has the first letter of the type, the flags, a space and the value. */
+function entryOf(value: Stored, flags: number, expiresAt: number): DictionaryEntry {
+  return { value: `${(typeof value)[0]}${flags} ${value}`, expiresAt }
+}
+
+function contentOf({ value: text }: DictionaryEntry): [value: Stored, flags: number] {
+  const space = text.indexOf(' ')
+  const [flags, value] = [Number(text.slice(1, space)), text.slice(space + 1)]
+  if (text.startsWith('s')) return [value, flags]
+  return [text.startsWith('n') ? Number(value) : value === 'true', flags]
+}

@@ -1,0 +1,88 @@
+// `ngx.var`. A variable that Troop lacks raises an error, since a guard could take nil for permission.
+import { pathAndQuery } from '../../plugin-kit/request-target.ts'
+import { LuaFault } from '../runtime/errors.ts'
+import { type LuaValue, stringArgument } from '../runtime/values.ts'
+import { hostOf, pathOf, peerAddressOf, peerPortOf, schemeOf } from './client-request.ts'
+import { valuesOf } from './fields.ts'
+import { responseFieldsOf, sourceOf, statusOf } from './kong-response.ts'
+import { serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
+import type { RequestState } from './request-state.ts'
+import { unescapeComponent } from './uri-coding.ts'
+
+type Variable = (state: RequestState) => string | number | undefined
+
+const queryOf: Variable = ({ request }) => request.query || undefined
+const requestIdOf: Variable = ({ request }) => request.id
+
+const variables: Readonly<Record<string, Variable>> = {
+  args: queryOf,
+  content_length: ({ fields }) => fields.all('content-length')[0],
+  content_type: ({ fields }) => fields.all('content-type')[0],
+  host: ({ request }) => hostOf(request),
+  https: ({ request }) => (request.incoming.encrypted ? 'on' : ''),
+  is_args: ({ request }) => (request.query ? '?' : ''),
+  kong_request_id: requestIdOf,
+  query_string: queryOf,
+  realip_remote_addr: ({ request }) => peerAddressOf(request),
+  remote_addr: ({ request }) => request.clientAddress,
+  remote_port: ({ request }) => peerPortOf(request),
+  request: ({ request: { incoming } }) =>
+    `${incoming.method} ${incoming.target} HTTP/${incoming.httpVersion}`,
+  request_body: ({ body }) => body?.toString('latin1') || undefined,
+  request_id: requestIdOf,
+  request_method: ({ request }) => request.method,
+  request_uri: ({ request }) => pathAndQuery(request.incoming.target),
+  scheme: ({ request }) => schemeOf(request),
+  server_port: ({ request }) => request.incoming.localPort,
+  server_protocol: ({ request }) => `HTTP/${request.incoming.httpVersion}`,
+  status: (state) => statusOf(state) ?? '000',
+  upstream_host: ({ request }) => request.host,
+  upstream_scheme: ({ service }) => String(service.protocol ?? ''),
+  upstream_status: serviceStatusOf,
+  upstream_uri: ({ request }) => request.path,
+  uri: ({ request }) => pathOf(request).replace(/%[\da-f]{2}/gi, unescapeComponent),
+}
+
+/** By the beginning of their names. */
+const families: Readonly<Record<string, (state: RequestState, name: string) => string | undefined>> = {
+  arg_: ({ request }, name) => findPair(request.query?.split('&') ?? [], name),
+  cookie_: ({ fields }, name) => findPair(fields.all('cookie').join(';').split(/; */), name),
+  http_: ({ fields }, name) => joined(valuesOf(fields, name), name === 'cookie' ? '; ' : ', '),
+  sent_http_: (state, name) => joined(valuesOf(responseFieldsOf(state), name), ', '),
+  upstream_http_: (state, name) =>
+    sourceOf(state) === 'service' ? joined(valuesOf(responseFieldsOf(state), name), ', ') : undefined,
+}
+
+const setters: Readonly<Record<string, (state: RequestState, value: string) => void>> = {
+  args: setQuery,
+  upstream_host({ request }, host) {
+    request.host = host
+  },
+  upstream_scheme: setScheme,
+  upstream_uri: setPath,
+}
+
+export const variableNames = [...Object.keys(variables), ...Object.keys(families).map((start) => `${start}*`)]
+
+export function readVariable(state: RequestState, key: LuaValue): string | undefined {
+  const name = String(key).toLowerCase()
+  if (Object.hasOwn(variables, name)) return variables[name]?.(state)?.toString()
+  const family = Object.keys(families).find((start) => name.startsWith(start))
+  if (family === undefined) throw new LuaFault(`ngx.var.${name} does not exist in Troop`)
+  return families[family]?.(state, name.slice(family.length))
+}
+
+export function writeVariable(state: RequestState, key: LuaValue, value: LuaValue): void {
+  const name = String(key).toLowerCase()
+  if (!Object.hasOwn(setters, name)) throw new LuaFault(`ngx.var.${name} cannot be set in Troop`)
+  setters[name]?.(state, stringArgument(value ?? '', 3, 'ngx.var'))
+}
+
+/** Returns the value as it is written. nginx compares the name without its case. */
+function findPair(pairs: readonly string[], name: string): string | undefined {
+  return pairs.find((pair) => pair.toLowerCase().startsWith(`${name}=`))?.slice(name.length + 1)
+}
+
+function joined(values: readonly string[], separator: string): string | undefined {
+  return values.length === 0 ? undefined : values.join(separator)
+}

@@ -1,0 +1,176 @@
+// The table `ngx` itself: constants, the ways to answer, and the members that stand for parts of the request.
+import { LuaFault } from '../runtime/errors.ts'
+import { endCall, type LuaLibrary } from '../runtime/library.ts'
+import { formatNumber, LuaTable, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
+import { statusCode } from './arguments.ts'
+import { beforeHead, beforeUpstream, during, type PdkContext, withRequest } from './context.ts'
+import { assignField, fieldArgument, nameArgument, oneOrList, valuesOf } from './fields.ts'
+import { logAt, logLevels, writeLog } from './kong-log.ts'
+import { pieceOf, responseFieldsOf, statusOf, usualMessage } from './kong-response.ts'
+import { methods } from './kong-service.ts'
+import { readVariable, writeVariable } from './ngx-variables.ts'
+import type { RequestState } from './request-state.ts'
+import { requestTableInternals, requestTableSource } from './request-tables.ts'
+
+const statuses = {
+  CONTINUE: 100,
+  SWITCHING_PROTOCOLS: 101,
+  OK: 200,
+  CREATED: 201,
+  ACCEPTED: 202,
+  NO_CONTENT: 204,
+  PARTIAL_CONTENT: 206,
+  SPECIAL_RESPONSE: 300,
+  MOVED_PERMANENTLY: 301,
+  MOVED_TEMPORARILY: 302,
+  SEE_OTHER: 303,
+  NOT_MODIFIED: 304,
+  TEMPORARY_REDIRECT: 307,
+  PERMANENT_REDIRECT: 308,
+  BAD_REQUEST: 400,
+  UNAUTHORIZED: 401,
+  PAYMENT_REQUIRED: 402,
+  FORBIDDEN: 403,
+  NOT_FOUND: 404,
+  NOT_ALLOWED: 405,
+  NOT_ACCEPTABLE: 406,
+  REQUEST_TIMEOUT: 408,
+  CONFLICT: 409,
+  GONE: 410,
+  UPGRADE_REQUIRED: 426,
+  TOO_MANY_REQUESTS: 429,
+  ILLEGAL: 451,
+  INTERNAL_SERVER_ERROR: 500,
+  NOT_IMPLEMENTED: 501,
+  METHOD_NOT_IMPLEMENTED: 501,
+  BAD_GATEWAY: 502,
+  SERVICE_UNAVAILABLE: 503,
+  GATEWAY_TIMEOUT: 504,
+  VERSION_NOT_SUPPORTED: 505,
+  INSUFFICIENT_STORAGE: 507,
+}
+
+/** Waiting takes no instructions, so a loop that sleeps needs a bound of its own. */
+const sleepMsMax = 60_000
+
+export const ngx: LuaLibrary<PdkContext> = {
+  name: 'ngx',
+  kind: 'global',
+  constants: {
+    OK: 0,
+    ERROR: -1,
+    null: null,
+    ...Object.fromEntries(Object.keys(logLevels).map((name, level) => [name.toUpperCase(), level])),
+    ...Object.fromEntries(methods.map((name, index) => [`HTTP_${name}`, 2 << index])),
+    ...Object.fromEntries(Object.entries(statuses).map(([name, status]) => [`HTTP_${name}`, status])),
+  },
+  functions: {
+    log(context, number, ...parts) {
+      const level = Object.values(logLevels)[numberArgument(number, 1, 'log')]
+      if (!level) throw new LuaFault(`bad log level: ${number}`)
+      writeLog(context, level, parts)
+    },
+    get_phase: ({ phase }) => phase,
+    sleep(context, seconds) {
+      context.requireWaiting()
+      const ms = numberArgument(seconds, 1, 'sleep') * 1000
+      if (!(ms >= 0)) throw new LuaFault(`invalid sleep duration "${seconds}"`)
+      context.sleptMs += Math.max(ms, 1)
+      if (context.sleptMs > sleepMsMax)
+        throw new RangeError(`Lua may sleep for ${sleepMsMax / 1000} s in one phase`)
+      return context.clock.sleep(ms)
+    },
+    print: (context, ...parts) => print(context, parts),
+    say: (context, ...parts) => print(context, [...parts, '\n']),
+    exit: during(beforeHead, exit),
+    redirect: during(beforeUpstream, ({ response }, location, status = 302) => {
+      if (![301, 302, 303, 307, 308].includes(status as number))
+        throw new LuaFault('the status of a redirect must be 301, 302, 303, 307 or 308')
+      response.put(...fieldArgument('Location', location))
+      response.exit(status as number, '')
+      return endCall
+    }),
+  },
+  internals: {
+    ...requestTableInternals,
+    get_variable: during(withRequest, readVariable),
+    set_variable: during(beforeUpstream, writeVariable),
+    get_header: during(withRequest, (state, name) =>
+      oneOrList(valuesOf(responseFieldsOf(state), nameArgument(name))),
+    ),
+    set_header: during(beforeHead, ({ response }, name, value) => assignField(response, name, value)),
+    get_status: during(withRequest, (state) => statusOf(state) ?? 0),
+    set_status: during(beforeHead, ({ response }, status) => {
+      response.status = statusCode(numberArgument(status, 3, 'ngx.status'))
+    }),
+    is_sent: (context) =>
+      !beforeHead.includes(context.phase) || context.state?.response.printed !== undefined,
+    get_piece: (context, index) => [pieceOf(context).bytes, pieceOf(context).isLast][Number(index) - 1],
+    set_piece(context, index, value) {
+      const piece = pieceOf(context)
+      if (index === 1) piece.bytes = value === undefined ? '' : outputOf(value)
+      else if (index === 2) piece.isLast ||= value !== undefined && value !== false
+    },
+  },
+  source: `local M, host = ...
+${requestTableSource}
+local function accessor(get, set)
+  return setmetatable({}, {
+    __index = function(_, key) return get(key) end,
+    __newindex = function(_, key, value) set(key, value) end,
+  })
+end
+M.var = accessor(host.get_variable, host.set_variable)
+M.header = accessor(host.get_header, host.set_header)
+M.arg = accessor(host.get_piece, host.set_piece)
+M.config = { subsystem = 'http' }
+
+local lacking = { socket = true, thread = true, timer = true, location = true }
+setmetatable(M, {
+  __index = function(_, name)
+    if name == 'ctx' then return request_table('ngx') end
+    if name == 'status' then return host.get_status() end
+    if name == 'headers_sent' then return host.is_sent() end
+    if lacking[name] then error('ngx.' .. name .. ' does not exist in Troop', 2) end
+  end,
+  __newindex = function(_, name, value)
+    if name == 'status' then return host.set_status(value) end
+    if name == 'ctx' then error('ngx.ctx cannot be replaced in Troop: set its members', 2) end
+    rawset(M, name, value)
+  end,
+})`,
+  names: ['var', 'header', 'arg', 'config', 'ctx', 'status', 'headers_sent'],
+}
+
+/** nginx's `print` writes to the log. */
+export const printing: LuaLibrary<PdkContext> = {
+  name: '_G',
+  kind: 'global',
+  functions: { print: logAt('info') },
+}
+
+/** The output is sent as one body when the phase ends. */
+function print(context: PdkContext, parts: readonly LuaValue[]): number {
+  const { response } = context.stateIn(beforeUpstream)
+  response.printed = (response.printed ?? '') + parts.map(outputOf).join('')
+  if (response.printed.length > context.thread.options.heldBytesMax)
+    throw new RangeError('the output of Lua is larger than proxy.held_body_max')
+  return 1
+}
+
+function outputOf(value: LuaValue): string {
+  if (value instanceof LuaTable) return value.list().map(outputOf).join('')
+  if (typeof value === 'number') return formatNumber(value)
+  if (value === undefined) return 'nil'
+  return value === null || typeof value === 'boolean' ? String(value) : stringArgument(value, 1, 'print')
+}
+
+/** `ngx.OK` only ends the code that is running. */
+function exit({ response }: RequestState, code: LuaValue): typeof endCall {
+  if (code === 0) return endCall
+  const status = code === -1 ? 500 : statusCode(code)
+  if (response.printed !== undefined) response.exit(response.status ?? 200, response.printed)
+  else if (status >= 400) response.fail(status, usualMessage(status))
+  else response.exit(status === 200 ? (response.status ?? 200) : status, '')
+  return endCall
+}

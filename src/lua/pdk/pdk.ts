@@ -1,0 +1,39 @@
+// Kong's plugin development kit and the part of nginx's API that Troop has.
+import type { LuaLibrary } from '../runtime/library.ts'
+import type { PdkContext } from './context.ts'
+import { kong, kongNode, kongTable } from './kong.ts'
+import { kongCache } from './kong-cache.ts'
+import { kongClient, kongRouter } from './kong-client.ts'
+import { kongLog } from './kong-log.ts'
+import { kongRequest } from './kong-request.ts'
+import { kongResponse } from './kong-response.ts'
+import { kongService, kongServiceRequest, kongServiceResponse } from './kong-service.ts'
+import { ngx, printing } from './ngx.ts'
+import { ngxBase64, ngxCoding } from './ngx-coding.ts'
+import { ngxRe } from './ngx-re.ts'
+import { ngxReq, ngxResp } from './ngx-request.ts'
+import { ngxShared } from './ngx-shared.ts'
+
+/** `kong` and `ngx` get their metatables last, when all their members exist. */
+export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
+  kongRequest,
+  kongResponse,
+  kongService,
+  kongServiceRequest,
+  kongServiceResponse,
+  kongClient,
+  kongRouter,
+  kongLog,
+  kongCache,
+  kongNode,
+  kongTable,
+  kong,
+  ngxReq,
+  ngxResp,
+  ngxRe,
+  ngxCoding,
+  ngxShared,
+  ngx,
+  ngxBase64,
+  printing,
+]

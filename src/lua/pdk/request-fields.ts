@@ -1,0 +1,50 @@
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { type Fields, isFraming, putHeader } from './fields.ts'
+
+/**
+ * The client's fields that Kong's plugins see, although they do not go upstream. Forged identities such as
+ * `X-Consumer-ID` are not among them.
+ */
+const withheld =
+  /^(?:connection|upgrade|keep-alive|transfer-encoding|expect|proxy-authorization|forwarded|x-real-ip|x-forwarded-.*)$/i
+
+/** The request's fields with the changes of earlier plugins. */
+export class RequestFields implements Fields {
+  readonly #request: PluginRequest
+  #host: string | undefined
+  #cleared: Set<string> | undefined
+
+  constructor(request: PluginRequest) {
+    this.#request = request
+  }
+
+  names(): string[] {
+    const { headers, incoming } = this.#request
+    const names = new Set([...Object.keys(incoming.headers.toObject()), ...Object.keys(headers.toObject())])
+    return [...names].filter((name) => this.all(name).length > 0)
+  }
+
+  all(name: string): string[] {
+    const { headers, incoming } = this.#request
+    if (isHost(name)) return this.#host === undefined ? incoming.headers.all(name) : [this.#host]
+    const values = headers.all(name)
+    if (values.length > 0 || !withheld.test(name) || this.#cleared?.has(name.toLowerCase())) return values
+    return incoming.headers.all(name)
+  }
+
+  put(name: string, values: readonly string[]): void {
+    if (isHost(name)) this.#setHost(values.at(-1))
+    else if (!isFraming(name)) putHeader(this.#request.headers, name, values)
+    if (values.length === 0) this.#cleared = (this.#cleared ?? new Set<string>()).add(name.toLowerCase())
+  }
+
+  #setHost(host: string | undefined): void {
+    if (host === undefined) return
+    this.#host = host
+    this.#request.host = host
+  }
+}
+
+function isHost(name: string): boolean {
+  return name.length === 4 && name.toLowerCase() === 'host'
+}

@@ -1,0 +1,88 @@
+// The state that the Lua of all plugins keeps for one request, from phase to phase.
+import type { Row } from '../../base/json.ts'
+import type { AccessTools, LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
+import type { LuaRef } from '../runtime/values.ts'
+import { RequestFields } from './request-fields.ts'
+import { ResponseState } from './response-state.ts'
+
+const states = new PerRequest<RequestState>()
+
+/** By the key of a call. They are kept with the client's request, which stays the same when `access` runs again. */
+const startedCalls = new PerRequest<Map<string, Promise<unknown>[]>>()
+
+export function stateOf(request: PluginRequest): RequestState {
+  let state = states.get(request)
+  if (!state) {
+    state = new RequestState(request)
+    states.set(request, state)
+  }
+  return state
+}
+
+export class RequestState {
+  readonly request: PluginRequest
+  readonly fields: RequestFields
+  /** Set in `rewrite` and `access`. */
+  tools: AccessTools | undefined
+  /** Set in `log`. */
+  record: LogRecord | undefined
+  /** The request's body, once Lua has read or replaced it. */
+  body: Buffer | undefined
+  #response: ResponseState | undefined
+  #callCounts: Map<string, number> | undefined
+  #tables: { readonly runtime: object; readonly byName: Map<string, LuaRef> } | undefined
+
+  constructor(request: PluginRequest) {
+    this.request = request
+    this.fields = new RequestFields(request)
+  }
+
+  get response(): ResponseState {
+    this.#response ??= new ResponseState(this.request)
+    return this.#response
+  }
+
+  /** The service with the changes of plugins. */
+  get service(): Row {
+    return { ...this.request.service, ...this.request.serviceChanges }
+  }
+
+  /** @throws {Refusal} for a body that is too large */
+  async readBody(): Promise<Buffer> {
+    this.body = await this.request.readBody()
+    return this.body
+  }
+
+  setBody(bytes: string): void {
+    this.body = Buffer.from(bytes, 'latin1')
+    this.request.setBody(this.body)
+  }
+
+  /** The n-th call with a key gets the result of the n-th such call in an earlier run of `access`. */
+  once<T>(key: string, start: () => Promise<T>): Promise<T> {
+    const { incoming } = this.request
+    const calls = startedCalls.get(incoming) ?? new Map<string, Promise<unknown>[]>()
+    startedCalls.set(incoming, calls)
+    const started = calls.get(key) ?? []
+    calls.set(key, started)
+    this.#callCounts ??= new Map()
+    const index = this.#callCounts.get(key) ?? 0
+    started[index] ??= start()
+    this.#callCounts.set(key, index + 1)
+    return started[index] as Promise<T>
+  }
+
+  /** The request's tables in a runtime, such as `ngx.ctx`. They are released when the request has ended. */
+  tablesIn(runtime: object): Map<string, LuaRef> {
+    if (this.#tables?.runtime === runtime) return this.#tables.byName
+    const byName = new Map<string, LuaRef>()
+    this.#tables = { runtime, byName }
+    const release = () => {
+      for (const table of byName.values()) table.release()
+      byName.clear()
+    }
+    this.request.cleanups = [...(this.request.cleanups ?? []), release]
+    return byName
+  }
+}

@@ -1,0 +1,135 @@
+// The response as Lua sees it. Until the real one exists, Lua's changes are kept here.
+import {
+  type PluginAnswer,
+  type PluginRequest,
+  type PluginResponse,
+  Refusal,
+} from '../../plugin-api/plugin.ts'
+import { toBytes, toText } from '../runtime/values.ts'
+import { type Fields, isFraming, putHeader } from './fields.ts'
+
+/** A call of `body_filter` works on one. */
+export interface BodyPiece {
+  bytes: string
+  isLast: boolean
+  /** The earlier pieces that `kong.response.get_raw_body` has held back. */
+  collected: string
+}
+
+interface EarlyField {
+  readonly name: string
+  readonly values: readonly string[]
+}
+
+export class ResponseState implements Fields {
+  readonly #request: PluginRequest
+  /** By the name in lower case. */
+  readonly #early = new Map<string, EarlyField>()
+  #earlyStatus: number | undefined
+  #head: PluginResponse | undefined
+  /** Set when Lua has answered in place of the upstream. */
+  answer: PluginAnswer | Refusal | undefined
+  /** Set when Lua has answered after the upstream did. */
+  replacement: Buffer | undefined
+  /** Counts the answers of Lua, each of which ends a phase of its plugin. */
+  exits = 0
+  /** The output of `ngx.say` and `ngx.print`. */
+  printed: string | undefined
+  /** True if Lua wants the upstream's whole body before the head goes out. */
+  isWanted = false
+  /** True once the head waits for Lua, and `serviceBody` is set. */
+  isHeld = false
+  serviceBody: Buffer | undefined
+  piece: BodyPiece | undefined
+
+  constructor(request: PluginRequest) {
+    this.#request = request
+  }
+
+  get head(): PluginResponse | undefined {
+    return this.#head
+  }
+
+  /** Adds the fields of earlier phases. As in nginx, those of the upstream come in addition, and an answer's own win. */
+  begin(head: PluginResponse): void {
+    if (this.#head) return
+    this.#head = head
+    for (const { name, values } of this.#early.values()) {
+      const present = head.headers.all(name)
+      const isAdded = head.source === 'service' && name.toLowerCase() !== 'content-type'
+      if (isAdded || present.length === 0) putHeader(head.headers, name, [...values, ...present])
+    }
+  }
+
+  /** Undefined while neither Lua nor a response has set it. */
+  get status(): number | undefined {
+    return this.#head?.status ?? this.#earlyStatus
+  }
+
+  set status(status: number) {
+    if (this.#head) this.#head.status = status
+    else this.#earlyStatus = status
+  }
+
+  names(): string[] {
+    return this.#head ? Object.keys(this.#head.headers.toObject()) : [...this.#early.keys()]
+  }
+
+  all(name: string): string[] {
+    return this.#head?.headers.all(name) ?? [...(this.#early.get(name.toLowerCase())?.values ?? [])]
+  }
+
+  /** nginx writes `content_type` as `content-type`. */
+  put(given: string, values: readonly string[]): void {
+    const name = given.replaceAll('_', '-')
+    if (values.length > 0 && isFraming(name)) return
+    if (this.#head) putHeader(this.#head.headers, name, values)
+    else if (values.length > 0) this.#early.set(name.toLowerCase(), { name, values })
+    else this.#early.delete(name.toLowerCase())
+  }
+
+  /** Answers with the fields that are set. @param message  for a client of gRPC, which cannot read the body */
+  exit(status: number, body: string, message = body): void {
+    const bytes = Buffer.from(body, 'latin1')
+    this.exits++
+    if (this.#head) this.#replace(this.#head, status, bytes)
+    else
+      this.answer = {
+        status,
+        headers: this.#singleFields(),
+        body: this.#speaksGrpc ? toText(message) : bytes,
+      }
+  }
+
+  /** Answers with an error page in the format that the client accepts. Once a response exists, the format is JSON. */
+  fail(status: number, message: string): void {
+    if (this.#head) {
+      this.put('Content-Type', [jsonType])
+      this.exit(status, toBytes(JSON.stringify({ message, request_id: this.#request.id })))
+    } else {
+      this.exits++
+      this.answer = new Refusal(status, message, this.#singleFields())
+    }
+  }
+
+  get #speaksGrpc(): boolean {
+    const { httpVersion, headers } = this.#request.incoming
+    return httpVersion === '2.0' && headers.get('content-type')?.startsWith('application/grpc') === true
+  }
+
+  #replace(head: PluginResponse, status: number, body: Buffer): void {
+    const type = head.headers.all('content-type')
+    head.replaceBody(body)
+    putHeader(head.headers, 'Content-Type', type)
+    head.status = status
+    this.replacement = body
+  }
+
+  /** An answer has one value for each name. `begin` adds the repeated fields. */
+  #singleFields(): Record<string, string> {
+    const single = [...this.#early.values()].filter(({ values }) => values.length === 1)
+    return Object.fromEntries(single.map(({ name, values }) => [name, values[0] as string]))
+  }
+}
+
+export const jsonType = 'application/json; charset=utf-8'

@@ -1,0 +1,66 @@
+// Percent-encoding and query strings as nginx has them. Each character is one byte.
+import { LuaFault } from '../runtime/errors.ts'
+import { formatNumber, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
+
+export function percentEncode(byte: string): string {
+  return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
+}
+
+export function escapeComponent(bytes: string): string {
+  return bytes.replace(/[^\w\-.~!'()*]/g, percentEncode)
+}
+
+/** Escapes the bytes that cannot stand in a request line. Escapes and reserved characters stay. */
+export function escapeTarget(bytes: string): string {
+  return bytes.replace(/[^\w\-.~%!$&'()*+,/:;=?@[\]]/g, percentEncode)
+}
+
+export function unescapeComponent(bytes: string): string {
+  return bytes.replace(/\+|%([\da-f]{2})/gi, (_, hex?: string) =>
+    hex === undefined ? ' ' : String.fromCharCode(Number.parseInt(hex, 16)),
+  )
+}
+
+type Argument = string | true
+export type Arguments = Map<string, Argument | Argument[]>
+
+/** Reads `a=1&a=2&b` as `{ a = { '1', '2' }, b = true }`. Kong stops after 100, which lets a client hide one from a guard. */
+export function decodeArguments(query = ''): Arguments {
+  const pairs = query.split('&').map((part): [string, Argument] => {
+    const mark = part.indexOf('=')
+    if (mark < 0) return [unescapeComponent(part), true]
+    return [unescapeComponent(part.slice(0, mark)), unescapeComponent(part.slice(mark + 1))]
+  })
+  return groupArguments(pairs.filter(([name]) => name !== ''))
+}
+
+export function groupArguments(pairs: Iterable<readonly [string, Argument]>): Arguments {
+  const grouped: Arguments = new Map()
+  for (const [name, value] of pairs) {
+    const before = grouped.get(name)
+    if (Array.isArray(before)) before.push(value)
+    else grouped.set(name, before === undefined ? value : [before, value])
+  }
+  return grouped
+}
+
+/** Sorts by name, as Kong's PDK does. */
+export function encodeArguments(table: LuaValue): string {
+  if (!(table instanceof LuaTable)) throw new LuaFault('args must be a table')
+  const encoded = [...table].map(([name, value]) => {
+    if (typeof name !== 'string') throw new LuaFault('arg keys must be strings')
+    const values = value instanceof LuaTable ? value.list() : [value]
+    return values.flatMap((one) => encodeArgument(escapeComponent(name), one)).join('&')
+  })
+  return encoded
+    .filter((text) => text !== '')
+    .sort()
+    .join('&')
+}
+
+function encodeArgument(name: string, value: LuaValue): string[] {
+  if (typeof value === 'boolean') return value ? [name] : []
+  if (typeof value === 'number') return [`${name}=${escapeComponent(formatNumber(value))}`]
+  if (typeof value === 'string') return [`${name}=${escapeComponent(value)}`]
+  throw new LuaFault(`attempt to use ${typeOf(value)} as query arg value`)
+}

@@ -1,0 +1,77 @@
+// The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
+import { createRequire } from 'node:module'
+import { extname } from 'node:path'
+import { Fault } from '../../model/fault.ts'
+import { described, list, notForConsumers, record, required, text } from '../../model/fields.ts'
+import { definePlugin, type Plugin, type PluginHost } from '../../plugin-api/plugin.ts'
+import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
+import { maskAll } from '../../tables/masks.ts'
+import type { LuaPhases } from '../pdk/phases.ts'
+import type { SnippetConfig } from './snippets.ts'
+
+const phaseNames = ['certificate', 'rewrite', 'access', 'header_filter', 'body_filter', 'log'] as const
+
+export function snippetPlugin(name: string, priority: number): Plugin {
+  const snippets = (phase: string, description: string) => {
+    const format = (source: string) => faultOfSnippet(name, phase, source)
+    // Code can have secrets in it.
+    return described(
+      list(text({ required: false, format }), { ...required, default: [], redact: maskAll }),
+      description,
+    )
+  }
+  return definePlugin({
+    name,
+    priority,
+    checkStored: ({ certificate }) =>
+      Array.isArray(certificate) && certificate.length > 0 ? noCertificate : undefined,
+    example: { access: ['kong.service.request.set_header("X-Example", "1")'] },
+    schema: {
+      fields: {
+        ...notForConsumers,
+        ...forAllProtocols,
+        config: record({
+          certificate: snippets('certificate', 'Must be empty, since Lua does not run in TLS handshakes.'),
+          rewrite: snippets(
+            'rewrite',
+            'Lua that runs before `access` of all plugins, also for requests without a route. Only a configuration for all routes runs it.',
+          ),
+          access: snippets('access', 'Lua that runs before the request goes to the service.'),
+          header_filter: snippets(
+            'header_filter',
+            'Lua that runs before the head of the response goes to the client.',
+          ),
+          body_filter: snippets('body_filter', "Lua that runs for each piece of the response's body."),
+          log: snippets('log', 'Lua that runs after the response.'),
+        }),
+      },
+      entity_checks: [{ at_least_one_of: phaseNames.map((phase) => `config.${phase}`) }],
+    },
+    open: (host) => lazyPhases(host, name),
+  })
+}
+
+const noCertificate = 'Lua does not run in the phase certificate'
+
+function faultOfSnippet(plugin: string, phase: string, source: string): Fault | undefined {
+  if (phase === 'certificate') return new Fault('plugin', noCertificate)
+  const reason = loadSnippets().findSyntaxFault(source)
+  return reason === undefined ? undefined : new Fault('plugin', `error parsing ${plugin}: ${reason}`)
+}
+
+function lazyPhases(host: PluginHost, name: string): LuaPhases<SnippetConfig> {
+  let loaded: LuaPhases<SnippetConfig> | undefined
+  const phases = () => (loaded ??= loadSnippets().snippetPhases(host, name))
+  return {
+    rewrite: (request, config, tools) => phases().rewrite(request, config, tools),
+    access: (request, config, tools) => phases().access(request, config, tools),
+    headers: (response, config, request) => phases().headers(response, config, request),
+    log: (record, config, request) => phases().log(record, config, request),
+    logs: (config) => config.log.length > 0,
+  }
+}
+
+/** `require` is synchronous, as checks and phases are. The file ends with `.js` in the built package. */
+function loadSnippets(): typeof import('./snippets.ts') {
+  return createRequire(import.meta.url)(`./snippets${extname(import.meta.url)}`)
+}

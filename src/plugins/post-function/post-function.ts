@@ -1,0 +1,4 @@
+// Runs the Lua of its configuration after all other plugins.
+import { defineSnippetPlugin } from '../../lua/lua.ts'
+
+export const postFunction = defineSnippetPlugin('post-function', -1000)
