@@ -10,11 +10,13 @@ import { ClusterVerify } from './cluster/verify.ts'
 import { ConfigApply } from './config/apply.ts'
 import { ConfigDbExport } from './config/db-export.ts'
 import { ConfigDbImport } from './config/db-import.ts'
+import { ConfigDiff } from './config/diff.ts'
 import { ConfigExport } from './config/export.ts'
 import { ConfigFromApis } from './config/from-apis.ts'
 import { ConfigValidate } from './config/validate.ts'
 import { Dev } from './dev.ts'
 import { Explain } from './explain.ts'
+import { History } from './history.ts'
 import { MigrationsList } from './migrations/list.ts'
 import { MigrationsReset } from './migrations/reset.ts'
 import { MigrationsUp } from './migrations/up.ts'
@@ -39,9 +41,11 @@ export const commands = {
   status: Status,
   check: Check,
   explain: Explain,
+  history: History,
   'config:apply': ConfigApply,
   'config:validate': ConfigValidate,
   'config:export': ConfigExport,
+  'config:diff': ConfigDiff,
   'config:from-apis': ConfigFromApis,
   'config:db-import': ConfigDbImport,
   'config:db-export': ConfigDbExport,

@@ -9,7 +9,16 @@ import { NodeClient } from '../src/node/host/node-client.ts'
 
 /** Commands, described by their summaries, and groups of them with a meaning of their own. */
 const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
-  GATEWAY: ['explain', 'config apply', 'config validate', 'config export', 'config from-apis', 'undo'],
+  GATEWAY: [
+    'explain',
+    'config apply',
+    'config validate',
+    'config export',
+    'config diff',
+    'config from-apis',
+    'history',
+    'undo',
+  ],
   CLUSTER: ['members', 'positions', 'reachability', 'verify', 'force-leave', 'keygen'].map(
     (name) => `cluster ${name}`,
   ),

@@ -83,7 +83,7 @@ async function createIndex(db: Kysely<unknown>): Promise<void> {
   ])
   await sql`
     create function event_subjects(body text) returns bigint[]
-    language plpgsql immutable parallel safe cost 100000
+    language plpgsql immutable parallel safe cost 1000
     as $subjects$
     declare
       event constant jsonb := body::jsonb;

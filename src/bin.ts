@@ -92,7 +92,7 @@ async function loadCommands(): Promise<Config> {
       description:
         'The nodes that share the datastore: members, positions, reachability, verify, force-leave, keygen.',
     },
-    config: { description: 'Files that describe a gateway: apply, validate, export.' },
+    config: { description: 'Files that describe a gateway: apply, validate, export, diff.' },
     migrations: { description: "The datastore's schema: list, up, reset." },
     plugin: { description: 'Plugins of your own: create, test.' },
   }

@@ -1,6 +1,6 @@
 // Asks an Admin API: the one that `--admin` names, or that of this machine's node.
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
-import { codeOf, describeError } from '../base/errors.ts'
+import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import type { Config } from '../config/config.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import { AdminFailed } from './errors.ts'
@@ -56,12 +56,25 @@ export async function askAdmin(
   }
   const { status } = response
   if (!response.ok && !accepts.includes(status))
-    throw new AdminFailed(url, `${status} ${text.trim()}`, status)
+    throw absenceIn(text) ?? new AdminFailed(url, `${status} ${text.trim()}`, status)
   try {
     return { status, body: JSON.parse(text) }
   } catch {
     throw new AdminFailed(url, 'its answer is not JSON', 404)
   }
+}
+
+/** Returns the error of a node whose log lacks something. That is an answer, and no failure of the Admin API. */
+function absenceIn(text: string): TroopError | undefined {
+  if (!/^\{"code":"(past|subject)-unknown"/.test(text)) return undefined
+  const { code, message } = JSON.parse(text) as { code: string; message: string }
+  return new TroopError(code, message)
+}
+
+/** Leaves out the parameters without a value. */
+export function withQuery(path: string, parameters: Readonly<Record<string, unknown>>): string {
+  const given = Object.entries(parameters).filter(([, value]) => value !== undefined)
+  return `${path}?${new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]))}`
 }
 
 /** @throws {AdminFailed} */

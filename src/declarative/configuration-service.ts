@@ -6,6 +6,7 @@ import { tableOf } from '../model/stored.ts'
 import type {
   ConfigurationReport,
   ConfigurationRequest,
+  Moment,
   ReportedError,
 } from '../reports/configuration-change.ts'
 import type { UndoRange, UndoRequest } from '../reports/undo.ts'
@@ -33,7 +34,7 @@ export interface ConfigurationService {
   apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.undo`. */
   undo(request: UndoRequest & UndoRange, actor?: string): Promise<ConfigurationResult>
-  export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean): Promise<string>
+  export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean, at?: Moment): Promise<string>
   exportApis(): Promise<ConvertedFile>
   /** The errors of a file in its own form, as Kong reports them. */
   errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>

@@ -1,7 +1,7 @@
 // Makes the gateway what files say, in one transaction, and writes it as a file.
 
 import assert from 'node:assert/strict'
-import { codeOf } from '../base/errors.ts'
+import { codeOf, TroopError } from '../base/errors.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import type { Position } from '../base/stamp.ts'
@@ -12,6 +12,7 @@ import { configuredKinds, tableOf } from '../model/stored.ts'
 import type {
   ConfigurationReport,
   ConfigurationRequest,
+  Moment,
   ReportedError,
 } from '../reports/configuration-change.ts'
 import {
@@ -43,7 +44,11 @@ export interface ConfigurationOptions extends ModelContext {
   readonly random: Random
   readonly apis?: ApiSource
   readonly undoPlanner?: UndoPlanning | undefined
+  readonly rewind?: Rewind
 }
+
+/** Returns the configuration as it was at an earlier moment. */
+export type Rewind = (present: Snapshot, moment: Moment) => Promise<Snapshot>
 
 /** Another model, which this one can replace. */
 export interface ApiSource {
@@ -76,6 +81,7 @@ type Stored = Map<string, Row[]>
 
 interface PlanScope extends Pick<Scope, 'created'> {
   readonly isMasked?: boolean
+  readonly at?: Moment | undefined
 }
 
 interface MadePlan extends Plan {
@@ -101,8 +107,13 @@ export class GatewayConfiguration {
     this.#options = options
   }
 
-  async export(tags: readonly string[], format: 'kong' | 'deck', isMasked = false): Promise<string> {
-    const { stored } = await this.#read(isMasked)
+  async export(
+    tags: readonly string[],
+    format: 'kong' | 'deck',
+    isMasked = false,
+    at?: Moment,
+  ): Promise<string> {
+    const { stored } = await this.#read(isMasked, at)
     return exportGateway({ entities: this.#options.model.entities, stored, tags, format, isMasked })
   }
 
@@ -115,7 +126,7 @@ export class GatewayConfiguration {
   }
 
   async plan(request: ConfigurationRequest, isMasked = false): Promise<ConfigurationReport> {
-    const made = await this.#plan(request, { isMasked })
+    const made = await this.#plan(request, { isMasked, at: request.at })
     return Array.isArray(made) ? refusal(made) : this.#report(made)
   }
 
@@ -198,7 +209,7 @@ export class GatewayConfiguration {
   /** @returns  errors if the files cannot be applied */
   async #plan(
     request: ConfigurationRequest,
-    { created, isMasked = false }: PlanScope,
+    { created, isMasked = false, at }: PlanScope,
   ): Promise<MadePlan | ReportedError[]> {
     const { clock, random } = this.#options
     const model = isMasked ? this.#options.model.withoutFileChecks() : this.#options.model
@@ -232,7 +243,7 @@ export class GatewayConfiguration {
       return [errorOf(conflictFault({ entry: unstorable, message }, '').toJSON())]
     }
 
-    const { stored, position } = await this.#read(isMasked)
+    const { stored, position } = await this.#read(isMasked, at)
     const tags = [...new Set([...request.tags, ...entries.flatMap(({ header }) => header.tags)])]
     const scope = { prune: request.prune, tags, created }
     const startMs = clock.monotonic()
@@ -254,8 +265,15 @@ export class GatewayConfiguration {
     return { ...plan, position, warnings: told }
   }
 
-  /** All rows of the model, from one snapshot. */
-  async #read(isMasked: boolean): Promise<Snapshot> {
+  /** @param at  default: now */
+  async #read(isMasked: boolean, at?: Moment): Promise<Snapshot> {
+    const { model, rewind } = this.#options
+    const present = await this.#scan()
+    const { stored, position } = at === undefined ? present : await (rewind ?? refuseRewind)(present, at)
+    return { stored: isMasked ? maskStored(model.entities, stored) : stored, position }
+  }
+
+  async #scan(): Promise<Snapshot> {
     const { kinds } = this
     const stored: Stored = new Map(kinds.map((kind) => [kind, []]))
     const lists = new Map(kinds.map((kind) => [this.#tableOf(kind).name, stored.get(kind)]))
@@ -263,8 +281,7 @@ export class GatewayConfiguration {
     const { stamp } = await this.#options.store.scan(tables, ({ name }, rows) => {
       lists.get(name)?.push(...rows)
     })
-    const { entities } = this.#options.model
-    return { stored: isMasked ? maskStored(entities, stored) : stored, position: stamp.position }
+    return { stored, position: stamp.position }
   }
 
   #tableOf(kind: string): Table {
@@ -324,6 +341,10 @@ export class GatewayConfiguration {
     const conflict = { message, ...(entry && { entry }), ...(field && others.length === 0 && { field }) }
     return errorOf({ ...conflictFault(conflict, '').toJSON(), code, hint })
   }
+}
+
+function refuseRewind(): never {
+  throw new TroopError('past-unknown', 'this gateway keeps no log', { expose: true })
 }
 
 function isStorableValue(value: Json): boolean {

@@ -34,10 +34,7 @@ const eventsAtOnce = 2000
 export const eventColumns = sql`position, first, encode(digest, 'hex') as digest, body`
 
 /** Selects the position of the last event of the transaction that has the event `event`. */
-export const lastOfEvent = sql`coalesce(
-  (select later.position - 1 from events later
-    where later.position > event.position and later.first <> event.first order by later.position limit 1),
-  (select max(position) from events))`
+export const lastOfEvent = lastWhere(sql`probe.first <= event.first`)
 
 /** All methods read from the primary, and throw {DatastoreAway} or {DatastoreError}. */
 export class ChangeLog {
@@ -65,22 +62,12 @@ export class ChangeLog {
     return row && headOf(toLoggedChange(row), row.last)
   }
 
-  /**
-   * Returns the position of the last event that is not later than `atMs`, or undefined if the log begins later. Times rise
-   * with the positions, so a binary search needs no index.
-   */
+  /** Returns the position of the last event that is not later than `atMs`, or undefined if the log begins later. */
   async positionAt(atMs: number): Promise<Position | undefined> {
-    const [found] = await this.select<{ position: Position }>(sql`
-      with recursive bounds(low, high) as (
-        select min(position) - 1, max(position) from events
-        union all
-        select case when is_earlier then middle else low end, case when is_earlier then high else middle - 1 end
-        from bounds, lateral (select (low + high + 1) / 2 as middle) halved, lateral (
-          select (extract(epoch from at) * 1000)::bigint <= ${atMs} as is_earlier from events where position = middle
-        ) probed
-        where low < high
-      )
-      select position from events where position = (select max(low) from bounds)`)
+    const last = lastWhere(sql`(extract(epoch from probe.at) * 1000)::bigint <= ${atMs}`)
+    const [found] = await this.select<{ position: Position }>(
+      sql`select position from events where position = ${last}`,
+    )
     return found?.position
   }
 
@@ -113,4 +100,21 @@ export class ChangeLog {
 export function headOf(event: LoggedChange, last: Position): ChangeHead {
   const { first, at: atMs, actor = null, message = null } = event
   return { first, position: last, atMs, actor, message }
+}
+
+/**
+ * Selects the last position whose event `probe` meets a condition that holds for all events up to it. Positions have no
+ * gaps, so a binary search needs no further index.
+ */
+function lastWhere(condition: RawBuilder<unknown>): RawBuilder<Position> {
+  return sql`(
+    with recursive bounds(low, high) as (
+      select min(position) - 1, max(position) from events
+      union all
+      select case when holds then middle else low end, case when holds then high else middle - 1 end
+      from bounds, lateral (select (low + high + 1) / 2 as middle) halved,
+        lateral (select ${condition} as holds from events probe where probe.position = middle limit 1) probed
+      where low < high
+    )
+    select max(low) from bounds)`
 }

@@ -54,6 +54,8 @@ export type ShownEvent = {
   readonly entity: string
   readonly operation: string
   readonly actor: string | null
+  /** Only the first event of a transaction can have it. */
+  readonly message?: string
   readonly changed?: readonly string[]
   readonly old: Row | null
   readonly new: Row | null

@@ -9,6 +9,10 @@ export const changeMessage = z
   .max(500, 'expected at most 500 characters')
   .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'expected one line without control characters')
 
+/** A position of the log, or a time in ISO 8601 with its zone. */
+export const moment = z.union([z.int().min(0), z.iso.datetime({ offset: true })])
+export type Moment = z.infer<typeof moment>
+
 export const configurationRequest = z.object({
   files: z.array(z.object({ name: z.string(), text: z.string() })).min(1),
   /** The files are all there is: other rows are deleted. */
@@ -23,6 +27,8 @@ export const configurationRequest = z.object({
   environment: z.record(z.string(), z.string()).default({}),
   /** Position of a plan: refuses to touch what has changed since. */
   planned_at: z.int().min(0).exactOptional(),
+  /** Only for a plan: compares the files with the configuration as it was then. */
+  at: moment.exactOptional(),
   message: changeMessage.exactOptional(),
   /** Copies the tokens of applications, too, if the files are converted APIs. */
   api_tokens: z.boolean().default(false),
@@ -33,7 +39,7 @@ export type ConfigurationRequest = z.infer<typeof configurationRequest>
 
 const json = z.custom<Json>((value) => value !== undefined)
 
-const reportedChange = z.object({
+export const reportedChange = z.object({
   /** `create`, `update` or `delete`. */
   action: z.string(),
   /** For example `services`. */

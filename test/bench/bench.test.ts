@@ -35,6 +35,7 @@ describe('benchmarks', () => {
       'changes',
       'config-file',
       'copy',
+      'history',
       'log',
       'plugins',
       'proxy',

@@ -70,6 +70,27 @@ describe('forms of the page', () => {
     expect(headers.get('ratelimit-limit')).to.equal('900')
   })
 
+  it('end with the history of the row and of its parts, across a rename', async () => {
+    const services = [
+      { name: 'past', url: cluster.group.upstream.url, routes: [{ name: 'was', paths: ['/was'] }] },
+    ]
+    const files = [{ name: 'kong.json', text: JSON.stringify({ _format_version: '3.0', services }) }]
+    await cluster.ask('POST /config/apply', { files, message: 'the first release' })
+    await cluster.ask('PATCH /routes/was', { name: 'is', paths: ['/was', '/is'] })
+    const { id } = (await cluster.ask('POST /routes/is/plugins', { name: 'cors' })).body
+    const page = await cluster.open('/routes/is')
+    const history = page.getByRole('region', { name: 'History' })
+    await history.getByText('plugin cors on route is').waitFor()
+    for (const max_age of [1, 2, 3]) await cluster.ask(`PATCH /plugins/${id}`, { config: { max_age } })
+    await button(history, 'Show older changes').click()
+    await history.getByText('the first release').waitFor()
+    expect(await history.locator('ins').allInnerTexts()).to.have.members(['3', '2', '1', 'is', '/is'])
+    await inspect(page, 'route-history')
+    await history.getByRole('link').last().click()
+    await reads(page, /^deploy created past and 1 other row/)
+    await page.getByText('the first release').waitFor()
+  })
+
   it('lose nothing when two people change one route at once', async () => {
     const [one, other] = await Promise.all([
       cluster.open('/routes/shared'),

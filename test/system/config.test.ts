@@ -155,6 +155,29 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect((await apply(text, '--prune')).stdout).to.match(/^Nothing to change\. 2 entities /)
   })
 
+  it('have a history, and are exported and compared as they were', async () => {
+    const { position } = JSON.parse(
+      (await apply(second.replace('8081', '8082'), '-m', 'new\nport', '--json')).stdout,
+    )
+    const { stdout, stderr } = await line.troop('history', 'service', 'orders', '-n', '1')
+    expect(stdout.replace(/ {2}[\d :-]+ {2}/, '  21:46:02  ')).to.equal(
+      `${position}  21:46:02  admin-api 127.0.0.1  "new port"\n  ~ service orders  port 8081 -> 8082\n`,
+    )
+    expect(stderr).to.match(/^For older changes, add --until \d+\n/)
+    const before = String(position - 1)
+    expect((await line.troop('config', 'export', '--at', before)).stdout).to.include('orders.test:8081')
+    expect(await line.troop('config', 'diff', before, path, '--exit-code')).to.include({
+      code: 2,
+      stdout: `~ service orders  port 8081 -> 8082\n\nFrom position ${before} to ${path}: 1 changed.\n`,
+    })
+    const refused = await line.troop('config', 'diff', '2001-01-01T00:00Z')
+    expect(refused.stderr).to.match(
+      /^× the log does not have 2001-01-01T00:00:00.000Z: its oldest position is 0, /,
+    )
+    expect(refused.code).to.equal(1)
+    await apply(second)
+  })
+
   it('name the variables that the environment lacks, and those that are not filled', async () => {
     const text = second.replace('orders.test', `\${{ env "DECK_HOST" }}`)
     expect((await apply(text)).stderr).to.match(/DECK_HOST/)

@@ -5,6 +5,7 @@ import type Koa from 'koa'
 import { packageFile } from '../../base/os/version.ts'
 import type { ServiceOptions } from '../../declarative/configuration-service.ts'
 import type { ChangeLog } from '../../history/change-log.ts'
+import { rewindBy } from '../../history/past.ts'
 import { GatewayModel, type ModelOptions } from '../../model/model.ts'
 import {
   type AdminServerOptions,
@@ -33,6 +34,7 @@ import { entitySchemas } from './entity-schemas.ts'
 import { otherMethod, refuse } from './refusal.ts'
 import { configurationRoutes } from './routes/configuration.ts'
 import { type Explain, explainRoute } from './routes/explain.ts'
+import { historyRoutes } from './routes/history.ts'
 import { informationRoutes, type NodeInformation, withEndpoints } from './routes/information.ts'
 import { type PluginRoute, requireFreePaths, routeOfPlugin } from './routes/plugin-routes.ts'
 import { schemaRoutes } from './routes/schemas.ts'
@@ -86,7 +88,12 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     ...entityRoutes(new EntityApi({ ...options, model }), entities),
     ...upstreamHealthRoutes({ ...options, model }),
     ...tagRoutes(store, options.rowSearch, entities.values()),
-    ...configurationRoutes({ ...options, model }),
+    ...configurationRoutes({
+      ...options,
+      model,
+      ...(changeLog && { rewind: rewindBy({ changeLog, model }) }),
+    }),
+    ...(changeLog ? historyRoutes({ changeLog, store, model }) : []),
     ...(changeLog ? undoRoutes({ ...options, model, changeLog }) : []),
     explainRoute(options.explain),
     ...options.pluginRoutes.map(routeOfPlugin),

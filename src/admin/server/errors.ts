@@ -73,6 +73,8 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     status: 409,
     body: { message: `${message}; ${hint}` },
   }),
+  'past-unknown': absent,
+  'subject-unknown': absent,
   'datastore-away': ({ isLoginRefused }: { isLoginRefused?: boolean }, effect) =>
     later(
       isLoginRefused
@@ -93,6 +95,11 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     const busy = sqlState === undefined || busyStates.has(sqlState)
     return busy ? later(`The datastore is too busy${effect}`) : undefined
   },
+}
+
+/** The code tells it from the 404 of a path that an older node lacks. */
+function absent({ code, message }: TroopError): ErrorResponse {
+  return { status: 404, body: { code, message } }
 }
 
 function later(message: string): ErrorResponse {

@@ -40,7 +40,7 @@ export class Redaction {
 
   /** Replaces secrets by `******`. Updates list the `changed` columns, so that a new secret is noticeable. */
   show(event: LoggedChange): JsonObject {
-    const { position, first, at, entity, operation, actor = null, schema } = event
+    const { position, first, at, entity, operation, actor = null, message, schema } = event
     const [before, after] = [imageOf(event, event.old), imageOf(event, event.new)]
     return {
       position,
@@ -49,6 +49,7 @@ export class Redaction {
       entity,
       operation,
       actor,
+      ...(message !== undefined && { message }),
       schema,
       ...(before && after && { changed: changedColumns(before, after) }),
       old: before && this.#showRow(event, before),

@@ -17,6 +17,7 @@ import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../troop-command.
 import { agreementTo } from './agreement.ts'
 import { changesIn, planLines, sumLine } from './change-list.ts'
 import { printErrors, printFaults, withRemedy } from './error-list.ts'
+import { messageFlag } from './message-flag.ts'
 
 const exitCodes = { differs: 2, lagging: 3, unknown: 4 }
 
@@ -26,7 +27,7 @@ const reportStatuses = [400, 409, 503]
 export const applyFlags = {
   'dry-run': Flags.boolean({ description: 'show the plan, change nothing' }),
   yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
-  message: Flags.string({ char: 'm', helpValue: '<text>', description: 'the reason, for troop history' }),
+  message: messageFlag,
   'exit-code': Flags.boolean({ description: 'with --dry-run, exit with 2 if something would change' }),
   timeout: timeoutFlag('time to wait for the nodes, after the commit', 10_000),
   admin: adminFlag,

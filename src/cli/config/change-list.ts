@@ -8,12 +8,10 @@ import { pairLines } from '../table.ts'
 const textMax = 60
 
 /** Deletes apart, after the others. */
-export function planLines({ changes }: ConfigurationReport, paint: Paint): string[] {
+export function planLines({ changes }: Pick<ConfigurationReport, 'changes'>, paint: Paint): string[] {
   const deleted = changes.filter(({ action }) => action === 'delete')
   const others = changes.filter(({ action }) => action !== 'delete')
-  const pairs = others.flatMap((change) =>
-    change.action === 'create' ? [createdPair(change)] : updatedPairs(change),
-  )
+  const pairs = others.flatMap(pairsOf)
   const deletions = deleted.map(({ label }) => paint('red', `- ${label}`))
   return [...pairLines(pairs), ...(pairs.length > 0 && deletions.length > 0 ? [''] : []), ...deletions]
 }
@@ -29,6 +27,12 @@ export function sumLine(report: ConfigurationReport): string {
     .map((action) => `${report[action]} to ${action}`)
   if (report.keep > 0) parts.push(`${report.keep} unchanged`)
   return `${parts.join(', ')}.`
+}
+
+function pairsOf(change: ReportedChange): [string, string][] {
+  if (change.action === 'create') return [createdPair(change)]
+  const pairs = updatedPairs(change)
+  return pairs.length > 0 ? pairs : [[`~ ${change.label}`, 'saved as it was']]
 }
 
 function createdPair({ label, entity, fields }: ReportedChange): [string, string] {

@@ -8,6 +8,7 @@ import { Database } from '../../database/database.ts'
 import { GatewayConfiguration } from '../../declarative/configuration.ts'
 import { type ConfigurationService, serviceOf } from '../../declarative/configuration-service.ts'
 import { ChangeLog } from '../../history/change-log.ts'
+import { rewindBy } from '../../history/past.ts'
 import { UndoPlanner } from '../../history/undo-planner.ts'
 import { convertApis } from '../../kong08/conversion/conversion.ts'
 import { copyTokens } from '../../kong08/conversion/tokens.ts'
@@ -23,9 +24,11 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
   const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger })
   const store = new PostgresStore(connection)
-  const undoPlanner = new UndoPlanner({ changeLog: new ChangeLog(connection), model, clock })
+  const changeLog = new ChangeLog(connection)
+  const rewind = rewindBy({ changeLog, model })
+  const undoPlanner = new UndoPlanner({ changeLog, model, clock })
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
-  const options = { model, clock, random, store, undoPlanner, apis: { convert, copyTokens } }
+  const options = { model, clock, random, store, rewind, undoPlanner, apis: { convert, copyTokens } }
   return serviceOf(new GatewayConfiguration(options))
 }
 

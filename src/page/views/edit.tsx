@@ -36,6 +36,7 @@ import { authorOf } from '../words/change-summary.ts'
 import { momentOf } from '../words/numbers.ts'
 import { explainLinkOf } from './columns.tsx'
 import { Credentials, KeyToTry, RouteTraffic } from './row-details.tsx'
+import { RowHistory } from './row-history.tsx'
 import { RowReading, readRowTraffic } from './row-reading.tsx'
 
 interface EditProps {
@@ -164,6 +165,7 @@ function RowView(props: EditProps) {
       )}
       {row && kind === routes && <RouteTraffic route={String(row.id)} />}
       {!beginsWithErrors.current && refusals}
+      {row && <RowHistory kind={kind} id={String(row.id)} />}
     </>
   )
 }

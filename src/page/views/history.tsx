@@ -176,6 +176,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
               {writer && `, through ${nodeName(writer)}`}
             </span>
           </div>
+          {events[0]?.message && <p>“{events[0].message}”</p>}
           {shown.map((one) => (
             <RowChange key={one.position} event={one} hasHead={first < position} />
           ))}

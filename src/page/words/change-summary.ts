@@ -18,7 +18,11 @@ export interface ChangeSummary {
   readonly sentence: string
 }
 
-const verbs: Readonly<Record<string, string>> = { create: 'created', update: 'changed', delete: 'deleted' }
+export const verbs: Readonly<Record<string, string>> = {
+  create: 'created',
+  update: 'changed',
+  delete: 'deleted',
+}
 
 export function summarize({ event, first, position }: Change): ChangeSummary {
   const summary = summarizeEvent(event)
@@ -61,7 +65,7 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
 }
 
 /** Without a named token, the author is the address of the client. */
-export function authorOf({ actor }: ShownEvent): string | undefined {
+export function authorOf({ actor }: Pick<ShownEvent, 'actor'>): string | undefined {
   return actor?.replace(/^admin-api (::ffff:)?/, '')
 }
 

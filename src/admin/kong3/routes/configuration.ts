@@ -4,6 +4,7 @@ import type { RouterContext } from '@koa/router'
 import { isObject, type Json } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import {
+  type Ask,
   type ConfigurationResult,
   charactersOf,
   createRun,
@@ -30,6 +31,7 @@ import { deliverResult, parseRequest, sendResult, statusOf } from '../configurat
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 import { ReaderPlans } from '../reader-plans.ts'
+import { momentParameter, parseMoment } from './history.ts'
 
 const list: Schema = { type: 'array', items: { type: 'object' } }
 const request = objectOf(
@@ -47,6 +49,10 @@ const request = objectOf(
     },
     environment: { type: 'object' },
     planned_at: count,
+    at: {
+      type: ['integer', 'string'],
+      description: 'of a plan: compare with the configuration at this position or time',
+    },
     message: { ...text, description: 'the reason for the change, which its history shows' },
     timeout_ms: count,
   },
@@ -77,6 +83,7 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
   }
 
   const apply = async (ctx: RouterContext, asked: ConfigurationRequest): Promise<ConfigurationResult> => {
+    if (asked.at !== undefined) throw badRequest('at: only a plan can be made for the past')
     const result = await run(lengthOf(asked), (service) => service.apply(asked, actorOf(ctx)))
     return deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms })
   }
@@ -113,13 +120,19 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
       parameters: [
         queryParameter('tags', 'only what has all of these, separated by commas', text),
         queryParameter('format', 'kong or deck', { type: 'string', enum: ['kong', 'deck'] }),
+        momentParameter('at', 'the configuration as it was then'),
       ],
-      responses: { 200: jsonResponse('The file', objectOf({ config: text })) },
+      responses: {
+        200: jsonResponse('The file', objectOf({ config: text })),
+        404: 'The log does not have `at`',
+      },
       async handle(ctx) {
         const { tags = '', format = 'kong' } = queryOf(ctx)
         if (format !== 'kong' && format !== 'deck') throw badRequest('format: expected kong or deck')
         const chosen = tags.split(',').filter(Boolean)
-        const config = await run(0, (service) => service.export(chosen, format, isReader(ctx)), isReader(ctx))
+        const at = parseMoment('at', queryOf(ctx).at)
+        const ask: Ask<string> = (service) => service.export(chosen, format, isReader(ctx), at)
+        const config = await run(at === undefined ? 0 : Number.POSITIVE_INFINITY, ask, isReader(ctx))
         send(ctx, 200, { config })
       },
     },
@@ -198,7 +211,7 @@ function configOf(body: string): Json | undefined {
   }
 }
 
-function lengthOf({ files, api_tokens }: ConfigurationRequest): number {
-  if (api_tokens) return Number.POSITIVE_INFINITY
+function lengthOf({ files, api_tokens, at }: ConfigurationRequest): number {
+  if (api_tokens || at !== undefined) return Number.POSITIVE_INFINITY
   return charactersOf(files)
 }

@@ -130,7 +130,8 @@ const eventSchema = {
     old: image,
     new: image,
   }),
-  description: 'An update has `changed`, too: the names of the columns that changed',
+  description:
+    'An update has `changed`, too: the names of the columns that changed. The first event of a transaction can have a `message`',
 }
 const pageSchema = {
   type: 'object',

@@ -1,0 +1,132 @@
+import { Args, Errors, Flags } from '@oclif/core'
+import { systemClock } from '../../src/base/clock.ts'
+import { splitList } from '../../src/base/list.ts'
+import { type AdminAccess, askAdmin, withQuery } from '../../src/cli/admin-client.ts'
+import { planLines } from '../../src/cli/config/change-list.ts'
+import { printErrors, printFaults, withRemedy } from '../../src/cli/config/error-list.ts'
+import { momentForms, parseMoment, requireHistory } from '../../src/cli/config/moment.ts'
+import { AdminFailed } from '../../src/cli/errors.ts'
+import { Printer } from '../../src/cli/printer.ts'
+import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+import { FileMissing } from '../../src/declarative/errors.ts'
+import { contentsOf, nameAll, readFiles } from '../../src/declarative/input-files.ts'
+import {
+  type ConfigurationRequest,
+  configurationReport,
+  type Moment,
+  type ReportedError,
+} from '../../src/reports/configuration-change.ts'
+import { type ConfigurationDifference, configurationDifference } from '../../src/reports/history.ts'
+
+/** For files, `to` is null, and so is `from` if they have errors. */
+interface Difference extends Omit<ConfigurationDifference, 'from' | 'to'> {
+  readonly from: number | null
+  readonly to: number | null
+  readonly errors: readonly ReportedError[]
+  readonly warnings: readonly ReportedError[]
+}
+
+const differsExitCode = 2
+
+export class ConfigDiff extends TroopCommand {
+  static override summary = 'Compare the configuration at two times, or with a file'
+  static override description =
+    `Shows the changes that lead from the first to the second. Each is ${momentForms}, and the second can be files. With one alone, the other is the present.`
+  static override examples = [
+    'troop config diff 2h',
+    'troop config diff 10400 10432',
+    'troop config diff kong.yml --exit-code',
+    'troop config diff "2026-03-01 12:00" kong.yml',
+  ]
+  static override args = {
+    sides: Args.string({
+      description: 'positions or times, then files, folders, or - for standard input',
+      required: true,
+      multiple: true,
+      ignoreStdin: true,
+    }),
+  }
+  static override flags = {
+    tags: Flags.string({ helpValue: '<a,b>', description: 'the files manage only what has all these tags' }),
+    'skip-unknown': Flags.boolean({ description: 'leave out plugins and entities that this gateway lacks' }),
+    env: Flags.boolean({ description: 'fill $X in files from the environment, also in braces' }),
+    'exit-code': Flags.boolean({ description: 'exit with 2 if there is a difference' }),
+    admin: adminFlag,
+    config: configFlag,
+    json: jsonFlag,
+  }
+  protected override printer = new Printer(process.stderr, true)
+
+  override async run(): Promise<void> {
+    this.printsJsonErrors = this.argv.includes('--json')
+    const { args, flags } = await this.parse(ConfigDiff)
+    const { from, to, paths } = parseSides(args.sides)
+    if (paths.length === 0 && flags.tags !== undefined) throw new Errors.CLIError('--tags needs files')
+    const files = paths.length > 0 ? await readFiles(paths, this.callerDir).catch(withForms) : undefined
+    const admin = await this.findAdmin(flags)
+    const scope = { tags: splitList(flags.tags ?? ''), skip_unknown: flags['skip-unknown'] }
+    const difference = files
+      ? await compareFiles(admin, { ...contentsOf(files, flags.env), ...scope }, from)
+      : await compareMoments(admin, from, to)
+    if (difference.errors.length > 0) process.exitCode = 1
+    else if (flags['exit-code'] && difference.changes.length > 0) process.exitCode = differsExitCode
+    if (flags.json) this.printJson(difference)
+    else this.#print(difference, files ? nameAll(files) : `position ${difference.to}`)
+  }
+
+  #print(difference: Difference, second: string): void {
+    const { from, changes, errors, warnings } = difference
+    printFaults(this.printer, warnings)
+    if (errors.length > 0) printErrors(this.printer, errors.map(withRemedy), second)
+    else if (changes.length === 0) this.output.plain(`No difference between position ${from} and ${second}.`)
+    else {
+      const sum = `From position ${from} to ${second}: ${countsOf(difference)}.`
+      this.printLines([...planLines(difference, this.output.paint), '', sum])
+    }
+  }
+}
+
+function parseSides(sides: readonly string[]) {
+  const nowMs = systemClock.now()
+  const parsed = sides.map((side) => parseMoment(side, nowMs))
+  const paths = sides.filter((_, i) => parsed[i] === undefined)
+  const moments = parsed.filter((moment) => moment !== undefined)
+  const isInOrder = parsed.slice(0, moments.length).every((moment) => moment !== undefined)
+  if (!isInOrder || moments.length > (paths.length > 0 ? 1 : 2))
+    throw new Errors.CLIError('Expected one or two positions or times, or files after at most one of them')
+  return { from: moments[0], to: moments[1], paths }
+}
+
+/** A time in an unknown form is taken for the name of a file. */
+function withForms(error: unknown): never {
+  if (!(error instanceof FileMissing) || error.hint !== undefined) throw error
+  throw new FileMissing(error.message, `expected a file, ${momentForms}`)
+}
+
+async function compareMoments(admin: AdminAccess, from?: Moment, to?: Moment): Promise<Difference> {
+  const { body } = await askAdmin(admin, withQuery('/config/diff', { from, to }))
+  return { ...configurationDifference.parse(body), errors: [], warnings: [] }
+}
+
+/** The files count as all there is, so rows that they lack are a difference. */
+async function compareFiles(
+  admin: AdminAccess,
+  request: Partial<ConfigurationRequest>,
+  at: Moment | undefined,
+): Promise<Difference> {
+  if (at !== undefined) await requireHistory(admin)
+  const reply = await askAdmin(admin, '/config/plan', {
+    body: { ...request, prune: true, at },
+    accepts: [400],
+  })
+  const { data: plan } = configurationReport.safeParse(reply.body)
+  if (!plan) throw new AdminFailed(admin.url, `${reply.status} ${JSON.stringify(reply.body)}`, reply.status)
+  const { position: from, create, update, changes, errors, warnings } = plan
+  return { from, to: null, create, update, delete: plan.delete, changes, errors, warnings }
+}
+
+/** `2 created, 1 deleted` */
+function countsOf({ create, update, delete: deleted }: Difference): string {
+  const counts = Object.entries({ created: create, changed: update, deleted })
+  return counts.flatMap(([word, count]) => (count > 0 ? [`${count} ${word}`] : [])).join(', ')
+}

@@ -1,0 +1,104 @@
+import { Args, Errors, Flags } from '@oclif/core'
+import { systemClock } from '../src/base/clock.ts'
+import { type AdminAccess, askAdmin, withQuery } from '../src/cli/admin-client.ts'
+import { historyLines } from '../src/cli/config/history-list.ts'
+import { momentFlag } from '../src/cli/config/moment.ts'
+import { Printer } from '../src/cli/printer.ts'
+import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
+import { type HistoryEntry, type HistoryPage, historyPage } from '../src/reports/history.ts'
+
+type Query = Readonly<Record<string, unknown>>
+
+/** The limits of one request. */
+const sizeMax = 500
+const rowsMax = 5000
+
+export class History extends TroopCommand {
+  static override summary = 'List changes: who, when, which fields'
+  static override description =
+    'One entry for each transaction, the newest last. Secrets are masked. The history of an entity has its parts, too, such as the routes and plugins of a service, and goes on across renames.'
+  static override examples = [
+    'troop history',
+    'troop history route orders-write',
+    'troop history --since 2d --by mira',
+    'troop history 10432',
+  ]
+  static override args = {
+    kind: Args.string({ description: 'a kind of entity, or the number of a change', ignoreStdin: true }),
+    name: Args.string({ description: 'the name or the id of the entity', ignoreStdin: true }),
+  }
+  static override flags = {
+    by: Flags.string({
+      helpValue: '<author>',
+      description: 'only changes whose author has this in the name',
+    }),
+    since: momentFlag('only changes after this: 10432, 2d, 21:40 or "2026-03-01 21:40"'),
+    until: momentFlag('only changes up to this'),
+    tags: Flags.string({ helpValue: '<a,b>', description: 'only what has all these tags' }),
+    all: Flags.boolean({
+      description: 'also sessions, tokens, and other writes of plugins and of the expiry',
+    }),
+    limit: Flags.integer({
+      char: 'n',
+      helpValue: '<count>',
+      description: 'changes at most',
+      default: 20,
+      min: 1,
+    }),
+    admin: adminFlag,
+    config: configFlag,
+    json: jsonFlag,
+  }
+  protected override printer = new Printer(process.stderr, true)
+
+  override async run(): Promise<void> {
+    this.printsJsonErrors = this.argv.includes('--json')
+    const { args, flags } = await this.parse(History)
+    const { by: actor, since, until, tags, all, limit } = flags
+    const isChange = args.name === undefined && /^\d+$/.test(args.kind ?? '')
+    if (args.kind !== undefined && args.name === undefined && !isChange)
+      throw new Errors.CLIError('Expected the number of a change, or a kind and a name: route orders-write')
+    const admin = await this.findAdmin(flags)
+    const page = isChange
+      ? await readChange(admin, { change: args.kind, actor, tags })
+      : await readChanges(
+          admin,
+          { entity: args.kind, name: args.name, actor, since, until, tags, all },
+          limit,
+        )
+    if (flags.json) this.printJson({ ...page, errors: [] })
+    else this.#print(page)
+  }
+
+  #print({ data, until }: HistoryPage): void {
+    if (until !== null) this.printer.plain(`For older changes, add --until ${until}\n`)
+    if (data.length === 0) this.output.plain('The log has no change of the configuration that matches.')
+    this.printLines(historyLines(data, systemClock.now(), this.output.paint))
+  }
+}
+
+/** One request searches a part of the log. One change more than `limit` tells whether there are older ones. */
+async function readChanges(admin: AdminAccess, query: Query, limit: number): Promise<HistoryPage> {
+  const data: HistoryEntry[] = []
+  let { until } = query
+  while (until !== null && data.length <= limit) {
+    const page = await readPage(admin, { ...query, until, size: Math.min(limit + 1 - data.length, sizeMax) })
+    data.push(...page.data)
+    until = page.until
+  }
+  return { data: data.slice(0, limit), until: data[limit]?.position ?? null }
+}
+
+/** With all its rows. */
+async function readChange(admin: AdminAccess, query: Query): Promise<HistoryPage> {
+  const read = (skip: number) => readPage(admin, { ...query, size: 1, rows: rowsMax, skip })
+  const { data } = await read(0)
+  for (const { rows, changes } of data)
+    for (let skip = rowsMax; skip < rows; skip += rowsMax)
+      changes.push(...(await read(skip)).data.flatMap(({ changes }) => changes))
+  return { data, until: null }
+}
+
+async function readPage(admin: AdminAccess, query: Query): Promise<HistoryPage> {
+  return historyPage.parse((await askAdmin(admin, withQuery('/history', query))).body)
+}

@@ -1,0 +1,147 @@
+// /history and /config/diff: the changes of the configuration, as far as the log has them.
+import type { RouterContext } from '@koa/router'
+import { splitList } from '../../../base/list.ts'
+import { isStorable } from '../../../base/text.ts'
+import { type HistoryRequest, readHistory } from '../../../history/change-history.ts'
+import { readDifference } from '../../../history/past.ts'
+import type { HistorySources } from '../../../history/subject.ts'
+import { type Moment, moment } from '../../../reports/configuration-change.ts'
+import { badRequest } from '../../server/errors.ts'
+import { parseFlag, parseInteger, parsePosition } from '../../server/event-query.ts'
+import { send } from '../../server/reply.ts'
+import {
+  booleanSchema,
+  count,
+  jsonResponse,
+  nullable,
+  objectOf,
+  type Parameter,
+  queryParameter,
+  type Route,
+  text,
+} from '../../server/route.ts'
+import { queryOf } from '../listing.ts'
+
+type Query = ReturnType<typeof queryOf>
+
+const sizeDefault = 20
+const rowsDefault = 10
+/** Limit of `size` times `rows`. So many rows take about half a second, in short steps. */
+const pageRowsMax = 5000
+
+export const momentParameter = (name: string, description: string) =>
+  queryParameter(name, `${description}: a position, or a time such as 2026-03-01T12:00:00Z`, text)
+
+const historyParameters = [
+  queryParameter('entity', 'with `name`: only this entity and its parts; for example `routes`', text),
+  queryParameter('name', 'the name or the id of the entity, also an earlier name', text),
+  queryParameter('change', 'only the change that has this position', count),
+  queryParameter('actor', 'a part of the author', text),
+  queryParameter('tags', 'only rows that have all of these, separated by commas', text),
+  momentParameter('since', 'only changes after this'),
+  momentParameter('until', 'only changes up to this'),
+  queryParameter(
+    'all',
+    'also sessions, tokens, and other writes of plugins and of the expiry',
+    booleanSchema,
+  ),
+  queryParameter('size', 'changes a page', { ...count, default: sizeDefault }),
+  queryParameter('rows', 'rows of each change', { ...count, default: rowsDefault }),
+  queryParameter('skip', 'rows of each change that are left out before these', count),
+]
+
+const differenceParameters = [
+  momentParameter('from', 'needed'),
+  momentParameter('to', 'by default the present'),
+]
+
+const changes = { type: 'array', items: { type: 'object' }, description: 'as in a plan, secrets as `******`' }
+const entry = objectOf({
+  position: count,
+  first: count,
+  at: { ...text, format: 'date-time' },
+  actor: nullable('string'),
+  message: nullable('string'),
+  rows: { ...count, description: 'the number of its rows that match' },
+  changes,
+})
+const page = objectOf({
+  data: { type: 'array', items: entry },
+  until: { ...nullable('integer'), description: 'for the next page; null at the end' },
+})
+const difference = objectOf({ from: count, to: count, create: count, update: count, delete: count, changes })
+
+export function historyRoutes(sources: HistorySources): readonly Route[] {
+  return [
+    {
+      method: 'get',
+      path: '/history',
+      summary: 'The changes of the configuration, newest first: author, time and fields',
+      isForReaders: true,
+      parameters: historyParameters,
+      responses: {
+        200: jsonResponse('One entry for each transaction', page),
+        400: 'A parameter is unknown or wrong',
+        404: 'The log does not have the entity or the change',
+      },
+      async handle(ctx) {
+        send(ctx, 200, await readHistory(sources, parseRequest(readQuery(ctx, historyParameters))))
+      },
+    },
+    {
+      method: 'get',
+      path: '/config/diff',
+      summary: 'The difference between the configurations at two positions or times',
+      isForReaders: true,
+      parameters: differenceParameters,
+      responses: {
+        200: jsonResponse('The changes that lead from one to the other', difference),
+        400: 'A parameter is unknown or wrong',
+        404: 'The log does not have one of them',
+      },
+      async handle(ctx) {
+        const query = readQuery(ctx, differenceParameters)
+        const from = parseMoment('from', query.from)
+        if (from === undefined) throw badRequest('from: expected a position or a time')
+        send(ctx, 200, await readDifference(sources, from, parseMoment('to', query.to)))
+      },
+    },
+  ]
+}
+
+/** @throws {AdminError} 400 */
+export function parseMoment(name: string, value: string | undefined): Moment | undefined {
+  if (value === undefined) return undefined
+  const { data } = moment.safeParse(/^\d+$/.test(value) ? Number(value) : value)
+  if (data !== undefined) return data
+  throw badRequest(`${name}: expected a position, or a time such as 2026-03-01T12:00:00Z`)
+}
+
+/** A filter with a wrong name would be ignored, and the answer would look like its result. */
+function readQuery(ctx: RouterContext, parameters: readonly Parameter[]): Query {
+  const query = queryOf(ctx)
+  for (const [name, value = ''] of Object.entries(query)) {
+    if (!parameters.some((known) => known.name === name)) throw badRequest(`${name}: unknown parameter`)
+    if (!isStorable(value)) throw badRequest(`${name}: has a character that cannot be stored`)
+  }
+  return query
+}
+
+function parseRequest(query: Query): HistoryRequest {
+  const { entity: kind, name, change } = query
+  if ((kind === undefined) !== (name === undefined))
+    throw badRequest('entity and name: expected both or neither')
+  const size = Math.max(1, parseInteger('size', query.size ?? sizeDefault, pageRowsMax / rowsDefault))
+  const rows = parseInteger('rows', query.rows ?? rowsDefault, Math.floor(pageRowsMax / size))
+  return {
+    subject: kind === undefined || name === undefined ? undefined : { kind, name },
+    change: change === undefined ? undefined : parsePosition('change', change),
+    actor: query.actor,
+    tags: splitList(query.tags ?? ''),
+    since: parseMoment('since', query.since),
+    until: parseMoment('until', query.until),
+    showsAll: parseFlag('all', query.all),
+    size,
+    slice: { skipped: parseInteger('skip', query.skip ?? 0, 10 ** 9), size: rows },
+  }
+}

@@ -1,0 +1,15 @@
+// The flag `--message`.
+import { Errors, Flags } from '@oclif/core'
+import { changeMessage } from '../../reports/configuration-change.ts'
+
+/** Joins the lines of a text, since scripts pass the message of a commit. */
+export const messageFlag = Flags.custom<string>({
+  char: 'm',
+  helpValue: '<text>',
+  description: 'the reason, for troop history',
+  parse: async (text) => {
+    const { data, error } = changeMessage.safeParse(text.trim().replace(/\s+/g, ' '))
+    if (error) throw new Errors.CLIError(`--message: ${error.issues[0]?.message}`)
+    return data
+  },
+})()

@@ -1,0 +1,142 @@
+// Finds changes in the log, newest first. The index of migrations/history.ts finds the events about a row.
+import { type RawBuilder, sql } from 'kysely'
+import type { Position } from '../base/stamp.ts'
+import type { LogEvent } from '../event-log/event.ts'
+import { historyLimits, type LoggedChange, toLoggedChange } from '../event-log/history.ts'
+import { type ChangeHead, type ChangeLog, eventColumns, headOf, lastOfEvent } from './change-log.ts'
+
+export interface ChangeSearch {
+  /** Both are the ends of changes. The search begins at `until`, and ends above `after`. */
+  readonly after: Position
+  readonly until: Position
+  /** Limit of changes. */
+  readonly size: number
+  /** The matching events of each change that are returned. */
+  readonly slice: { readonly skipped: number; readonly size: number }
+  readonly tables: readonly string[]
+  /** An event must be about one of these rows, or about a row that belongs to one. */
+  readonly ids: readonly string[] | undefined
+  /** A part of the actor, in any letter case. */
+  readonly actor: string | undefined
+  readonly hiddenActors: readonly string[]
+  /** A row must have all of them, before or after the change. */
+  readonly tags: readonly string[]
+}
+
+export interface FoundChange extends ChangeHead {
+  /** The number of its events that match. */
+  readonly rows: number
+  readonly events: readonly LoggedChange[]
+}
+
+export interface FoundChanges {
+  readonly changes: readonly FoundChange[]
+  /** Where the search would go on; null if it has reached `after`. */
+  readonly until: Position | null
+}
+
+interface Match {
+  readonly first: Position
+  readonly rows: number
+  readonly positions: readonly Position[]
+}
+
+/** Most pages are full after the first window. Each further one is wider, so that five of them cover 60 million events. */
+const firstWindow = 1000
+const windowGrowth = 16
+
+/** Without `ids`, one search reads about `searchedMax` events at most. */
+export async function searchChanges(
+  log: ChangeLog,
+  search: ChangeSearch,
+  searchedMax = historyLimits.searchedMax,
+): Promise<FoundChanges> {
+  const { after, size, ids } = search
+  const lowest = ids ? after : Math.max(after, search.until - searchedMax)
+  const matches: Match[] = []
+  let { until } = search
+  for (let width = firstWindow; until > lowest && matches.length < size; width *= windowGrowth) {
+    const start = await log.changeAt(Math.max(lowest, until - width) + 1)
+    const window = { after: start ? start.first - 1 : after, until, size: size - matches.length }
+    matches.push(...(await matchWindow(log, { ...search, ...window })))
+    until = matches.length === size ? (matches.at(-1) as Match).first - 1 : window.after
+  }
+  return { changes: await readMatches(log, matches), until: until > after ? until : null }
+}
+
+function matchWindow(log: ChangeLog, search: ChangeSearch): Promise<Match[]> {
+  const { after, until, size, slice } = search
+  return log.select<Match>(sql`
+    select first, count(*) as rows,
+      to_jsonb((array_agg(position order by position))[${slice.skipped + 1}:${slice.skipped + slice.size}]) as positions
+    from events where position > ${after} and position <= ${until} and ${conditionOf(search)}
+    group by first order by first desc limit ${size}`)
+}
+
+async function readMatches(log: ChangeLog, matches: readonly Match[]): Promise<FoundChange[]> {
+  const wanted = matches.flatMap(({ first, positions }) => [first, ...positions])
+  const rows = await log.select<LogEvent & { last: Position }>(sql`
+    select ${eventColumns}, case when position = first then ${lastOfEvent} end as last
+    from events event where position = any(${wanted}::bigint[])`)
+  const byPosition = new Map(rows.map((row) => [row.position, row]))
+  return matches.flatMap(({ first, rows, positions }) => {
+    const start = byPosition.get(first)
+    // The change was pruned in between.
+    if (!start) return []
+    const events = positions.map((position) => toLoggedChange(byPosition.get(position) as LogEvent))
+    return [{ ...headOf(toLoggedChange(start), start.last), rows, events }]
+  })
+}
+
+/** Returns the events that deleted rows of `table` with one of these ids or names, or rows that belonged to such a row. */
+export async function findDeletions(
+  log: ChangeLog,
+  table: string,
+  subjects: readonly string[],
+): Promise<LoggedChange[]> {
+  const rows = await log.select<LogEvent>(sql`
+    select ${eventColumns} from events
+    where ${isAbout(subjects)} and ${member('operation')} = 'delete' and ${member('entity')} = ${table}`)
+  return rows.map(toLoggedChange).sort((one, other) => one.position - other.position)
+}
+
+/** Returns the newest event of `table` in which a row has `value` as its id or its name, before or after. */
+export async function findNewest(
+  log: ChangeLog,
+  table: string,
+  column: string,
+  value: string,
+): Promise<LoggedChange | undefined> {
+  // The offsets fix the order of the steps: the index, the sort, and only then the parsing, up to the first match.
+  const [row] = await log.select<LogEvent>(sql`
+    select ${eventColumns} from (
+      select * from (select * from events where ${isAbout([value])} offset 0) indexed
+      where ${member('entity')} = ${table} order by position desc offset 0
+    ) sorted
+    where ${value} in (body::jsonb -> 'old' ->> ${column}, body::jsonb -> 'new' ->> ${column}) limit 1`)
+  return row && toLoggedChange(row)
+}
+
+function conditionOf({ tables, ids, actor, hiddenActors, tags }: ChangeSearch): RawBuilder<unknown> {
+  const hasTags = (image: string) => sql`body::jsonb -> ${image} -> 'tags' @> ${JSON.stringify(tags)}::jsonb`
+  const conditions = [
+    sql`${member('entity')} = any(${tables}::text[])`,
+    sql`${member('actor')} <> all(${hiddenActors}::text[])`,
+    ...(ids ? [isAbout(ids)] : []),
+    ...(actor === undefined ? [] : [sql`strpos(lower(${member('actor')}), lower(${actor})) > 0`]),
+    ...(tags.length > 0 ? [sql`(${hasTags('old')} or ${hasTags('new')})`] : []),
+  ]
+  return sql.join(conditions, sql` and `)
+}
+
+function isAbout(subjects: readonly string[]): RawBuilder<unknown> {
+  return sql`event_subjects(body) && array(select hashtextextended(unnest(${subjects}::text[]), 0))`
+}
+
+/**
+ * Selects a text member of an event in a sixth of the time that parsing takes, or '' for null. These members follow the
+ * row images, so the last occurrence of a name is the event's own.
+ */
+function member(name: 'actor' | 'entity' | 'operation'): RawBuilder<unknown> {
+  return sql`split_part(split_part(split_part(body, ${sql.lit(`"${name}": `)}, -1), ',', 1), '"', 2)`
+}

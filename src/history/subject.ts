@@ -1,0 +1,81 @@
+// Finds the rows that people mean by a kind and a name, such as `route orders`, even if they were renamed or deleted.
+import type { Row } from '../base/json.ts'
+import { foreignFields } from '../declarative/entry.ts'
+import { isSecretField } from '../model/masked-row.ts'
+import type { GatewayModel } from '../model/model.ts'
+import type { Entity } from '../model/schema.ts'
+import { configuredKinds, tableOf } from '../model/stored.ts'
+import type { Store } from '../store/store.ts'
+import { isUuid } from '../tables/uuid.ts'
+import type { ChangeLog } from './change-log.ts'
+import { findDeletions, findNewest } from './change-search.ts'
+import { SubjectUnknown } from './errors.ts'
+
+export interface HistorySources {
+  readonly changeLog: ChangeLog
+  readonly store: Store
+  readonly model: GatewayModel
+}
+
+/** Limit of the present rows that one name or one owner stands for. Each is a lookup in the index of the log. */
+const rowsMax = 5000
+
+/**
+ * Returns the ids of the rows whose history is that of the entity. The index of the log leads from them to their parts.
+ * @param kind  `route` or `routes`
+ * @param name  or id
+ * @throws {SubjectUnknown}
+ */
+export async function findSubject(sources: HistorySources, kind: string, name: string): Promise<string[]> {
+  const entity = entityCalled(sources.model, kind)
+  const ids = await findIds(sources, entity, name)
+  if (ids.length === 0) throw new SubjectUnknown(describeAbsence(entity, kind, name))
+  // The plugins of a route belong to its service, too. No other part has parts of its own.
+  const routes = entity.name === 'services' ? await findRoutes(sources, ids) : []
+  return [...new Set([...ids, ...routes])]
+}
+
+function entityCalled({ entities }: GatewayModel, word: string): Entity {
+  const kinds = configuredKinds(entities)
+  const written = word.replace(/[- ]/g, '_')
+  const kind = kinds.find((kind) => kind === written || kind === `${written}s`)
+  if (kind) return entities.get(kind) as Entity
+  throw new SubjectUnknown(`${word} is no kind of entity; these are: ${kinds.join(', ')}`)
+}
+
+/** A name stands for the rows that have it, or had it when they were deleted. Without any, it may be an earlier name. */
+async function findIds(sources: HistorySources, entity: Entity, name: string): Promise<string[]> {
+  const { changeLog, store } = sources
+  const table = tableOf(entity)
+  const [column, value] = isUuid(name.toLowerCase()) ? ['id', name.toLowerCase()] : [nameColumn(entity), name]
+  if (column === undefined) return []
+  const [present, deletions] = await Promise.all([
+    store.listById(table, { where: { [column]: value }, after: null, size: rowsMax }),
+    findDeletions(changeLog, table.name, [value]),
+  ])
+  const rows = [...present, ...deletions.map(({ old }) => old as Row)].filter((row) => row[column] === value)
+  if (rows.length > 0) return rows.map(({ id }) => id as string)
+  const renaming = await findNewest(changeLog, table.name, column, value)
+  return renaming ? [(renaming.old ?? renaming.new)?.id as string] : []
+}
+
+/** A lookup by a secret would tell whether a guess is right. */
+function nameColumn(entity: Entity): string | undefined {
+  return entity.key !== undefined && !isSecretField(entity, entity.key) ? entity.key : undefined
+}
+
+async function findRoutes({ changeLog, store, model }: HistorySources, ids: readonly string[]) {
+  const table = tableOf(model.entities.get('routes') as Entity)
+  const rows = (await findDeletions(changeLog, table.name, ids)).map(({ old }) => old as Row)
+  for (const service of ids)
+    rows.push(...(await store.listById(table, { where: { service }, after: null, size: rowsMax })))
+  return rows.map(({ id }) => id as string)
+}
+
+function describeAbsence(entity: Entity, kind: string, name: string): string {
+  const isNamed =
+    isUuid(name.toLowerCase()) || (nameColumn(entity) !== undefined && entity.name !== 'plugins')
+  if (isNamed) return `neither the gateway nor its log has the ${kind.replace(/s$/, '')} ${name}`
+  const owners = foreignFields(entity).map(([field]) => field)
+  return `${entity.name} are found by their id${owners.length > 0 ? `, or in the history of their ${owners.join(' or ')}` : ''}`
+}
