@@ -12,7 +12,7 @@ const casesPerKind = Number(process.env.LUA_CASES ?? 300)
 const describeResults = `
 local function show(value)
   if type(value) == "string" then return '"' .. table.concat({ value:byte(1, -1) }, ".") .. '"' end
-  if type(value) == "number" then return value ~= value and "nan" or ("%.17g"):format(value) end
+  if type(value) == "number" then return value ~= value and "nan" or ("%.13a"):format(value) end
   if type(value) == "userdata" then return "null" end
   if type(value) ~= "table" then return tostring(value) end
   local entries = {}
@@ -51,6 +51,8 @@ table.concat({ 1, 4 / 2, 2.5 }, ","), ("%s %s"):format(4 / 2, 1e100), ("x"):gsub
 ("ab"):rep(2.5), ("ab"):rep(-1), ("a"):rep(3, ","), ("abc"):byte(1.5, 2.5)
 tonumber("0x10"), tonumber(" 1e2 "), tonumber("1a"), tonumber("ff", 16), tonumber(10, 2), tonumber(""), tonumber("1.5", 10)
 unpack({ 1, 2, 3 }, 2)
+(function(t) return all(ipairs(t)), (pcall(table.concat, t, "", 1, 2)), unpack(t, 1, 2) end)(setmetatable({ 1 }, { __index = { 7, 8 } }))
+(pcall(ipairs, "text")), (pcall(ipairs, nil))
 select("#", table.remove({})), table.remove({ 1, 2 }, 5), table.getn({ 1, 2 }), table.maxn({ [7] = 1 })
 (function() local t = { 1 } table.insert(t, 5, "x") table.insert(t, 1, "y") table.insert(t, "z") return t end)()
 table.move({ 1, 2, 3 }, 1, 3, 2), table.move({ 1, 2, 3 }, 2, 3, 1, { 9 })

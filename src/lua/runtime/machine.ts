@@ -48,6 +48,7 @@ export class Machine<Context> {
   readonly #afterShortage: () => void
   readonly #functions: NativeFunction[] = []
   readonly #idle: Coroutine[] = []
+  #isRecovering = false
   #current: Call<Context> | undefined
   /** The thread that called the running host function. Lua counts nested calls through it. */
   #caller: Thread = 0
@@ -242,8 +243,15 @@ export class Machine<Context> {
   }
 
   #recover(): void {
-    this.instance.growthRefused = false
-    if (!this.broken) this.#afterShortage()
+    if (this.broken || this.#isRecovering) return
+    // The collection is a call too, and may itself find the memory full.
+    this.#isRecovering = true
+    try {
+      this.#afterShortage()
+    } finally {
+      this.#isRecovering = false
+      this.instance.growthRefused = false
+    }
   }
 
   /** Every way from Lua to JavaScript leads through here, so no exception but `longJump` ever unwinds Lua's frames. */

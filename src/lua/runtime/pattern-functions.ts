@@ -105,7 +105,11 @@ class Search {
   }
 
   #searchPlainly(from: number): Span | undefined {
-    for (let start = from; start <= this.#subject.end; start++) {
+    if (this.#pattern.start === this.#pattern.end) return { start: from, end: from }
+    const { bytes } = this.#instance
+    const upToEnd = new Uint8Array(bytes.buffer, 0, this.#subject.end)
+    const first = bytes[this.#pattern.start] as number
+    for (let start = upToEnd.indexOf(first, from); start >= 0; start = upToEnd.indexOf(first, start + 1)) {
       const end = this.#matcher.matchPlainlyAt(start, this.#pattern.start)
       if (end !== noMatch) return { start, end }
     }

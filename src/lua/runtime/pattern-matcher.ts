@@ -23,9 +23,9 @@ const unfinished = -1
 /** LuaJIT's limits. */
 const capturesMax = 32
 const depthMax = 200
-/** A step takes about a quarter of the time of an instruction. */
+/** A step takes about half the time of an instruction. */
 const stepsPerCharge = 4096
-const instructionsPerCharge = stepsPerCharge / 4
+const instructionsPerCharge = stepsPerCharge / 2
 
 const code = (character: string) => character.charCodeAt(0)
 const [percent, dot, caret, dollar] = [code('%'), code('.'), code('^'), code('$')]

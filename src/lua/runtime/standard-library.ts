@@ -24,11 +24,25 @@ const base: LuaLibrary<unknown> = {
     select setmetatable tonumber tostring type unpack xpcall`),
   source: `
 local M, host = ...
-local rawget, rawset, setmetatable, tonumber, tostring, type, xpcall = rawget, rawset, setmetatable, tonumber, tostring, type, xpcall
+local getmetatable, ipairs, rawget, rawset, setmetatable = getmetatable, ipairs, rawget, rawset, setmetatable
+local tonumber, tostring, type, xpcall = tonumber, tostring, type, xpcall
 
 M._VERSION = "Lua 5.1"
-M.unpack = table.unpack
 getmetatable("").__metatable = false
+
+local function next_raw(list, index)
+  local value = rawget(list, index + 1)
+  if value ~= nil then return index + 1, value end
+end
+
+-- LuaJIT's ipairs ignores __index, and takes only tables.
+function M.ipairs(list)
+  if type(list) ~= "table" then error("bad argument #1 to 'ipairs' (table expected, got " .. type(list) .. ")") end
+  local metatable = getmetatable(list)
+  if metatable == nil then return ipairs(list) end
+  if type(metatable) == "table" and metatable.__ipairs then return metatable.__ipairs(list) end
+  return next_raw, list, 0
+end
 
 function M.tonumber(value, base)
   local number
@@ -170,6 +184,16 @@ const table: LuaLibrary<unknown> = {
 local M = ...
 ${whole}
 local insert, remove, next, rawlen, rawset, select, type = M.insert, M.remove, next, rawlen, rawset, select, type
+local concat, unpack = M.concat, M.unpack
+
+-- LuaJIT reads a list without its metamethods.
+local function raw(list)
+  return type(list) == "table" and getmetatable(list) ~= nil and M.clone(list) or list
+end
+
+function M.concat(list, ...) return concat(raw(list), ...) end
+function M.unpack(list, ...) return unpack(raw(list), ...) end
+_G.unpack = M.unpack
 
 -- LuaJIT accepts a position outside the list.
 function M.insert(list, ...)

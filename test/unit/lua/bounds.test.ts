@@ -11,6 +11,8 @@ const libraries: LuaLibrary<unknown>[] = [
 ]
 
 const memoryBytes = 16 * 2 ** 20
+/** `LUA_CALLS=1000000` gives the longer proof. */
+const callCount = Number(process.env.LUA_CALLS ?? 4000)
 const forever = 'while true do end'
 
 const endless = {
@@ -106,6 +108,6 @@ describe('the bounds of Lua', () => {
     }
     const before = await bytesAfter(100)
     // The smallest leak, one slot of the registry for each call, would be 64 kB.
-    expect((await bytesAfter(4000)) - before).to.be.below(16_000)
+    expect((await bytesAfter(callCount)) - before).to.be.below(16_000)
   })
 })
