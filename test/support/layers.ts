@@ -84,6 +84,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'base (types)',
     'reports (types)',
     'reports/cluster-activity.ts',
+    'reports/stream-conditions.ts',
     'base/curl-command.ts',
     'base/json.ts',
     'base/text.ts',

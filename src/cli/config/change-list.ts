@@ -2,6 +2,7 @@
 
 import type { Json } from '../../base/json.ts'
 import type { ConfigurationReport, ReportedChange } from '../../reports/configuration-change.ts'
+import { describeStreamConditions } from '../../reports/stream-conditions.ts'
 import type { Paint } from '../printer.ts'
 import { pairLines } from '../table.ts'
 
@@ -42,9 +43,10 @@ function createdPair({ label, entity, fields }: ReportedChange): [string, string
   const target = value('service') && `, to ${value('service')}`
   const taken =
     value('expression') || `${list('methods').join('|')} ${list('hosts')[0] ?? ''}${list('paths')[0] ?? ''}`
+  const row = Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, field.new]))
   const texts: Readonly<Record<string, string>> = {
     services: `${value('protocol') || 'http'}://${value('host')}${port}${value('path')}`,
-    routes: `${taken}${target}`.trim(),
+    routes: `${describeStreamConditions(row) ?? taken}${target}`.trim(),
   }
   return [`+ ${label}`, texts[entity] ?? '']
 }

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import type { Json, Row } from '../../base/json.ts'
 import type { RouteTraffic, UpstreamSummary } from '../../reports/cluster-activity.ts'
+import { describeStreamConditions } from '../../reports/stream-conditions.ts'
 import { services } from '../kinds.ts'
 import { Time } from '../parts/reading.tsx'
 import { ownNode } from '../state/cluster.ts'
@@ -42,7 +43,7 @@ const changed: Column = {
 
 export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
   routes: [
-    { title: 'Takes', classes: 'wide c-takes', cell: takenBy },
+    { title: 'Takes', classes: 'wide c-takes', cell: (row) => describeStreamConditions(row) ?? takenBy(row) },
     { title: 'Methods', classes: 'wide old c-short', cell: methodsOf },
     {
       title: 'Service',
@@ -80,7 +81,7 @@ export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
 
 /** One line about a row, for phones and for the results of a search. */
 export const detailOf: Readonly<Record<string, (row: Row) => string>> = {
-  routes: pathFirst,
+  routes: (row) => describeStreamConditions(row) ?? pathFirst(row),
   services: addressOf,
   consumers: ({ custom_id }) => joined(custom_id),
   plugins: pluginScope,

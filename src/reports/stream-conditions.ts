@@ -1,0 +1,23 @@
+// Says in one line which connections a stream route takes. The page uses this file, so it imports nothing of Node.
+import type { Json, Row } from '../base/json.ts'
+
+/** For example `tls db.example on port 5432 from 10.0.0.0/8`. Returns undefined for a route of requests. */
+export function describeStreamConditions({
+  protocols,
+  snis,
+  sources,
+  destinations,
+}: Row): string | undefined {
+  if (!Array.isArray(protocols) || !protocols.some((one) => /^(tcp|tls|udp)/.test(one))) return undefined
+  const names = Array.isArray(snis) ? snis.join(', ') : ''
+  const parts = [protocols.join('|'), names, describeEnd('on', destinations), describeEnd('from', sources)]
+  return parts.filter((part) => part).join(' ')
+}
+
+function describeEnd(word: string, addresses: Json | undefined): string {
+  if (!Array.isArray(addresses) || addresses.length === 0) return ''
+  const texts = addresses.map(({ ip, port }) =>
+    [ip, port != null && `port ${port}`].filter((part) => part).join(' '),
+  )
+  return `${word} ${texts.join(', ')}`
+}
