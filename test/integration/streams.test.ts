@@ -45,6 +45,7 @@ function answerAtEnd(socket: Socket): void {
 describe('a stream route', () => {
   let clock: ManualClock
   let gateway: TestGateway
+  let common: StreamInboundOptions
   let inbounds: StreamInbound[]
   let port: number
   let tlsPort: number
@@ -55,7 +56,7 @@ describe('a stream route', () => {
   async function start(options: TestGatewayOptions = {}, own: Partial<StreamInboundOptions> = {}) {
     gateway = await new TestGateway({ clock, ...options }).start()
     const { handleStream: handler, contextFor } = gateway.gateway
-    const common = { handler, clock, logger: collect(gateway.lines), counters: gateway.counters, ...own }
+    common = { handler, clock, logger: collect(gateway.lines), counters: gateway.counters, ...own }
     const plain = new StreamInbound(common)
     const secure = new StreamInbound({
       ...common,
@@ -90,6 +91,7 @@ describe('a stream route', () => {
       ? tls.createServer({ ...pair, allowHalfOpen: true }, onConnection)
       : net.createServer({ allowHalfOpen: true }, onConnection)
     server.on('connection', (socket: Socket) => accepted.push(socket.on('error', () => {})))
+    server.on('secureConnection', (socket: Socket) => socket.on('error', () => {}))
     servers.push(server)
     await once(server.listen(0, host), 'listening')
     return (server.address() as AddressInfo).port
@@ -103,7 +105,7 @@ describe('a stream route', () => {
   const addPlugin = (name: string, row: Row, config: JsonObject = {}) =>
     gateway.add('plugins', { name, protocols: ['http', 'https'], config, ...row })
 
-  const open = (to = port) => net.connect({ host, port: to, allowHalfOpen: false })
+  const open = (to = port) => net.connect({ host, port: to, allowHalfOpen: false }).on('error', () => {})
   const say = (text: string | Buffer, to = port) => received(open(to).end(text))
   function sayOverTls(text: string, options: tls.ConnectionOptions = trusting): Promise<string> {
     const socket = tls.connect({ host, port: tlsPort, ...options }, () => socket.end(text))
@@ -260,6 +262,14 @@ describe('a stream route', () => {
       clock.advance(10_000)
       expect(await silent).to.equal('')
       expect(accepted).to.have.length(0)
+    })
+
+    it('gives up on a service that does not complete its handshake in time', async () => {
+      addRoute({ protocol: 'tls', port: await serve(() => {}), connect_timeout: 500, retries: 0 })
+      const answer = say('x')
+      await until(() => accepted.length === 1)
+      clock.advance(500)
+      expect([await answer, await statusOf(1)]).to.deep.equal(['', 504])
     })
 
     it('outlives a client that resets its connection after the handshake', async () => {
@@ -473,6 +483,16 @@ describe('a stream route', () => {
     socket.write(textHeader('203.0.113.7'))
     await once(socket, 'connect')
     expect(await sayOverTls('y', { socket, ...trusting })).to.equal('got y')
+  })
+
+  it('matches plain connections by the public port of port_maps', async () => {
+    const mapped = await freePort()
+    await start({ headers: { portMaps: [`5432:${mapped}`] } })
+    const inbound = new StreamInbound(common)
+    inbounds.push(inbound)
+    await inbound.start({ host, port: mapped })
+    addRoute({ port: await serve() }, { destinations: [{ port: 5432 }] })
+    expect(await say('x', mapped)).to.equal('got x')
   })
 
   it('refuses connections beyond the limit of the worker', async () => {
