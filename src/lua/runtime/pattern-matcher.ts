@@ -23,9 +23,8 @@ const unfinished = -1
 /** LuaJIT's limits. */
 const capturesMax = 32
 const depthMax = 200
-/** A step takes about half the time of an instruction. */
+/** A step takes about as long as an instruction, and counts as one. They are reported in batches. */
 const stepsPerCharge = 4096
-const instructionsPerCharge = stepsPerCharge / 2
 
 const code = (character: string) => character.charCodeAt(0)
 const [percent, dot, caret, dollar] = [code('%'), code('.'), code('^'), code('$')]
@@ -101,11 +100,11 @@ export class PatternMatcher {
   #step(): void {
     if (++this.#steps < stepsPerCharge) return
     this.#steps = 0
-    this.#budget.spend(instructionsPerCharge)
+    this.#budget.spend(stepsPerCharge)
   }
 
   #chargeRest(): void {
-    this.#budget.spend((this.#steps * instructionsPerCharge) / stepsPerCharge)
+    this.#budget.spend(this.#steps)
     this.#steps = 0
   }
 

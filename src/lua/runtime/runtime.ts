@@ -21,7 +21,7 @@ export interface LuaRuntimeOptions<Context> {
   readonly bounds?: Partial<LuaBounds>
   /** Asked at every `require` in a user's code. A text refuses the module, and becomes the error. */
   refusalOfModule?(name: string, context: Context): string | undefined
-  /** Finds a module of a user. The runtime runs it once, and keeps its result under the name. */
+  /** Finds a module of a user, at every `require`. The runtime runs it once, and keeps its result under the name. */
   findModule?(name: string, context: Context): { source: string; chunk: string } | undefined
 }
 
@@ -185,6 +185,15 @@ export class LuaRuntime<Context> {
   #checkModule(name: string, context: Context): void {
     const refusal = this.#options.refusalOfModule?.(toText(name), context)
     if (refusal !== undefined) throw new LuaFault(toBytes(refusal))
+    // A plugin's module stays hidden from other code once it is loaded, because it may reach the network.
+    const isBuiltIn = this.#modules.has(name) || standardLibraries.some((library) => library.name === name)
+    if (!isBuiltIn) this.#sourceOf(toText(name), context)
+  }
+
+  #sourceOf(name: string, context: Context): { source: string; chunk: string } {
+    const found = this.#options.findModule?.(name, context)
+    if (found === undefined) throw new LuaFault(toBytes(refusalOfMissing(name)))
+    return found
   }
 
   #library(name: string): HostResult {
@@ -194,8 +203,7 @@ export class LuaRuntime<Context> {
 
   /** Modules share their global variables, because some plugins define a function in one file and call it in another. */
   #userModule(name: string, context: Context): LuaRef {
-    const found = this.#options.findModule?.(name, context)
-    if (found === undefined) throw new LuaFault(toBytes(refusalOfMissing(name)))
+    const found = this.#sourceOf(name, context)
     try {
       return this.#machine.keep((L) =>
         this.#machine.load(L, translate(found.source, found.chunk), `@${found.chunk}`),

@@ -179,6 +179,16 @@ describe('the Lua runtime', () => {
         expect((await lua.failureOf(source)).message).to.match(/:1: not allowed$/)
     })
 
+    it('hides a loaded module from code that cannot find it, since it may hold a module that is refused there', () => {
+      const runtime = new LuaRuntime<'plugin' | 'snippet'>({
+        clock: new ManualClock(),
+        libraries: [],
+        findModule: (_, owner) => (owner === 'plugin' ? { source: 'return 1', chunk: 'own.lua' } : undefined),
+      })
+      expect(runtime.call(runtime.require, ['own'], 'plugin')).to.deep.equal([1])
+      expect(() => runtime.call(runtime.require, ['own'], 'snippet')).to.throw("module 'own' not found")
+    })
+
     it('says why a module is missing', async () => {
       expect((await lua.failureOf('require "ffi"')).message).to.include(
         "'ffi' is not available: Lua cannot call C",
