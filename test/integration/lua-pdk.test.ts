@@ -224,6 +224,13 @@ describe("Kong's functions for Lua", () => {
       expect((await lua.send()).status).to.equal(402)
     })
 
+    it('look nothing up for a consumer that Lua has made up', async () => {
+      await access('kong.client.authenticate({ id = "ann" })')
+      const comeBack = lua.gateway.catalog.away()
+      const { status } = await lua.send().finally(comeBack)
+      expect(status).to.equal(200)
+    })
+
     it('give acl the groups of ngx.ctx', async () => {
       await lua.add('pre-function', { access: ['ngx.ctx.authenticated_groups = { ngx.var.arg_group }'] })
       await lua.add('acl', { allow: ['staff'] })

@@ -6,6 +6,7 @@ import { findPatternFault } from '../../model/route-patterns.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
 import { lookupBy } from '../../tables/define.ts'
+import { isUuid } from '../../tables/uuid.ts'
 import { RowUnusable } from '../http/errors.ts'
 import type { Upstream } from '../http/upstream.ts'
 import type { Chain, PluginChains } from '../pipeline/plugin-chains.ts'
@@ -50,7 +51,9 @@ export class RoutePlans {
 
   /** Rejects as a lookup does. */
   chainForConsumer(view: View, consumer: Row, plan: RoutePlan): Chain | Promise<Chain> {
-    const rows = view.many(pluginEntity, ofConsumer, consumer.id as string)
+    // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
+    if (!isUuid(consumer.id)) return plan.chain
+    const rows = view.many(pluginEntity, ofConsumer, consumer.id)
     return andThen(rows, (rows) => (rows.length === 0 ? plan.chain : this.#consumerChain(rows, plan)))
   }
 
