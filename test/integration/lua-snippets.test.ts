@@ -291,6 +291,13 @@ describe('pre-function and post-function', () => {
         expect((await lua.send()).status).to.equal(202)
       })
 
+    it('is logged for each route, although another route has just failed', async () => {
+      const other = lua.gateway.add('routes', { hosts: ['test'], paths: ['/failing'] })
+      await lua.add('pre-function', { access: ['error(kong.request.get_path(), 0)'] }, {})
+      for (const target of ['/', '/', '/failing']) await lua.send(target)
+      expect(lua.gateway.lines.map(({ fields }) => fields.route)).to.deep.equal([lua.route.id, other.id])
+    })
+
     it('keeps every request from the upstream while lua.enabled is false', async () => {
       const off = await LuaGateway.start({ lua: luaOptions({ isEnabled: false }) })
       try {

@@ -201,7 +201,7 @@ function logLineFor(error: unknown, match: Match | undefined, plugin: string | u
   if (plugin === undefined)
     return { level: 'error', sentence: 'requests answered 500: they cannot be resolved', ...fields }
   const sentence = 'requests answered 500: a plugin failed'
-  return { level: 'error', sentence, key: `access ${plugin}`, ...fields, plugin }
+  return { level: 'error', sentence, key: `access ${plugin} ${match?.subject.id}`, ...fields, plugin }
 }
 
 /** The same in each attempt. */
