@@ -57,28 +57,24 @@ export class Guards {
   }
 
   /** Whether the route or its service has a guard. A guard for all routes meets a request wherever it goes. */
-  isGuarded(route: Row): boolean {
-    return this.ownNamesOn(route).length > 0
+  isGuarded({ id, service }: Row): boolean {
+    return this.#on([id, service ?? undefined]).length > 0
   }
 
-  /** Returns the names of the guards of the route and of its service. */
-  ownNamesOn({ id, service }: Row): readonly string[] {
-    return [...new Set(this.#on([id, service ?? undefined]).map(({ name }) => name as string))]
+  /** Returns the guards that run for the route. Of several with one name, that is the narrowest. */
+  runningOn({ id, service }: Row): readonly Row[] {
+    const widestFirst = this.#on([null, service ?? undefined, id])
+    return [...new Map(widestFirst.map((guard) => [guard.name, guard])).values()]
   }
 
-  /** Like `ownNamesOn`, with the guards for all routes. */
-  namesOn({ id, service }: Row): readonly string[] {
-    return this.#on([id, service, null]).map(({ name }) => name as string)
-  }
-
-  /** Returns a guard of the same name with a wider scope. Only the narrowest one runs for a request. */
-  overriddenBy(plugin: Row): Row | undefined {
+  /** Returns the other guards of the same name whose scope includes that of `plugin`. */
+  overriddenBy(plugin: Row): readonly Row[] {
     const { route, service, consumer } = plugin
     const isForAllRoutes = consumer && !route && !service
     const candidates = isForAllRoutes
-      ? this.#all.values().filter((other) => !other.consumer)
-      : this.#on([route, service ?? this.#serviceIds.get(route), null]).values()
-    return candidates.find((other) => other.name === plugin.name && other.id !== plugin.id)
+      ? [...this.#bySubject.values()].flat()
+      : this.#on([route ?? undefined, service ?? this.#serviceIds.get(route) ?? undefined, null])
+    return candidates.filter((other) => other.name === plugin.name && other.id !== plugin.id)
   }
 
   #on(subjects: readonly (Json | undefined)[]): readonly Row[] {

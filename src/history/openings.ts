@@ -1,5 +1,6 @@
 // Finds the parts of an undo that can let requests pass that are refused now. In doubt a change counts as one: a needless
 // question costs less than an open route.
+import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
 import { isCredential } from '../declarative/entry.ts'
@@ -50,7 +51,7 @@ class OpeningFinder {
   openingOf(change: Change): Opening | undefined {
     const { action, kind: entity, label, before, after, fields } = change
     if (action === 'update' && fields.every((field) => descriptiveFields.includes(field))) return undefined
-    const isAboutGuard = entity === 'plugins' || entity === 'routes'
+    const isAboutGuard = ['plugins', 'routes', 'services'].includes(entity)
     const effect = isAboutGuard ? this.#effectOnGuards(change) : this.#effectOnCredentials(change)
     if (effect === undefined) return undefined
     const id = (before ?? after)?.id as string
@@ -58,14 +59,25 @@ class OpeningFinder {
   }
 
   #effectOnGuards(change: Change): string | undefined {
-    return change.kind === 'plugins' ? this.#effectOfPlugin(change) : this.#effectOfRoute(change)
+    if (change.kind === 'plugins') return this.#effectOfPlugin(change)
+    return change.kind === 'routes' ? this.#effectOfRoute(change) : this.#effectOfService(change)
+  }
+
+  /** The routes of a disabled service take no requests. */
+  #effectOfService({ after, fields }: Change): string | undefined {
+    if (!after || !fields.includes('enabled')) return undefined
+    for (const route of this.#afterwards.routes.filter(({ service }) => service === after.id)) {
+      const effect = after.enabled ? this.#requestsTakenBy(route) : this.#requestsLostBy(route)
+      if (effect) return effect
+    }
+    return undefined
   }
 
   #effectOfPlugin({ before, after, fields }: Change): string | undefined {
     if (!before || !isGuard(before)) {
-      const wider = after && isGuard(after) ? this.#afterwards.overriddenBy(after) : undefined
-      if (!wider || !this.#now.has(wider)) return undefined
-      return `applies in place of ${this.#inverse.labels.of('plugins', wider)}`
+      const overridden = after && isGuard(after) ? this.#afterwards.overriddenBy(after) : []
+      const wider = overridden.find((guard) => this.#now.has(guard))
+      return wider && `applies in place of ${this.#inverse.labels.of('plugins', wider)}`
     }
     if (after) return isGuard(after) ? `gets its former ${joinWithAnd(fields)}` : 'is switched off'
     // The change of a deleted route tells where its requests go.
@@ -86,8 +98,8 @@ class OpeningFinder {
     for (const heir of this.#afterwards.routes) {
       const lost = this.#canShadow(route, heir) && this.#guardsLost(route, heir)
       if (!lost) continue
-      if (heir.id === route.id) return `runs without ${lost}`
-      return `can leave requests to ${this.#inverse.labels.of('routes', heir)}, which lacks ${lost}`
+      if (heir.id === route.id) return `runs without its ${lost}`
+      return `can leave requests to ${this.#inverse.labels.of('routes', heir)}, which lacks its ${lost}`
     }
     return undefined
   }
@@ -95,15 +107,19 @@ class OpeningFinder {
   #requestsTakenBy(route: Row): string | undefined {
     for (const owner of this.#now.guardedRoutes) {
       const lost = this.#canShadow(route, owner) && this.#guardsLost(owner, route)
-      if (lost) return `can take requests of ${this.#inverse.labels.of('routes', owner)}, and lacks ${lost}`
+      if (lost)
+        return `can take requests of ${this.#inverse.labels.of('routes', owner)}, and lacks its ${lost}`
     }
     return undefined
   }
 
   /** Names the guards that a request no longer meets if it goes to the route `to`. The text is empty if it meets all. */
   #guardsLost(from: Row, to: Row): string {
-    const remaining = this.#afterwards.namesOn(to)
-    const lost = this.#now.ownNamesOn(from).filter((name) => !remaining.includes(name))
+    const remaining = this.#afterwards.runningOn(to)
+    const lost = this.#now
+      .runningOn(from)
+      .filter((guard) => !remaining.some((other) => isSameGuard(guard, other)))
+      .map(({ name }) => name as string)
     return lost.length > 0 ? joinWithAnd(lost) : ''
   }
 
@@ -119,4 +135,9 @@ class OpeningFinder {
       kind === 'acls' && !this.#deletedIds.has(before?.consumer) && this.#now.denies(before?.group)
     return liftsBan ? 'is deleted, and an acl plugin denies this group' : undefined
   }
+}
+
+/** A guard that the undo itself changes has an opening of its own. */
+function isSameGuard(one: Row, other: Row): boolean {
+  return one.id === other.id || (one.name === other.name && isDeepStrictEqual(one.config, other.config))
 }
