@@ -342,7 +342,7 @@ function hasAll({ tags }: Row, wanted: readonly string[]): boolean {
   return wanted.every((tag) => ((tags ?? []) as readonly string[]).includes(tag))
 }
 
-const blankRow = memoize((entity: Entity) => blankObject(Object.keys(tableOf(entity).fields)))
+export const blankRow = memoize((entity: Entity) => blankObject(Object.keys(tableOf(entity).fields)))
 
 /** Returns the records that have generated values at some depth, each with its fields. */
 const generatingRecords = memoize((fields: Fields): readonly (readonly [name: string, fields: Fields])[] =>

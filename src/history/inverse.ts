@@ -3,7 +3,7 @@
 import type { Row } from '../base/json.ts'
 import { differingFields } from '../declarative/comparison.ts'
 import { keyOf, type StoredRows, uniqueKeys } from '../declarative/matching.ts'
-import { type Change, idsIn, referencesOf } from '../declarative/plan.ts'
+import { blankRow, type Change, idsIn, referencesOf } from '../declarative/plan.ts'
 import { RowLabels } from '../declarative/row-labels.ts'
 import type { RowChange } from '../event-log/event.ts'
 import type { Entity } from '../model/schema.ts'
@@ -93,7 +93,7 @@ class Inverter {
     const entity = this.#entity(kind)
     const rows: RowsById = new Map(this.#options.stored.get(kind)?.map((row) => [row.id as string, row]))
     this.#final.set(kind, rows)
-    for (const [id, { former, left }] of imagesOf(this.#eventsOf(kind))) {
+    for (const [id, { former, left }] of imagesOf(entity, this.#eventsOf(kind))) {
       if (isSameRow(entity, former, left)) continue
       const current = rows.get(id)
       if (isSameRow(entity, current, former)) this.#kept++
@@ -178,11 +178,15 @@ class Inverter {
 }
 
 /** Returns the images by id. A statement in SQL can give a row another id, which ends one row and begins another. */
-function imagesOf(events: readonly RowChange[]): ReadonlyMap<string, Images> {
+function imagesOf(entity: Entity, events: readonly RowChange[]): ReadonlyMap<string, Images> {
+  // Columns that a later migration has added were unset.
+  const blank = blankRow(entity)
   const images = new Map<string, Images>()
   for (const event of events) {
     for (const id of new Set([event.old?.id, event.new?.id].filter((id) => typeof id === 'string'))) {
-      const [former, left] = [event.old, event.new].map((row) => (row?.id === id ? row : undefined))
+      const [former, left] = [event.old, event.new].map((row) =>
+        row?.id === id ? { ...blank, ...row } : undefined,
+      )
       images.set(id, { former, ...images.get(id), left })
     }
   }

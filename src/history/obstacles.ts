@@ -1,15 +1,12 @@
 // Says which change, and whose, has left a row in the way of an undo.
-import { sql } from 'kysely'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import { errorOf } from '../declarative/configuration.ts'
 import { labelOf } from '../declarative/entry.ts'
-import type { LogEvent } from '../event-log/event.ts'
-import { type LoggedChange, toLoggedChange } from '../event-log/history.ts'
-import type { Entity } from '../model/schema.ts'
 import { tableOf } from '../model/stored.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
-import { type ChangeLog, eventColumns } from './change-log.ts'
+import type { ChangeLog } from './change-log.ts'
+import { findNewest } from './change-search.ts'
 import type { Obstacle } from './inverse.ts'
 
 /** Each named row costs two queries, and a longer list would not be read. */
@@ -36,7 +33,7 @@ export async function describeObstacles(
 
 async function describe(changeLog: ChangeLog, obstacle: Obstacle, until: Position): Promise<ReportedError> {
   const { entity, id, reason } = obstacle
-  const event = await lastEventOf(changeLog, entity, id)
+  const event = await findNewest(changeLog, tableOf(entity).name, 'id', id)
   const change = event && event.position > until ? await changeLog.changeAt(event.position) : undefined
   const fields = (event?.old ?? event?.new ?? { id }) as Row
   const label = obstacle.label ?? labelOf({ entity, fields, references: new Map() })
@@ -48,21 +45,4 @@ async function describe(changeLog: ChangeLog, obstacle: Obstacle, until: Positio
   const when = `in change ${change.position} at ${new Date(change.atMs).toISOString()}`
   const hint = `Take that change back first: troop undo ${change.position}`
   return errorOf({ code, message: `${act} ${when}${reason ? `, and ${reason}` : ''}`, hint, entity: label })
-}
-
-/** The index of migrations/history.ts also finds the events of the rows that belong to this one. */
-async function lastEventOf(
-  changeLog: ChangeLog,
-  entity: Entity,
-  id: string,
-): Promise<LoggedChange | undefined> {
-  const [event] = await changeLog.select<LogEvent>(sql`
-    with related as materialized (
-      select * from events where event_subjects(body) && array[hashtextextended(${id}, 0)]
-    )
-    select ${eventColumns} from (select * from related order by position desc) newest
-    where body::jsonb ->> 'entity' = ${tableOf(entity).name}
-      and ${id} in (body::jsonb #>> '{old,id}', body::jsonb #>> '{new,id}')
-    order by position desc limit 1`)
-  return event && toLoggedChange(event)
 }

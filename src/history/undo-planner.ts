@@ -12,7 +12,6 @@ import type { Entity } from '../model/schema.ts'
 import { configuredKinds, tableOf } from '../model/stored.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
 import { nameOfRange, type UndoRange } from '../reports/undo.ts'
-import type { Table } from '../tables/define.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
 import { type Inverse, invert } from './inverse.ts'
 import { describeObstacles } from './obstacles.ts'
@@ -29,14 +28,14 @@ const eventsMax = 100_000
 
 export class UndoPlanner implements UndoPlanning {
   readonly #options: UndoPlannerOptions
-  /** The tables of the configuration, by their names. */
-  readonly #tables: ReadonlyMap<string, Table>
+  /** The entities of the configuration, by the names of their tables. */
+  readonly #entities: ReadonlyMap<string, Entity>
 
   constructor(options: UndoPlannerOptions) {
     const { entities } = options.model
-    const tables = configuredKinds(entities).map((kind) => tableOf(entities.get(kind) as Entity))
+    const configured = configuredKinds(entities).map((kind) => entities.get(kind) as Entity)
     this.#options = options
-    this.#tables = new Map(tables.map((table) => [table.name, table]))
+    this.#entities = new Map(configured.map((entity) => [tableOf(entity).name, entity]))
   }
 
   async plan(range: UndoRange, { stored, position: head }: Snapshot): Promise<UndoPlan | ReportedError[]> {
@@ -112,20 +111,23 @@ export class UndoPlanner implements UndoPlanning {
     )
   }
 
-  #fitsTable({ entity, schema, old, new: next }: LoggedChange): boolean {
-    const table = this.#tables.get(entity)
-    if (!table) return true
+  /** A column that was added since is no obstacle if it can stay unset. */
+  #fitsTable({ entity: name, schema, old, new: next }: LoggedChange): boolean {
+    const entity = this.#entities.get(name)
+    if (!entity) return true
+    const { version = 1, fields } = tableOf(entity)
     const image = (old ?? next) as Row
-    return schema === (table.version ?? 1) && Object.keys(table.fields).every((column) => column in image)
+    const fits = (column: string) => column in image || !entity.fields[column]?.required
+    return schema === version && Object.keys(fields).every(fits)
   }
 
   #isConfiguration({ events }: WholeChange): boolean {
-    return events.some(({ entity }) => this.#tables.has(entity))
+    return events.some(({ entity }) => this.#entities.has(entity))
   }
 
   /** Nodes come and go by themselves, so their rows need no warning. */
   #warnOfOthers(events: readonly LoggedChange[]): ReportedError[] {
-    const others = tablesOf(events).filter((name) => !this.#tables.has(name) && name !== 'nodes')
+    const others = tablesOf(events).filter((name) => !this.#entities.has(name) && name !== 'nodes')
     if (others.length === 0) return []
     const message = `the rows of ${joinWithAnd(others)} stay as they are: they are no configuration of services and routes`
     return [errorOf({ code: 'undo-partial', message })]

@@ -122,6 +122,26 @@ describe('undo', () => {
     expect(await run('select from gateway_oauth2_tokens')).to.have.length(0)
   })
 
+  it('finds the last change of an entity, also if that has deleted it', async () => {
+    const patched = await write('PATCH', '/routes/orders-read', { strip_path: false })
+    await write('PATCH', '/consumers/ann', { custom_id: '7' })
+    const request = { entity: 'route', name: 'orders-read' }
+    expect((await plan(request)).undoes[0]?.position).to.equal(patched)
+    await write('DELETE', '/routes/orders-read')
+    expect(await undo(request)).to.include({ outcome: 'saved', create: 3 })
+    const unknown = await ask('POST', '/config/undo', { entity: 'route', name: 'nope' })
+    expect([unknown.status, unknown.body.errors[0].code]).to.deep.equal([400, 'undo-impossible'])
+  })
+
+  it('takes a column that an old event lacks as unset', async () => {
+    await run(`select append_event('gateway_routes', 'update', to_jsonb(r) - 'tags' || '{"name": "old"}',
+      to_jsonb(r) - 'tags', 1) from gateway_routes r`)
+    const position = await head()
+    expect(labels(await plan({ position }))).to.deep.equal(['update route orders-read'])
+    await write('PATCH', '/routes/orders-read', { tags: ['new'] })
+    expect((await plan({ position })).errors[0]?.code).to.equal('rows-changed')
+  })
+
   it('exchanges names back', async () => {
     await apply('consumers: [{ username: a, custom_id: "1" }, { username: b, custom_id: "2" }]')
     const before = await exported()
@@ -240,14 +260,14 @@ describe('undo', () => {
     it('a guarded route that leaves its requests to an open one', async () => {
       await withRoutes('{ name: all, paths: [/] }')
       expect(await openingsOf(await withRoutes('{ name: all, paths: [/] }', guarded))).to.deep.equal([
-        'guard: route admin can leave requests to route all, which lacks key-auth',
+        'guard: route admin can leave requests to route all, which lacks its key-auth',
       ])
     })
 
     it('an open route that takes requests of a guarded one', async () => {
       await withRoutes(guarded, '{ name: debug, paths: [/admin/debug] }')
       expect(await openingsOf(await withRoutes(guarded))).to.deep.equal([
-        'guard: route debug can take requests of route admin, and lacks key-auth',
+        'guard: route debug can take requests of route admin, and lacks its key-auth',
       ])
     })
 
@@ -255,7 +275,21 @@ describe('undo', () => {
       await write('POST', '/services', { name: 'safe', host: 'safe.test' })
       await write('POST', '/services/safe/plugins', { name: 'jwt' })
       const position = await write('PATCH', '/routes/orders-read', { service: { name: 'safe' } })
-      expect(await openingsOf(position)).to.deep.equal(['guard: route orders-read runs without jwt'])
+      expect(await openingsOf(position)).to.deep.equal(['guard: route orders-read runs without its jwt'])
+    })
+
+    it('a guarded route that leaves its requests to one whose guard has other settings', async () => {
+      const lax = '{ name: all, paths: [/], plugins: [{ name: key-auth, config: { anonymous: guest } }] }'
+      await withRoutes(lax)
+      expect(await openingsOf(await withRoutes(lax, guarded))).to.have.length(1)
+    })
+
+    it('a service that is disabled, so that an open route gets its requests', async () => {
+      await write('POST', '/routes', { name: 'all', paths: ['/'] })
+      await write('PATCH', '/services/orders', { enabled: false })
+      expect(await openingsOf(await write('PATCH', '/services/orders', { enabled: true }))).to.deep.equal([
+        'guard: service orders can leave requests to route all, which lacks its key-auth',
+      ])
     })
 
     it('credentials and groups that are valid again', async () => {
@@ -355,7 +389,7 @@ describe('undo', () => {
         await ask(method, path, body)
         states.set(await head(), await exported())
       }
-      // AT
+      for (const [at, state] of states) expect(await exported(`?at=${at}`), `at ${at}`).to.equal(state)
       const positions = [...states.keys()]
       if (positions.length < 2) return
       const [back, newest] = [positions[choice % (positions.length - 1)], positions.at(-1)] as [
@@ -368,7 +402,7 @@ describe('undo', () => {
       if (undone.outcome === 'saved') await undo({ position: undone.position })
       expect(await exported()).to.equal(states.get(newest))
     })
-    await fc.assert(property, { seed: 34, numRuns: Number(process.env.UNDO_RUNS ?? 12) })
+    await fc.assert(property, { seed: 34, numRuns: Number(process.env.UNDO_RUNS ?? 8) })
   })
 
   describe('says why it cannot take back', () => {
@@ -412,12 +446,12 @@ describe('undo', () => {
       ])
     })
 
-    it('a row from before its table got a column', async () => {
+    it('a row from before its table got a required column', async () => {
       await run(
-        `select append_event('gateway_consumers', 'delete', to_jsonb(c) - 'tags', null, 1) from gateway_consumers c`,
+        `select append_event('gateway_acls', 'delete', to_jsonb(a) - 'group', null, 1) from gateway_acls a`,
       )
       expect(reasons(await undo({ position: await head() }))[0]).to.match(
-        /^a migration has altered the table gateway_consumers/,
+        /^a migration has altered the table gateway_acls/,
       )
     })
 

@@ -3,7 +3,8 @@ import type { RouterContext } from '@koa/router'
 import { undoRefusal } from '../../../declarative/configuration.ts'
 import { createRun, type ServiceOptions } from '../../../declarative/configuration-service.ts'
 import type { ChangeLog } from '../../../history/change-log.ts'
-import { impossible, UndoPlanner } from '../../../history/undo-planner.ts'
+import { findLastChange } from '../../../history/last-change.ts'
+import { UndoPlanner } from '../../../history/undo-planner.ts'
 import { type UndoRange, undoRequest } from '../../../reports/undo.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'
 import { send } from '../../server/reply.ts'
@@ -59,13 +60,9 @@ export function undoRoutes(options: UndoRouteOptions): readonly Route[] {
 
   const answer = async (ctx: RouterContext, actor?: string): Promise<void> => {
     const asked = parseRequest(undoRequest, (await readInput(ctx)).input)
-    const position = asked.position
-    if (position === undefined)
-      return send(
-        ctx,
-        400,
-        undoRefusal([impossible(`the log has no change of ${asked.entity} ${asked.name}`)]),
-      )
+    const { entity = '', name = '' } = asked
+    const position = asked.position ?? (await findLastChange(options, entity, name))
+    if (typeof position !== 'number') return send(ctx, 400, undoRefusal([position]))
     const located = { ...asked, position }
     const size = (await countEvents(located)) * charactersPerEvent
     const result = await run(size, (service) => service.undo(located, actor))
