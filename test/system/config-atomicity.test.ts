@@ -74,6 +74,28 @@ describe('a configuration file', () => {
       return running.length === 0
     })
 
+  const undo = (node: NodeProcess, position: number, options: JsonObject = {}): Promise<Answer> =>
+    node.askGateway('POST', '/config/undo', { position, timeout_ms: 60_000, ...options })
+
+  it('is undone once if two nodes are asked at once, and then on all nodes', async () => {
+    const [first, second] = group.nodes as [NodeProcess, NodeProcess]
+    const service = `services: [{ name: back, url: "${group.upstream.url}", routes: [{ paths: [/back] }] }]`
+    const statuses = () => Promise.all(group.nodes.map(async (node) => (await node.call('/back')).status))
+    await apply(first, service)
+    const { position } = (await apply(first, consumersOf('twice', 5), { prune: true })).body
+    expect(await statuses()).to.deep.equal([404, 404, 404])
+
+    const reports = (await Promise.all([undo(first, position), undo(second, position)])).map(
+      ({ body }) => body,
+    )
+    const saved = reports.filter(({ outcome }) => outcome === 'saved')
+    expect(saved.map(({ applied }) => applied)).to.deep.equal([3])
+    expect([await statuses(), await count('twice')]).to.deep.equal([[200, 200, 200], 0])
+
+    await undo(remote, saved[0].position)
+    expect([await statuses(), await count('twice')]).to.deep.equal([[404, 404, 404], 5])
+  })
+
   it('is never served in part', async () => {
     const versionOf = (name: 'a' | 'b', consumers: number) => `services:
 - name: shop
@@ -208,5 +230,20 @@ ${consumersOf(name, consumers)}`
     expect(replies.find(({ status }) => status === 409)?.body.errors[0].message).to.match(
       /^the plan is out of date: admin-api \S+ changed service s\d+ at /,
     )
+  })
+
+  it('is undone as a whole or not at all if the node is killed', async () => {
+    const [other, node] = group.nodes as [NodeProcess, NodeProcess]
+    const { position } = (await apply(other, consumersOf('undone', 50))).body
+    await atCommit(async () => {
+      const undone = undo(node, position).catch((error) => error)
+      await commitWaits()
+      node.signal('SIGKILL')
+      expect(await undone).to.be.an('error')
+    })
+    await noApplyRuns()
+    expect(await count('undone')).to.be.oneOf([0, 50])
+    expect((await undo(other, position, { timeout_ms: 0 })).status).to.equal(200)
+    expect(await count('undone')).to.equal(0)
   })
 })

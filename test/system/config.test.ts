@@ -206,6 +206,29 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect(await answered('y')).to.deep.equal([0, 'On 1 of 1 nodes'])
   })
 
+  it('are taken back by the command that the apply prints, which opens nothing unasked', async () => {
+    await writeFile(path, '_format_version: "3.0"\nplugins: [{ name: key-auth }]\n')
+    const applied = await line.troop('config', 'apply', path, '--yes')
+    const [, position = ''] = /To take it back: .* undo (\d+) -c \S+\n$/.exec(applied.stdout) ?? []
+    const refused = await line.troop('undo', position, '--yes')
+    expect({ ...refused, stdout: refused.stdout.replace(/, .*/, ', now') }).to.deep.equal({
+      code: 1,
+      stdout: `Undo of change ${position} by admin-api 127.0.0.1, now
+
+- plugin key-auth
+
+! opens: plugin key-auth is deleted
+
+1 to delete.
+`,
+      stderr: `× Nothing was changed: the undo can let requests pass that are refused now.
+  If you want that, run it with --yes and --allow-opening.
+`,
+    })
+    const { code, stdout } = await line.troop('undo', position, '--yes', '--allow-opening')
+    expect([code, /On 1 of 1 nodes .* undo \d+ /.test(stdout)]).to.deep.equal([0, true])
+  })
+
   it('are on all nodes when the command returns', async () => {
     const other = await CommandLine.on(database)
     try {

@@ -26,6 +26,11 @@ describe('version 0.2.0 beside this one', () => {
     await write(older, 'POST', '/plugins', { name: 'jwt' })
     await write(older, 'POST', '/consumers', { username: 'bob' })
     await write(older, 'POST', '/consumers/bob/jwt', { key: 'stored', secret: reference })
+    await write(older, 'POST', '/consumers', { username: 'gone' })
+    await write(older, 'POST', '/consumers/gone/jwt', { key: 'gone', secret: 'former' })
+    await write(older, 'POST', '/services/shop/routes', { name: 'gone', paths: ['/gone'] })
+    await write(older, 'DELETE', '/routes/gone')
+    await write(older, 'DELETE', '/consumers/gone')
     process.env.SHOP_SECRET = 'sesame'
     current = await group.start()
   })
@@ -51,6 +56,21 @@ consumers:
   jwt_secrets: [{key: anns, secret: "${reference}"}]`
   const apply = () =>
     current.askGateway('POST', '/config/apply', { files: [{ name: 'kong.yml', text: file }] })
+
+  it('has its changes shown and undone after the upgrade, on both nodes', async () => {
+    const [deletion] = (await current.askGateway('GET', '/history?entity=consumer&name=gone')).body.data
+    expect(deletion).to.include({ actor: 'admin-api 127.0.0.1', rows: 2 })
+    const request = {
+      position: deletion.first - 1,
+      until: deletion.position,
+      allow_opening: true,
+      timeout_ms: 60_000,
+    }
+    const { body } = await current.askGateway('POST', '/config/undo', request)
+    expect(body).to.include({ outcome: 'saved', create: 3, applied: 2 })
+    const path = `/gone?jwt=${signedToken({ iss: 'gone' }, 'former')}`
+    for (const node of [older, current]) expect((await node.call(path)).status).to.equal(200)
+  })
 
   it('has its datastore migrated with a reference in it, and restarts afterwards', async () => {
     expect([await statusOf('stored', 'sesame'), await statusOf('stored', reference)]).to.deep.equal([
