@@ -119,6 +119,24 @@ export type RouteTrafficList = Unanswered & {
   readonly data: readonly RouteTraffic[]
 }
 
+export type ResponseCounts = Pick<TrafficFigures, 'requests' | 'errors' | 'client_errors'>
+
+/** The responses of some time. */
+export type Responses = {
+  readonly seconds: number
+  readonly all: ResponseCounts
+  /** Requests that no route or API has taken, and that got a status from 400. */
+  readonly unrouted: number
+  /** By id, for the busiest routes. */
+  readonly routes: Readonly<Record<string, ResponseCounts>>
+}
+
+export type ResponseList = Unanswered & {
+  /** The counts begin with the minute of this time. */
+  readonly since: number
+  readonly data: readonly (Responses & { readonly node: string })[]
+}
+
 /** Routes with a larger share of errors come first in lists. */
 export const errorShareMax = 0.01
 

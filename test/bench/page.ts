@@ -102,7 +102,7 @@ async function measureSamples(): Promise<number> {
     const { heapUsed, arrayBuffers } = process.memoryUsage()
     return heapUsed + arrayBuffers
   }
-  const totals = { counts: [], gatewayBuckets: [] }
+  const totals = { counts: [], gatewayBuckets: [], unrouted: 0 }
   const before = await used()
   const samples = new TrafficSamples(0, totals)
   for (let minute = 1; minute <= 90; minute++) {

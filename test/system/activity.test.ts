@@ -75,6 +75,16 @@ describe('activity of a cluster', () => {
       expect(member).to.include({ requests: 4, errors: 1, open_requests: 0, version: '0.3.0', lag: 0 })
   })
 
+  it('counts the responses of each node since a time, and the requests without a route', async () => {
+    const { since, data } = await read('/cluster/traffic/responses')
+    expect(data.map(({ node }: JsonObject) => node)).to.deep.equal(names)
+    const routes = { [route]: { requests: 3, errors: 1, client_errors: 1 } }
+    for (const counts of data) expect(counts).to.deep.include({ unrouted: 1, routes })
+    const later = await read(`/cluster/traffic/responses?since=${since + 3_600_000}`)
+    expect(later.data[0]).to.deep.include({ seconds: 0, unrouted: 0, routes: {} })
+    expect((await one.askGateway('GET', '/cluster/traffic/responses?since=today')).status).to.equal(400)
+  })
+
   it('lists what the gateway has refused, without queries and without errors of services', async () => {
     const { headers } = await two.call('/shop/last?apikey=wrong')
     const { data } = await read('/cluster/refusals')

@@ -11,7 +11,13 @@ import {
   type TransactionRequest,
 } from '../../event-log/transactions.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
-import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
+import {
+  type Counts,
+  figuresOf,
+  quantileOf,
+  routeBoundsMs,
+  sumCounts,
+} from '../../proxy/stats/traffic-counts.ts'
 import {
   errorShareMax,
   type MemberList,
@@ -19,6 +25,8 @@ import {
   type ProblemList,
   type RecentTraffic,
   type RefusalList,
+  type ResponseCounts,
+  type ResponseList,
   type RouteTraffic,
   type RouteTrafficList,
   type TargetList,
@@ -34,7 +42,7 @@ import {
   type ActivityReply,
   activityReplies,
 } from './node-activity.ts'
-import type { RecentCounts } from './traffic-samples.ts'
+import { minuteMs, type RecentCounts, recentMinutes } from './traffic-samples.ts'
 
 export interface ClusterActivityDeps {
   readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'ask'>
@@ -132,6 +140,19 @@ export class ClusterActivity implements ActivityView {
     )
     const data = [...byRoute].map(([id, parts]) => ({ id, ...sumRecent(parts, routeBoundsMs) }))
     return { data: data.sort(byUrgency), unanswered }
+  }
+
+  async responses(sinceMs: number | undefined): Promise<ResponseList> {
+    const since = sinceMs ?? this.#deps.clock.now() - (recentMinutes - 1) * minuteMs
+    const { replies, unanswered } = await this.#ask('responses', { sinceMs: since })
+    const data = replies.map(([node, { seconds, all, unrouted, routes }]) => ({
+      node,
+      seconds,
+      all: responsesOf(all),
+      unrouted,
+      routes: Object.fromEntries(routes.map(([id, counts]) => [id, responsesOf(counts)])),
+    }))
+    return { since, data, unanswered }
   }
 
   async refusals(withServiceErrors: boolean): Promise<RefusalList> {
@@ -240,6 +261,11 @@ function lastFailureOf(views: readonly AddressView[]): Pick<TargetState, 'last_f
   const failures = views.flatMap(({ node, lastFailure }) => (lastFailure ? { ...lastFailure, node } : []))
   const [newest] = failures.sort((one, other) => other.at - one.at)
   return newest ? { last_failure: newest } : {}
+}
+
+function responsesOf(counts: Counts): ResponseCounts {
+  const { requests, errors, client_errors } = figuresOf(counts, [])
+  return { requests, errors, client_errors }
 }
 
 function sumRecent(parts: readonly RecentCounts[], boundsMs: readonly number[]): RecentTraffic {

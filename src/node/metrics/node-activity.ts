@@ -14,6 +14,7 @@ import type { WorkerPool } from '../workers/worker-pool.ts'
 import type { WorkerActivity } from '../workers/worker-protocol.ts'
 import {
   minuteMs,
+  nodeResponses,
   nodeTraffic,
   recentCounts,
   routeTraffic,
@@ -30,6 +31,7 @@ export const activityReplies = {
   problems: z.array(rowProblem).readonly(),
   traffic: nodeTraffic,
   'route-traffic': routeTraffic,
+  responses: nodeResponses,
   refusals: z.array(
     z.object({
       at: z.number(),
@@ -82,6 +84,8 @@ const question = z.object({
   id: z.string().exactOptional(),
   /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
   withServiceErrors: z.boolean().exactOptional(),
+  /** The start of the time whose responses are counted. */
+  sinceMs: z.number().exactOptional(),
 })
 export type ActivityQuestion = z.infer<typeof question>
 
@@ -135,7 +139,7 @@ export class NodeActivity {
   }
 
   async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
-    const { id, withServiceErrors } = question.parse(params)
+    const { id, withServiceErrors, sinceMs = 0 } = question.parse(params)
     if (method === 'arrivals') return this.#deps.arrivals()
     if (method === 'problems') return this.#deps.problems()
     await this.#collect()
@@ -151,6 +155,8 @@ export class NodeActivity {
         return this.#samples.read(id)
       case 'route-traffic':
         return this.#samples.readRoutes()
+      case 'responses':
+        return this.#samples.readSince(sinceMs)
     }
   }
 
@@ -193,6 +199,7 @@ export class NodeActivity {
     return {
       counts: countsOf(between(500, 599), between(400, 499), counters.latency('request').counts),
       gatewayBuckets: counters.latency('proxy').counts,
+      unrouted: counters.get('unrouted'),
     }
   }
 }

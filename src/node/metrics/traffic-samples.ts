@@ -13,7 +13,7 @@ import {
 export const minuteMs = 60_000
 const minutesMax = 60
 /** With the current one. */
-const recentMinutes = 5
+export const recentMinutes = 5
 const rateMinutes = 2
 
 const counts = z.array(z.number()).readonly()
@@ -32,10 +32,18 @@ export type NodeTraffic = z.infer<typeof nodeTraffic>
 
 export const routeTraffic = z.array(recentCounts.extend({ id: z.string() }))
 
+export const nodeResponses = z.object({
+  seconds: z.number(),
+  all: counts,
+  unrouted: z.number(),
+  routes: z.array(z.tuple([z.string(), counts])),
+})
+
 /** Counts of all requests. */
 export interface Totals {
   readonly counts: Counts
   readonly gatewayBuckets: Counts
+  readonly unrouted: number
 }
 
 interface Sample extends Totals {
@@ -108,10 +116,21 @@ export class TrafficSamples {
 
   /** Returns the recent traffic of the busiest routes. */
   readRoutes(): z.infer<typeof routeTraffic> {
-    const [recent, newest] = [this.#sumRoutes(recentMinutes), this.#sumRoutes(rateMinutes)]
+    const [recent, newest] = [sumRoutes(this.#last(recentMinutes)), sumRoutes(this.#last(rateMinutes))]
     return recent
       .busiest()
       .map(([id, counts]) => ({ id, counts, perSecond: this.#rateOf(newest.get(id) ?? []) }))
+  }
+
+  /** Sums the samples from the minute of `sinceMs` on. So two results for the same time differ by the traffic between them. */
+  readSince(sinceMs: number): z.infer<typeof nodeResponses> {
+    const samples = this.#last(minutesMax).filter(({ at }) => at >= minuteOf(sinceMs))
+    return {
+      seconds: samples.reduce((sum, { seconds }) => sum + seconds, 0),
+      all: sumCounts(samples.map(({ counts }) => counts)),
+      unrouted: samples.reduce((sum, { unrouted }) => sum + unrouted, 0),
+      routes: sumRoutes(samples).busiest(),
+    }
   }
 
   /** Returns a function for the recent traffic of an address, by the id that this node has given to it. */
@@ -127,12 +146,6 @@ export class TrafficSamples {
     this.#samples = this.#samples.map((one) => (one.at < ms ? { ...one, targets: noTargets } : one))
   }
 
-  #sumRoutes(minutes: number): BusiestCounts {
-    const sum = new BusiestCounts()
-    for (const { routes } of this.#last(minutes)) for (const entry of routes.busiest()) sum.add(entry)
-    return sum
-  }
-
   #rateOf(counts: Counts): number {
     return requestsIn(counts) / secondsOf(this.#last(rateMinutes))
   }
@@ -144,16 +157,24 @@ export class TrafficSamples {
 
   get #current(): Sample {
     const [start, end] = [this.#start, this.#end]
-    const growth = (of: keyof Totals) => end.totals[of].map((count, i) => count - (start.totals[of][i] ?? 0))
+    const growth = (of: 'counts' | 'gatewayBuckets') =>
+      end.totals[of].map((count, i) => count - (start.totals[of][i] ?? 0))
     return {
       at: minuteOf(start.ms),
       seconds: Math.min(60, Math.max(0, (end.ms - start.ms) / 1000)),
       counts: growth('counts'),
       gatewayBuckets: growth('gatewayBuckets'),
+      unrouted: end.totals.unrouted - start.totals.unrouted,
       routes: this.#routes,
       targets: this.#targets,
     }
   }
+}
+
+function sumRoutes(samples: readonly Sample[]): BusiestCounts {
+  const sum = new BusiestCounts()
+  for (const { routes } of samples) for (const entry of routes.busiest()) sum.add(entry)
+  return sum
 }
 
 /** At least 1, so that the first request gives no absurd rate. */

@@ -518,8 +518,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
 
   #countForSubjects(endedAt: number): void {
     const match = this.#match
-    if (!match || !this.#request || match.answer) return
-    const { subjects, routeCounts } = this.#deps
+    const { counters, subjects, routeCounts } = this.#deps
+    if (!match || !this.#request || match.answer) {
+      if ((this.#status ?? 0) >= 400) counters.add('unrouted', 1)
+      return
+    }
     this.#countFor(subjects[match.dialect.subject].of(match.subject.id as string))
     const { route, service } = this.#request
     if (route)

@@ -13,7 +13,8 @@ import {
  * Clients: `active` connections are open, of which `reading` have not sent a request yet, `writing` have one in
  * progress and `waiting` are idle. `accepted` and `handled` count all that were ever opened, `handshakesFailed` those
  * whose TLS handshake failed. Of all `requests`, `fast` were read in the fast lane, `http2` came over HTTP/2 and
- * `routed` matched a route or an API; `open` have no complete response yet.
+ * `routed` matched a route or an API; `unrouted` were taken by neither and got a status from 400; `open` have no
+ * complete response yet.
  *
  * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened` counts all
  * that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a connection that had carried
@@ -30,6 +31,7 @@ const counterNames = [
   'fast',
   'http2',
   'routed',
+  'unrouted',
   'open',
   'handshakesFailed',
   'upstreamOpen',

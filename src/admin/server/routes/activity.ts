@@ -9,6 +9,7 @@ import type {
   MemberState,
   ProblemList,
   RefusalList,
+  ResponseList,
   RouteTrafficList,
   TargetList,
   Traffic,
@@ -50,6 +51,8 @@ export interface ActivityView {
   /** @param route  its id; undefined for all requests */
   traffic(route: string | undefined): Promise<Traffic>
   routeTraffic(): Promise<RouteTrafficList>
+  /** @param sinceMs  undefined for the last 5 minutes */
+  responses(sinceMs: number | undefined): Promise<ResponseList>
   refusals(withServiceErrors: boolean): Promise<RefusalList>
   problems(): Promise<ProblemList>
   upstreams(): Promise<UpstreamList>
@@ -62,13 +65,12 @@ const changesMax = 200
 
 const listOf = (items: Schema): Schema => ({ type: 'array', items })
 const time = { ...count, description: 'milliseconds since 1970' }
-const figures = {
+const responses = {
   requests: count,
   errors: { ...count, description: 'responses with a status from 500' },
   client_errors: { ...count, description: 'responses with a status from 400 to 499' },
-  p50_ms: nullable('number'),
-  p99_ms: nullable('number'),
 }
+const figures = { ...responses, p50_ms: nullable('number'), p99_ms: nullable('number') }
 const recent = { ...figures, requests_per_s: { type: 'number' } }
 
 export function activityRoutes(activity: ActivityView, redaction: Redaction): readonly Route[] {
@@ -123,6 +125,25 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
     report('/cluster/traffic/routes', 'The last 5 minutes of the busiest routes, those with errors first', {
       members: { data: listOf(objectOf({ id: text, ...recent })) },
       read: () => activity.routeTraffic(),
+    }),
+    report('/cluster/traffic/responses', 'The responses of each node since a time, in all and by route', {
+      parameters: [queryParameter('since', 'count from the minute of this time; default: 5 minutes', time)],
+      members: {
+        since: time,
+        data: listOf(
+          objectOf({
+            node: text,
+            seconds: { type: 'number' },
+            all: objectOf(responses),
+            unrouted: { ...count, description: 'refused requests that no route has taken' },
+            routes: { type: 'object', additionalProperties: objectOf(responses) },
+          }),
+        ),
+      },
+      read: ({ since }) =>
+        activity.responses(
+          since === undefined ? undefined : parseInteger('since', since, Number.MAX_SAFE_INTEGER),
+        ),
     }),
     report('/cluster/refusals', 'The last 100 requests that each node has refused, newest first', {
       parameters: [

@@ -4,7 +4,11 @@ import { BusiestCounts, countsOf, requestsIn } from '../../../../src/proxy/stats
 
 describe('traffic samples', () => {
   const [one, other] = ['00000000-0000-4000-8000-00000000000a', '00000000-0000-4000-8000-000000000000']
-  const totalsOf = (requests: number) => ({ counts: countsOf(0, 0, [requests]), gatewayBuckets: [requests] })
+  const totalsOf = (requests: number) => ({
+    counts: countsOf(0, 0, [requests]),
+    gatewayBuckets: [requests],
+    unrouted: 2 * requests,
+  })
 
   /** Each minute has as many requests to the first route as its number says, and one to the other. */
   const samplesAfter = (minutes: number) => {
@@ -29,6 +33,15 @@ describe('traffic samples', () => {
     expect(requestsOf(samples, one)).to.deep.equal([1, 2, 3, 0])
     expect(requestsOf(samples, other)).to.deep.equal([1, 1, 1, 0])
     expect(requestsOf(samples, '00000000-0000-0000-0000-000000004000')).to.deep.equal([0, 0, 0, 0])
+  })
+
+  it('are summed from the minute of a time on', () => {
+    const { seconds, all, unrouted, routes } = samplesAfter(10).samples.readSince(7.5 * minuteMs)
+    expect([seconds, requestsIn(all), unrouted]).to.deep.equal([180, 30, 60])
+    expect(routes.map(([id, counts]) => [id, requestsIn(counts)])).to.deep.equal([
+      [one, 8 + 9 + 10],
+      [other, 3],
+    ])
   })
 
   it('have the recent requests of each target', () => {
