@@ -20,6 +20,7 @@ import { ListView } from './views/list.tsx'
 import { SearchView } from './views/search.tsx'
 import { SignInView } from './views/sign-in.tsx'
 import { HomeView, StartView } from './views/start.tsx'
+import { UndoView } from './views/undo.tsx'
 import { UpstreamView } from './views/upstream.tsx'
 
 const views = new Map([
@@ -30,6 +31,7 @@ const views = new Map([
   ['/history', HistoryView],
   ['/search', SearchView],
   ['/file', FileView],
+  ['/undo', UndoView],
 ])
 
 export function App() {
@@ -71,7 +73,7 @@ async function learnCredentials(): Promise<true> {
 }
 
 function View({ path }: { readonly path: string }) {
-  if (!canWrite.value && /^\/start$|\/new$/.test(path)) return <OnlyReading />
+  if (!canWrite.value && /^\/(start|undo)$|\/new$/.test(path)) return <OnlyReading />
   const Fixed = views.get(path)
   if (Fixed) return <Fixed />
   const [, list, key, inner, innerKey] = path.split('/')
@@ -93,7 +95,7 @@ function View({ path }: { readonly path: string }) {
 function OnlyReading() {
   return (
     <Reading sentence="This token can only read">
-      To add something, sign in with another one. <a href={href('/')}>See the cluster</a>
+      To change something, sign in with another one. <a href={href('/')}>See the cluster</a>
     </Reading>
   )
 }

@@ -2,10 +2,11 @@
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import type { Page, Route } from 'playwright-core'
+import type { JsonObject } from '../../src/base/json.ts'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { until } from '../support/log.ts'
-import { button, field, inspect, link, PageCluster, reads, row, tokens } from '../support/page.ts'
+import { button, field, inspect, link, PageCluster, reads, readToken, row, tokens } from '../support/page.ts'
 import { requireProgram } from '../support/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
@@ -528,6 +529,61 @@ describe('forms of the page', () => {
       expect(
         (await stored('/services/filed/routes')).data.map(({ paths }: { paths: string[] }) => paths),
       ).to.deep.equal([['/moved']])
+    })
+  })
+
+  describe('for an undo', () => {
+    const write = async (request: string, body: JsonObject) =>
+      (await cluster.ask(request, body)).headers.get('x-troop-position')
+    const statuses = () => Promise.all(cluster.nodes.map(async (node) => (await node.call('/undone')).status))
+
+    before(() => write('POST /services/orders/routes', { name: 'undone', paths: ['/undone'] }))
+
+    it('show the plan from the history, and then take the change back on all nodes', async () => {
+      const change = await write('PATCH /routes/undone', { paths: ['/wrong'] })
+      const page = await cluster.open(`/history?change=${change}`)
+      await link(page, 'Undo this change').click()
+      await reads(page, `Undoing change ${change} would change 1`)
+      expect(await row(page, 'route undone').locator('ins').innerText()).to.equal('/undone')
+      expect(await statuses()).to.deep.equal([404, 404, 404])
+      await inspect(page, 'undo-plan')
+      await button(page, 'Undo on 3 nodes').click()
+      await reads(page, /^On 3 of 3 nodes/)
+      expect(await statuses()).to.deep.equal([200, 200, 200])
+    })
+
+    it('ask apart before a guard goes, also after the command in the search field', async () => {
+      const change = await write('POST /routes/undone/plugins', { name: 'key-auth' })
+      const page = await cluster.open('/cluster')
+      await page.getByPlaceholder('Find or do anything').fill(`undo ${change}`)
+      await page.getByRole('link', { name: /key-auth/ }).click()
+      await page.getByRole('alert').filter({ hasText: 'key-auth on route undone' }).waitFor()
+      await button(page, 'Undo on 3 nodes').click()
+      await page.getByText('Let requests in that are refused now?').waitFor()
+      expect(await statuses()).to.deep.equal([401, 401, 401])
+      await inspect(page, 'undo-guard')
+      await button(page, 'Undo and let them in').click()
+      await reads(page, /^On 3 of 3 nodes/)
+      expect(await statuses()).to.deep.equal([200, 200, 200])
+    })
+
+    it('change nothing if the row was changed after the plan, and name the author', async () => {
+      const change = await write('PATCH /routes/undone', { tags: ['first'] })
+      const page = await cluster.open(`/undo?change=${change}`)
+      await reads(page, /would change 1/)
+      await write('PATCH /routes/undone', { tags: ['second'] })
+      await button(page, 'Undo on 3 nodes').click()
+      await reads(page, `Change ${change} cannot be undone`)
+      expect(await page.getByRole('alert').innerText())
+        .to.include('deploy')
+        .and.include('route undone')
+      expect((await stored('/routes/undone')).tags).to.deep.equal(['second'])
+    })
+
+    it('are not offered to a token that can only read', async () => {
+      const page = await cluster.open('/history', readToken)
+      await page.getByRole('heading', { name: /^Change \d+$/ }).waitFor()
+      expect(await link(page, 'Undo this change').count()).to.equal(0)
     })
   })
 })

@@ -22,6 +22,8 @@ import { ago, capitalized, secondOf } from '../words/numbers.ts'
 import { Time } from './reading.tsx'
 
 const views = ['cluster', 'routes', 'upstreams', 'explain', 'history']
+/** Views without a link of their own, and the link that is marked for them. */
+const shownAs = new Map(Object.entries({ '': 'cluster', start: 'cluster', undo: 'history' }))
 
 const curlCommand = /^\s*(explain\s+|\$ )?curl\s+(-|\S*[:/])/i
 /** A URL with a query or a login. */
@@ -31,7 +33,7 @@ export function Bar() {
   const [, first = ''] = place.value.path.split('/')
   const isConfiguration =
     first === 'file' || listedKinds.some((kind) => kind !== upstreams && kind.path === first)
-  const current = isConfiguration ? 'routes' : ['', 'start'].includes(first) ? 'cluster' : first
+  const current = isConfiguration ? 'routes' : (shownAs.get(first) ?? first)
   return (
     <header class="bar">
       <div>

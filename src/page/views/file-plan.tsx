@@ -9,7 +9,7 @@ import type {
 import { DiffLines } from '../parts/diff.tsx'
 import { Section } from '../parts/reading.tsx'
 import { differenceOf } from '../words/differences.ts'
-import { capitalized, whole } from '../words/numbers.ts'
+import { capitalized, listed, whole } from '../words/numbers.ts'
 
 /** A plan can have 20,000 rows. */
 const stepRows = 100
@@ -20,6 +20,13 @@ const titles = {
   update: ['To change', 'Changed'],
   create: ['To create', 'Created'],
 } as const
+
+/** `create 2 and delete 1` */
+export function effectOf(report: ConfigurationReport): string {
+  const counts = Object.entries({ create: report.create, change: report.update, delete: report.delete })
+  const parts = counts.flatMap(([verb, count]) => (count > 0 ? `${verb} ${whole(count)}` : []))
+  return parts.length > 0 ? listed(parts) : 'change nothing'
+}
 
 export function PlannedChanges({
   report,

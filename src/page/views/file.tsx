@@ -9,19 +9,18 @@ import { EndButton, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { Bones, Failure, Reading } from '../parts/reading.tsx'
-import { asFailure, type Reply, RequestFailed, request } from '../state/admin-client.ts'
+import { RequestFailed } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { go, href } from '../state/place.ts'
+import { postForReport } from '../state/reports.ts'
 import { canWrite } from '../state/rights.ts'
-import { counted, listed, whole } from '../words/numbers.ts'
-import { FileErrors, PlannedChanges } from './file-plan.tsx'
+import { counted, listed } from '../words/numbers.ts'
+import { effectOf, FileErrors, PlannedChanges } from './file-plan.tsx'
 import { KindLinks } from './list.tsx'
 
 /** The limit of a request to the Admin API. */
 const bytesMax = 10 * 2 ** 20
-/** 20,000 entities take some seconds, passwords longer. */
-const timeoutMs = 600_000
 
 const chosenFiles = signal<readonly File[]>([])
 
@@ -138,7 +137,7 @@ async function makePlan(chosen: readonly File[], options: Options): Promise<Plan
     inputs: [chosen, options],
     body,
     variables: [...new Set(names)],
-    report: (await post('/config/plan', body)).body,
+    report: (await postForReport('/config/plan', body)).body,
   }
 }
 
@@ -154,23 +153,10 @@ async function readFile(file: File): Promise<{ readonly name: string; readonly t
   }
 }
 
-/** A refusal has a report, too. */
-async function post(path: string, body: JsonObject): Promise<Reply<ConfigurationReport>> {
-  try {
-    return await request('POST', path, { body, signal: AbortSignal.timeout(timeoutMs) })
-  } catch (thrown) {
-    const error = asFailure(thrown)
-    if (!error.body.outcome) throw error
-    return { body: error.body as ConfigurationReport, headers: new Headers() }
-  }
-}
-
 function sentenceOf(names: string, report: ConfigurationReport) {
   if (report.errors.length > 0)
     return <span class="fail">{`${names}: ${counted(report.errors.length, 'error')}`}</span>
-  const counts = Object.entries({ create: report.create, change: report.update, delete: report.delete })
-  const parts = counts.flatMap(([verb, count]) => (count > 0 ? `${verb} ${whole(count)}` : []))
-  return `${names} would ${parts.length > 0 ? listed(parts) : 'change nothing'}`
+  return `${names} would ${effectOf(report)}`
 }
 
 interface OptionProps {
@@ -249,7 +235,7 @@ function ApplyBar({ plan: { body, report }, onDone, onOutdated }: ApplyProps) {
   const { isBusy, error, run } = useAction()
   const [refusal, setRefusal] = useState<string>()
   const apply = async () => {
-    const reply = await post('/config/apply', { ...body, planned_at: report.position })
+    const reply = await postForReport('/config/apply', { ...body, planned_at: report.position })
     const [refused] = reply.body.errors
     if (refused)
       setRefusal(

@@ -14,6 +14,7 @@ import {
 } from '../parts/arrivals.tsx'
 import { readChange } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
 import { TableHead } from '../parts/table-head.tsx'
 import { read } from '../state/admin-client.ts'
@@ -175,6 +176,15 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
               {first === position ? noun : counted(position - first + 1, 'row')}, <Time at={event.at} />
               {writer && `, through ${nodeName(writer)}`}
             </span>
+            {event.operation !== 'reset' && (
+              <ForWriters>
+                <span class="end">
+                  <a class="button" href={href('/undo', { change: position })}>
+                    Undo this change
+                  </a>
+                </span>
+              </ForWriters>
+            )}
           </div>
           {events[0]?.message && <p>“{events[0].message}”</p>}
           {shown.map((one) => (

@@ -75,6 +75,8 @@ async function findAll(text: string): Promise<Results> {
       commands: [result('explain', href('/explain', { method, url }), `${method} ${url}`)],
     }
   }
+  const [, undone] = /^\s*undo\s+(\d{1,15})\s*$/i.exec(text) ?? []
+  if (undone) return { words: [], found: [], commands: await findUndo(Number(undone)) }
   const { named: filters } = parseFilter(text, Object.keys(filteredViews))
   const [views] = Object.keys(filters).map((name) => filteredViews[name])
   if (views)
@@ -138,6 +140,12 @@ async function findNamedAdditions([first = '', ...others]: readonly string[]): P
     const link = href('/plugins/new', { name: plugin, [kind.noun]: keyOf({ kind, row }) })
     return result('add', link, `${plugin} to the ${kind.noun} ${name}`)
   })
+}
+
+async function findUndo(position: number): Promise<readonly Result[]> {
+  const change = await readChange(position)
+  if (!change) return []
+  return [{ ...changeResult(change), kind: 'undo', link: href('/undo', { change: change.position }) }]
 }
 
 /** Only a node that has failed can be removed. */
