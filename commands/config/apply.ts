@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core'
 import { splitList } from '../../src/base/list.ts'
 import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-command.ts'
+import { watchFlags } from '../../src/cli/config/change-watch.ts'
 import { filesArgument } from '../../src/cli/config/input-files.ts'
 import { contentsOf, nameAll, readFiles } from '../../src/declarative/input-files.ts'
 import type { ConfigurationRequest } from '../../src/reports/configuration-change.ts'
@@ -13,6 +14,7 @@ export class ConfigApply extends ApplyingCommand {
     'troop config apply kong.yml',
     'troop config apply kong.yml --prune --dry-run',
     'troop config apply team-a/ --tags team-a --yes',
+    'troop config apply kong.yml --watch 60s',
   ]
   static override args = { files: filesArgument }
   static override flags = {
@@ -25,6 +27,7 @@ export class ConfigApply extends ApplyingCommand {
       description: 'of a reviewed plan: refuse if a row that it touches has changed since',
       min: 0,
     }),
+    ...watchFlags,
     ...applyFlags,
   }
 

@@ -10,6 +10,13 @@ export interface AdminAccess {
   readonly token: string | undefined
 }
 
+interface Question {
+  readonly body?: object
+  /** Statuses besides 2xx whose body the caller reads. */
+  readonly accepts?: readonly number[]
+  readonly signal?: AbortSignal
+}
+
 interface Reply {
   readonly status: number
   readonly body: unknown
@@ -33,13 +40,12 @@ export async function adminOf(node: NodeClient, config: Config): Promise<AdminAc
 
 /**
  * Posts `body`, or gets without one.
- * @param accepts  statuses besides 2xx whose body the caller reads
  * @throws {AdminFailed}
  */
 export async function askAdmin(
   { url, token }: AdminAccess,
   path: string,
-  { body, accepts = [] }: { readonly body?: object; readonly accepts?: readonly number[] } = {},
+  { body, accepts = [], signal }: Question = {},
 ): Promise<Reply> {
   const headers = { 'Content-Type': 'application/json', ...(token && { Authorization: `Bearer ${token}` }) }
   const posted = body && { method: 'POST', body: JSON.stringify(body) }
@@ -49,7 +55,7 @@ export async function askAdmin(
   let response: Response
   let text: string
   try {
-    response = await fetch(`${url}${path}`, { ...posted, headers, redirect: 'error' })
+    response = await fetch(`${url}${path}`, { ...posted, headers, redirect: 'error', signal: signal ?? null })
     text = await response.text()
   } catch (error) {
     throw new AdminFailed(url, describeError(error), codeOf((error as Error).cause))

@@ -39,6 +39,14 @@ function remedyFor(cause: number | string | undefined): string | undefined {
     : undefined
 }
 
+export class CannotWatch extends TroopError {
+  constructor(admin: string) {
+    super('cannot-watch', `nothing was changed: the Admin API at ${admin} has no figures for --watch`, {
+      hint: 'name the admin_listen of a node of version 0.3.0 or later, or leave out --watch',
+    })
+  }
+}
+
 export class QuestionInvalid extends TroopError {
   constructor(why: string) {
     super('question-invalid', `no request can be like this: ${why}`, {

@@ -37,6 +37,7 @@ import { describeOmissions } from './omissions.ts'
 import { placeOf } from './places.ts'
 import { type Change, type Conflict, type Plan, planChanges, type Scope, writesOf } from './plan.ts'
 import { hashSecrets } from './secrets.ts'
+import { touchedRoutes } from './touched-routes.ts'
 import type { Snapshot, UndoPlanning } from './undo-plan.ts'
 
 export interface ConfigurationOptions extends ModelContext {
@@ -84,12 +85,12 @@ interface PlanScope extends Pick<Scope, 'created'> {
   readonly at?: Moment | undefined
 }
 
-interface MadePlan extends Plan {
+interface MadePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
   readonly position: Position
   readonly warnings: ReportedError[]
 }
 
-type ReportedPlan = Pick<MadePlan, 'changes' | 'kept' | 'nameOf' | 'position' | 'warnings'>
+type ReportedPlan = Pick<MadePlan, 'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes'>
 
 interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
   readonly actor: string
@@ -262,7 +263,7 @@ export class GatewayConfiguration {
     const told = warnings.map((fault) => errorOf(fault.toJSON()))
     if (compared > 0 && seconds > 0) told.push(slow)
     if (masked > 0) told.push(notCompared(masked))
-    return { ...plan, position, warnings: told }
+    return { ...plan, position, warnings: told, ...(request.list_routes && { routes: touchedRoutes(plan) }) }
   }
 
   /** @param at  default: now */
@@ -307,6 +308,7 @@ export class GatewayConfiguration {
       }),
       errors: [],
       warnings: plan.warnings,
+      ...(plan.routes && { routes: plan.routes }),
     }
   }
 

@@ -32,6 +32,8 @@ export const configurationRequest = z.object({
   message: changeMessage.exactOptional(),
   /** Copies the tokens of applications, too, if the files are converted APIs. */
   api_tokens: z.boolean().default(false),
+  /** Adds `routes` to the report. */
+  list_routes: z.boolean().default(false),
   /** Limit of the wait for the nodes, after the commit. */
   timeout_ms: z.int().min(0).max(600_000).default(10_000),
 })
@@ -66,6 +68,15 @@ const reportedError = z.object({
 })
 export type ReportedError = z.infer<typeof reportedError>
 
+/** A route whose responses a change can alter. */
+const touchedRoute = z.object({
+  id: z.string(),
+  name: z.string().nullable(),
+  /** `create`, `update` or `delete`; null if the route takes the same requests as before. */
+  action: z.string().nullable(),
+})
+export type TouchedRoute = z.infer<typeof touchedRoute>
+
 export const configurationReport = z.object({
   /** `saved`, `unchanged`, `planned`, `refused` or `unknown`. */
   outcome: z.string(),
@@ -83,5 +94,7 @@ export const configurationReport = z.object({
   errors: z.array(reportedError),
   /** What may be meant, such as `$KEY` as a key. */
   warnings: z.array(reportedError),
+  /** Only for a request with `list_routes`. */
+  routes: z.array(touchedRoute).exactOptional(),
 })
 export type ConfigurationReport = z.infer<typeof configurationReport>

@@ -17,6 +17,13 @@ export interface Ran {
   readonly stderr: string
 }
 
+interface Keys {
+  readonly input?: string
+  /** A line after which standard input stays open; without it, it ends after `input`. */
+  readonly typed?: string | undefined
+  readonly interruptAt?: string
+}
+
 const anyPort = '127.0.0.1:0'
 
 export class CommandLine {
@@ -60,7 +67,12 @@ export class CommandLine {
 
   /** Runs `troop` with `input` on standard input. */
   run(words: readonly string[], input = ''): Promise<Ran> {
-    return this.#spawn(process.execPath, [troopProgram, ...words], input)
+    return this.#spawn(process.execPath, [troopProgram, ...words], { input })
+  }
+
+  /** Runs `troop`, and presses Ctrl-C once its standard error has `text`. */
+  interruptAt(text: string, ...words: readonly string[]): Promise<Ran> {
+    return this.#spawn(process.execPath, [troopProgram, ...words], { interruptAt: text })
   }
 
   /** Runs a command on this configuration in a terminal of 80 columns. What it erased is left out. */
@@ -75,12 +87,11 @@ export class CommandLine {
 
   async #onTerminal(words: readonly string[], typed?: string): Promise<Pick<Ran, 'code' | 'stdout'>> {
     const command = ['stty cols 80;', process.execPath, troopProgram, ...words].join(' ')
-    const { code, stdout } = await this.#spawn('script', ['-qefc', command, '/dev/null'], '', typed)
+    const { code, stdout } = await this.#spawn('script', ['-qefc', command, '/dev/null'], { typed })
     return { code, stdout: (stdout.split('\u001b[J').at(-1) ?? '').replaceAll('\r\n', '\n') }
   }
 
-  /** @param typed  a line after which standard input stays open; without it, it ends after `input` */
-  #spawn(file: string, args: readonly string[], input: string, typed?: string): Promise<Ran> {
+  #spawn(file: string, args: readonly string[], { input = '', typed, interruptAt }: Keys): Promise<Ran> {
     const { PATH, NODE_COMPILE_CACHE } = process.env
     const env = {
       ...{ PATH, HOME: this.dir, NO_COLOR: '1', TROOP_CONFIG: this.configPath },
@@ -94,6 +105,7 @@ export class CommandLine {
     })
     child.stderr.setEncoding('utf8').on('data', (text) => {
       stderr += text
+      if (interruptAt && !child.killed && stderr.includes(interruptAt)) child.kill('SIGINT')
     })
     child.stdin.on('error', () => undefined)
     if (typed === undefined) child.stdin.end(input)

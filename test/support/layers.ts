@@ -103,7 +103,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'kong08',
     'node',
   ],
-  cli: ['base', 'reports', 'config', 'control', 'database', 'model', 'declarative', 'node', 'dev'],
+  cli: ['base', 'reports', 'config', 'control', 'database', 'model', 'declarative', 'history', 'node', 'dev'],
   commands: [
     'base',
     'reports',

@@ -2,6 +2,9 @@
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.ts'
+import type { JsonObject } from '../../src/base/json.ts'
+import { askAdmin } from '../../src/cli/admin-client.ts'
 import { refusal } from '../../src/declarative/configuration.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { CommandLine, type Ran } from '../support/command-line.ts'
@@ -49,7 +52,7 @@ describe('configuration files', () => {
       output
         .replaceAll(path, 'kong.yml')
         .replace(/in \d+ ms/, 'in 9 ms')
-        .replace(/: npm .*troop -- undo \d+.*/, ': troop undo 7')
+        .replace(/: npm .*troop -- undo \d+( -\S+ \S+)?/, ': troop undo 7')
     return { code, stdout: shorten(stdout), stderr: shorten(stderr) }
   }
 
@@ -229,17 +232,115 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect([code, /On 1 of 1 nodes .* undo \d+ /.test(stdout)]).to.deep.equal([0, true])
   })
 
-  it('are on all nodes when the command returns', async () => {
-    const other = await CommandLine.on(database)
-    try {
-      const started = await other.troop('start')
-      expect(started.code, started.stdout + started.stderr).to.equal(0)
-      const text = second.replace('/v1/orders', '/v2/orders')
-      expect((await apply(text)).stdout).to.match(/\nOn 2 of 2 nodes in 9 ms\. To take it back: .*\n$/)
-      const explained = await other.troop('explain', 'POST', 'http://api.example.com/v2/orders')
-      expect(explained.stdout).to.match(/^orders-write takes it/)
-    } finally {
-      await other.remove()
+  describe('with --watch', () => {
+    const [service, wrong] = [new Upstream(), new Upstream()]
+    let proxy: string
+
+    /** Each test has a route of its own, since the requests of the minutes before count. */
+    const fileOf = (name: string, changed: JsonObject = {}) =>
+      JSON.stringify({
+        _format_version: '3.0',
+        services: [{ name, url: service.url, routes: [{ name, paths: [`/${name}`] }], ...changed }],
+      })
+    const statusOf = async (name: string) => {
+      const response = await fetch(`http://${proxy}/${name}`)
+      await response.arrayBuffer()
+      return response.status
     }
+    /** Changes a route that has had 100 requests, and sends more until the command ends. */
+    const watch = async (name: string, changed: JsonObject, ...flags: string[]) => {
+      for (let i = 0; i < 100; i++) await statusOf(name)
+      let isRunning = true
+      const running = apply(fileOf(name, changed), '--yes', '--tags', name, ...flags).finally(() => {
+        isRunning = false
+      })
+      while (isRunning) await Promise.all([statusOf(name), systemClock.sleep(20)])
+      return running
+    }
+
+    before(async () => {
+      await Promise.all([service.start(), wrong.start()])
+      wrong.answer = ({ socket }) => socket.destroy()
+      const { listeners } = (await line.status()).status
+      proxy = listeners.proxy_listen
+      for (const name of ['port', 'gone', 'locked', 'opened', 'harmless', 'stopped']) {
+        await askAdmin({ url: `http://${listeners.admin_listen}`, token: 'secret' }, '/config/apply', {
+          body: { files: [{ name, text: fileOf(name) }], tags: [name] },
+        })
+      }
+    })
+    after(() => Promise.all([service.stop(), wrong.stop()]))
+
+    it('are undone after a wrong port, with the figures', async () => {
+      const { code, stderr } = await watch('port', { url: wrong.url }, '--watch', '10m')
+      expect([code, await statusOf('port')]).to.deep.equal([5, 200])
+      expect(stderr).to.match(
+        /^Watching route port for 600 s\. .*\n× Undone after \d+ s: responses got worse\.\n {2}route port: \d+ of \d+ requests \([\d.]+ %\) had errors, before 0 of \d+ \(0 %\)\n {2}The undo is on 1 of 1 nodes\. To have the change again: troop undo \d+\n$/,
+      )
+    })
+
+    it('are undone after the deletion of a route in use, and say so in one JSON value', async () => {
+      const { code, stdout } = await watch('gone', { routes: [] }, '--watch', '10m', '--json')
+      expect([code, await statusOf('gone')]).to.deep.equal([5, 200])
+      expect(JSON.parse(stdout)).to.nested.include({
+        delete: 1,
+        'watch.outcome': 'undone',
+        'watch.rises[0].kind': 'unrouted',
+        'watch.undo.create': 1,
+      })
+    })
+
+    it('keep a guard that refuses everyone, unless --allow-opening is given', async () => {
+      const guarded = { plugins: [{ name: 'key-auth' }] }
+      const { code, stderr } = await watch('locked', guarded, '--watch', '10m')
+      expect([code, await statusOf('locked')]).to.deep.equal([6, 401])
+      expect(stderr).to.match(
+        /were refused.*\n.*key-auth on service locked.*\n.*troop undo \d+ --allow-opening\n$/,
+      )
+      const allowed = await watch('opened', guarded, '--watch', '10m', '--allow-opening')
+      expect([allowed.code, await statusOf('opened')]).to.deep.equal([5, 200])
+    })
+
+    it('stay if they are harmless', async () => {
+      const { code, stdout } = await watch('harmless', { retries: 2 }, '--watch', '1s', '--json')
+      const { outcome, undo } = JSON.parse(stdout).watch
+      // A busy machine sends too few requests in a second.
+      expect(outcome).to.be.oneOf(['steady', 'too-few'])
+      expect([code, undo]).to.deep.equal([0, null])
+    })
+
+    it('are not sent to a node that has no figures', async () => {
+      const admin = await new Upstream().start()
+      admin.answer = (_, response) => response.writeHead(404).end('{"message":"Not found"}')
+      const flags = ['--yes', '--watch', '10m', '--admin', admin.url]
+      const { code, stderr } = await apply(second, ...flags).finally(() => admin.stop())
+      expect([code, admin.requests]).to.deep.equal([1, 1])
+      expect(stderr).to.match(/^× nothing was changed: .* has no figures for --watch\n/)
+    })
+
+    it('stay after Ctrl-C', async () => {
+      await writeFile(path, fileOf('stopped', { url: wrong.url }))
+      const words = ['config', 'apply', path, '--tags', 'stopped', '--watch', '10m']
+      const { code, stderr } = await line.interruptAt('Watching', ...words)
+      expect([code, await statusOf('stopped')]).to.deep.equal([130, 502])
+      expect(stderr).to.match(/! Stopped watching after \d+ s\.\n {2}The change stays\. .* undo \d+\n$/)
+    })
+  })
+
+  // The second node stays registered, so this comes last.
+  describe('in a cluster', () => {
+    it('are on all nodes when the command returns', async () => {
+      const other = await CommandLine.on(database)
+      try {
+        const started = await other.troop('start')
+        expect(started.code, started.stdout + started.stderr).to.equal(0)
+        const text = second.replace('/v1/orders', '/v2/orders')
+        expect((await apply(text)).stdout).to.match(/\nOn 2 of 2 nodes in 9 ms\. To take it back: .*\n$/)
+        const explained = await other.troop('explain', 'POST', 'http://api.example.com/v2/orders')
+        expect(explained.stdout).to.match(/^orders-write takes it/)
+      } finally {
+        await other.remove()
+      }
+    })
   })
 })

@@ -16,8 +16,10 @@ import { timeoutFlag } from '../timeout-flag.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'
 import { agreementTo } from './agreement.ts'
 import { changesIn, planLines, sumLine } from './change-list.ts'
+import { ChangeWatch } from './change-watch.ts'
 import { printErrors, printFaults, withRemedy } from './error-list.ts'
 import { messageFlag } from './message-flag.ts'
+import { type WatchReport, watchExitCodes, watchLines } from './watch-report.ts'
 
 const exitCodes = { differs: 2, lagging: 3, unknown: 4 }
 
@@ -45,6 +47,8 @@ export interface ApplyOptions {
   readonly timeout: number
   readonly json: boolean
   readonly 'planned-at'?: number | undefined
+  readonly watch?: number | undefined
+  readonly 'allow-opening'?: boolean
 }
 
 export abstract class ApplyingCommand extends TroopCommand {
@@ -69,17 +73,50 @@ export abstract class ApplyingCommand extends TroopCommand {
       ? await askReport(admin, '/config/plan', request, 'Planning', configurationReport)
       : undefined
     if (plan && !(await this.#review(plan, subject, flags))) return
+    const watch = await this.#prepareWatch(admin, flags)
     const startedAt = systemClock.monotonic()
     const planned_at = flags['planned-at'] ?? plan?.position
     const report = await askReport(
       admin,
       '/config/apply',
-      { ...request, planned_at },
+      { ...request, planned_at, list_routes: watch !== undefined },
       'Applying',
       configurationReport,
     )
+    const tookMs = Math.round(systemClock.monotonic() - startedAt)
     if (!plan && !flags.json) this.printPlan(report)
-    this.end(report, subject, flags, Math.round(systemClock.monotonic() - startedAt))
+    const end = (ended: ConfigurationReport) => this.end(ended, subject, flags, tookMs)
+    if (watch && report.outcome === 'saved') await this.#follow(watch, report, flags, end)
+    else end(report)
+  }
+
+  async #prepareWatch(admin: AdminAccess, flags: ApplyOptions): Promise<ChangeWatch | undefined> {
+    const { watch: durationMs, 'allow-opening': allowsOpening = false, timeout: timeoutMs } = flags
+    if (durationMs === undefined) return undefined
+    return ChangeWatch.prepare({ admin, durationMs, allowsOpening, timeoutMs, printer: this.printer })
+  }
+
+  /** @param end  prints the outcome of the apply: at once for people, and with that of the watch as one JSON value */
+  async #follow(
+    watch: ChangeWatch,
+    report: ConfigurationReport,
+    flags: ApplyOptions,
+    end: (report: ConfigurationReport & { readonly watch?: WatchReport }) => void,
+  ): Promise<void> {
+    if (!flags.json) end(report)
+    const watched = await watch.follow(report)
+    if (flags.json) end({ ...report, watch: watched })
+    else this.#printWatch(watched, report, flags)
+    process.exitCode = watchExitCodes[watched.outcome] ?? process.exitCode
+  }
+
+  #printWatch(watched: WatchReport, { position }: ConfigurationReport, flags: ApplyOptions): void {
+    const change = this.undoCommand(position, flags)
+    const undo = this.undoCommand(watched.undo?.position ?? null, flags)
+    for (const [severity, text, details] of watchLines(watched, { change, undo })) {
+      if (severity === 'ok') this.output.plain(text)
+      else this.printer.line(severity, text, details)
+    }
   }
 
   /** Shows a plan, and returns whether to apply it. If not, the command's output is complete. */

@@ -47,6 +47,7 @@ const request = objectOf(
       type: 'boolean',
       description: 'copy tokens of applications, if the files are converted APIs',
     },
+    list_routes: { type: 'boolean', description: 'name in `routes` the routes that the change touches' },
     environment: { type: 'object' },
     planned_at: count,
     at: {

@@ -1,0 +1,140 @@
+// `config apply --watch`: compares the responses before and after a change, and undoes it if they have got worse.
+import { Errors, Flags } from '@oclif/core'
+import { systemClock } from '../../base/clock.ts'
+import { formatDuration, parseDuration } from '../../base/duration.ts'
+import { describeError } from '../../base/errors.ts'
+import type { Rise } from '../../history/judgement.ts'
+import { readIntervalMs, type Watched, watchMsMax, watchResponses } from '../../history/response-watch.ts'
+import type { ResponseList } from '../../reports/cluster-activity.ts'
+import {
+  type ConfigurationReport,
+  changeMessage,
+  type TouchedRoute,
+} from '../../reports/configuration-change.ts'
+import { undoReport } from '../../reports/undo.ts'
+import { type AdminAccess, askAdmin } from '../admin-client.ts'
+import { AdminFailed, CannotWatch } from '../errors.ts'
+import { untilInterrupted } from '../interrupt.ts'
+import { isTerminal, type Printer } from '../printer.ts'
+import { Progress } from '../progress.ts'
+import { describeRise, type WatchReport, watchingLine } from './watch-report.ts'
+
+export const watchFlags = {
+  watch: Flags.custom<number>({
+    helpValue: '<duration>',
+    description: 'watch the responses for this long, e.g. 60s, and undo the change if they get worse',
+    async parse(text) {
+      const ms = parseDuration(text) ?? 0
+      if (ms >= readIntervalMs && ms <= watchMsMax) return ms
+      const range = `${formatDuration(readIntervalMs)} to ${formatDuration(watchMsMax)}`
+      throw new Errors.CLIError(`--watch: expected a duration from ${range}, such as 60s, got "${text}"`)
+    },
+  })(),
+  'allow-opening': Flags.boolean({
+    dependsOn: ['watch'],
+    description: 'with --watch, undo even if that removes a guard or makes a credential valid again',
+  }),
+}
+
+export interface ChangeWatchOptions {
+  readonly admin: AdminAccess
+  readonly durationMs: number
+  readonly allowsOpening: boolean
+  /** Limit of the wait for the nodes, after an undo. */
+  readonly timeoutMs: number
+  /** For progress. */
+  readonly printer: Printer
+}
+
+/** Longer than a node waits for the others. */
+const readLimitMs = 20_000
+
+export class ChangeWatch {
+  readonly #options: ChangeWatchOptions
+  readonly #before: ResponseList
+
+  /** Reads the responses of the time before a change. @throws {AdminFailed} @throws {CannotWatch} */
+  static async prepare(options: ChangeWatchOptions): Promise<ChangeWatch> {
+    const { admin } = options
+    const { status, body } = await askAdmin(admin, '/cluster/traffic/responses', { accepts: [404] })
+    if (status === 404) throw new CannotWatch(admin.url)
+    return new ChangeWatch(options, body as ResponseList)
+  }
+
+  private constructor(options: ChangeWatchOptions, before: ResponseList) {
+    this.#options = options
+    this.#before = before
+  }
+
+  /** Never rejects: the change is saved, so no failure may look like a refused apply. */
+  async follow({ position, routes = [] }: ConfigurationReport): Promise<WatchReport> {
+    const nothing = { before: null, after: null, rises: [], unjudged: [], unanswered: [] }
+    const unwatched = { ...nothing, watchedMs: 0, undo: null, failure: null }
+    if (routes.length === 0) return { outcome: 'no-routes', ...unwatched }
+    const startMs = systemClock.monotonic()
+    const watched = await this.#watch(routes)
+    if (!watched)
+      return {
+        outcome: 'interrupted',
+        ...unwatched,
+        watchedMs: Math.round(systemClock.monotonic() - startMs),
+      }
+    const { verdict, failure, watchedMs, ...figures } = watched
+    const found = { ...unwatched, ...figures, watchedMs: Math.round(watchedMs) }
+    if (verdict === 'worse') return { ...found, ...(await this.#undo(position, watched)) }
+    if (failure) return { ...found, outcome: 'unwatched', failure: describeError(failure) }
+    return { ...found, outcome: verdict }
+  }
+
+  /** Returns undefined after Ctrl-C. */
+  async #watch(routes: readonly TouchedRoute[]): Promise<Watched | undefined> {
+    const { durationMs, printer } = this.#options
+    let watched: Watched | undefined
+    let progress: Progress | undefined
+    await untilInterrupted(async (signal) => {
+      printer.plain(watchingLine(routes, durationMs))
+      if (isTerminal(process.stderr)) progress = new Progress(process.stderr, 'Watching')
+      const read = (since: number) => this.#read(since, signal)
+      watched = await watchResponses({
+        routes,
+        before: this.#before,
+        durationMs,
+        read,
+        clock: systemClock,
+        signal,
+      })
+    })
+    progress?.stop()
+    return watched
+  }
+
+  async #read(since: number, interrupt: AbortSignal): Promise<ResponseList> {
+    const signal = AbortSignal.any([interrupt, AbortSignal.timeout(readLimitMs)])
+    const { body } = await askAdmin(this.#options.admin, `/cluster/traffic/responses?since=${since}`, {
+      signal,
+    })
+    return body as ResponseList
+  }
+
+  /** The node refuses an undo that opens a route, unless the request allows it. */
+  async #undo(
+    position: number | null,
+    { rises }: Watched,
+  ): Promise<Pick<WatchReport, 'outcome' | 'undo' | 'failure'>> {
+    const { admin, allowsOpening, timeoutMs } = this.#options
+    // The name of a route can be too long for a message, which must not keep the undo from happening.
+    const { data: message } = changeMessage.safeParse(
+      `--watch undid ${position}: ${describeRise(rises[0] as Rise)}`,
+    )
+    const body = { position, message, allow_opening: allowsOpening, timeout_ms: timeoutMs }
+    try {
+      const reply = await askAdmin(admin, '/config/undo', { body, accepts: [400, 409, 503] })
+      const { data: undo } = undoReport.safeParse(reply.body)
+      if (!undo) throw new AdminFailed(admin.url, `${reply.status} ${JSON.stringify(reply.body)}`)
+      const outcome = undo.outcome === 'refused' ? 'left' : undo.outcome === 'unknown' ? 'unknown' : 'undone'
+      return { outcome, undo, failure: null }
+    } catch (error) {
+      return { outcome: 'unknown', undo: null, failure: describeError(error) }
+    }
+  }
+}

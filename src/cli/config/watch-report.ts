@@ -1,0 +1,151 @@
+// The outcome of `config apply --watch`, for programs and in words.
+import { type Rise, requestsMin, type Share } from '../../history/judgement.ts'
+import type { ResponseCounts } from '../../reports/cluster-activity.ts'
+import type { TouchedRoute } from '../../reports/configuration-change.ts'
+import type { UndoReport } from '../../reports/undo.ts'
+import type { Severity } from '../printer.ts'
+
+/** 1 is missing, since it says that nothing was changed. Without a code, that of the apply holds. */
+export const watchExitCodes = {
+  steady: undefined,
+  'too-few': undefined,
+  'no-routes': undefined,
+  undone: 5,
+  left: 6,
+  unwatched: 6,
+  unknown: 6,
+  interrupted: 130,
+} as const
+
+/** The member `watch` of `config apply --json`. Members are only ever added. */
+export interface WatchReport {
+  readonly outcome: keyof typeof watchExitCodes
+  readonly watchedMs: number
+  /** The responses of the touched routes; null if none were judged. */
+  readonly before: ResponseCounts | null
+  readonly after: ResponseCounts | null
+  readonly rises: readonly Rise[]
+  readonly unjudged: readonly TouchedRoute[]
+  readonly unanswered: readonly string[]
+  readonly undo: UndoReport | null
+  /** Why the Admin API gave no answer. */
+  readonly failure: string | null
+}
+
+/** The commands that take back the change, and its undo. */
+interface UndoCommands {
+  readonly change: string
+  readonly undo: string
+}
+
+type WatchLine = readonly [severity: Severity, text: string, details?: readonly string[]]
+
+/** One fault of a service can show on hundreds of routes. `--json` has them all. */
+const listedMax = 10
+
+export function watchingLine(routes: readonly TouchedRoute[], durationMs: number): string {
+  return `Watching ${nameRoutes(routes)} for ${secondsOf(durationMs)}. Ctrl-C leaves the change in place.`
+}
+
+export function watchLines(report: WatchReport, commands: UndoCommands): WatchLine[] {
+  const missing = report.unanswered.map((name) => name.split('_').slice(0, 2).join('_'))
+  const gaps: WatchLine[] =
+    missing.length > 0 ? [['warn', `The figures lack ${missing.join(', ')}, which did not answer.`]] : []
+  return [...gaps, ...outcomeLines(report, commands)]
+}
+
+function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] {
+  const { outcome, undo, failure, unjudged } = report
+  const time = secondsOf(report.watchedMs)
+  const stays = `The change stays. To take it back: ${commands.change}`
+  const rises = shortened(report.rises.map(describeRise))
+  switch (outcome) {
+    case 'steady': {
+      const quiet: WatchLine = ['warn', `Too few requests to judge ${nameRoutes(unjudged)} alone.`]
+      const text = `No clear rise of errors or refusals in ${time}: ${describeResponses(report)}.`
+      return [...(unjudged.length > 0 ? [quiet] : []), ['ok', text]]
+    }
+    case 'too-few': {
+      const needs = `A route needs ${requestsMin} before the change and ${requestsMin} after it.`
+      return [['warn', `Too few requests to judge in ${time}: ${describeResponses(report)}.`, [needs, stays]]]
+    }
+    case 'no-routes':
+      return [['ok', 'The change touches no route, so there is nothing to watch.']]
+    case 'interrupted':
+      return [['warn', `Stopped watching after ${time}.`, [stays]]]
+    case 'unwatched':
+      return [['error', `Not watched to the end: ${failure}`, [stays]]]
+    case 'undone':
+      return [
+        ['error', `Undone after ${time}: responses got worse.`, [...rises, ...undoneLines(undo, commands)]],
+      ]
+    case 'left':
+      return [
+        [
+          'error',
+          `Responses got worse in ${time}, and the change stays.`,
+          [...rises, ...leftLines(undo, commands)],
+        ],
+      ]
+    case 'unknown': {
+      const reason = `The undo has no answer: ${failure ?? undo?.errors[0]?.message}`
+      const remedy = `Look at troop history. If the undo is missing there: ${commands.change}`
+      return [['error', `Perhaps undone: responses got worse in ${time}.`, [...rises, reason, remedy]]]
+    }
+  }
+}
+
+function undoneLines(undo: UndoReport | null, commands: UndoCommands): string[] {
+  const opened = shortened(
+    undo?.openings.map(({ message }) => `As --allow-opening permits, ${message}.`) ?? [],
+  )
+  const place = `The undo is on ${undo?.applied} of ${undo?.nodes} nodes.`
+  return [...opened, `${place} To have the change again: ${commands.undo}`]
+}
+
+function leftLines(undo: UndoReport | null, commands: UndoCommands): string[] {
+  const { errors = [], openings = [] } = undo ?? {}
+  if (errors[0]?.code !== 'undo-opens') return errors.map(({ message }) => `It cannot be undone: ${message}`)
+  return [
+    ...shortened(openings.map(({ message }) => `An undo could let refused requests in: ${message}.`)),
+    `If that is right: ${commands.change} --allow-opening`,
+  ]
+}
+
+/** `route orders: 48 of 48 requests (100 %) had errors, before 0 of 310 (0 %)` */
+export function describeRise({ kind, route, before, after }: Rise): string {
+  const fate = { errors: 'had errors', refusals: 'were refused', unrouted: 'found no route' }[kind]
+  const subject = route ? nameRoutes([route]) : kind === 'unrouted' ? 'all traffic' : 'the quiet routes'
+  const now = `${after.count} of ${after.requests} requests (${percentOf(after)}) ${fate}`
+  return `${subject}: ${now}, before ${before.count} of ${before.requests} (${percentOf(before)})`
+}
+
+/** `310 requests, 0 % errors, 1.3 % refusals; before 1500 requests, …` */
+function describeResponses({ before, after }: WatchReport): string {
+  return `${describeCounts(after)}; before ${describeCounts(before)}`
+}
+
+function describeCounts(counts: ResponseCounts | null): string {
+  if (!counts?.requests) return 'no requests'
+  const { requests, errors, client_errors } = counts
+  const [failed, refused] = [errors, client_errors].map((count) => percentOf({ count, requests }))
+  return `${requests} ${requests === 1 ? 'request' : 'requests'}, ${failed} errors, ${refused} refusals`
+}
+
+function nameRoutes(routes: readonly TouchedRoute[]): string {
+  const [only] = routes
+  return only && routes.length === 1 ? `route ${only.name ?? only.id}` : `${routes.length} routes`
+}
+
+function shortened(lines: readonly string[]): readonly string[] {
+  if (lines.length <= listedMax) return lines
+  return [...lines.slice(0, listedMax), `… and ${lines.length - listedMax} more`]
+}
+
+function percentOf({ count, requests }: Share): string {
+  return `${Number(((100 * count) / requests).toFixed(1))} %`
+}
+
+function secondsOf(ms: number): string {
+  return `${Math.round(ms / 1000)} s`
+}

@@ -1,0 +1,57 @@
+import { expect } from 'chai'
+import { type WatchReport, watchLines } from '../../../../src/cli/config/watch-report.ts'
+import { undoRefusal } from '../../../../src/declarative/configuration.ts'
+
+describe('the outcome of a watch in words', () => {
+  const route = { id: '5b1c', name: 'orders', action: null }
+  const linesOf = (report: Partial<WatchReport>) =>
+    watchLines(
+      {
+        outcome: 'steady',
+        watchedMs: 60_020,
+        before: { requests: 1000, errors: 50, client_errors: 0 },
+        after: { requests: 3, errors: 0, client_errors: 1 },
+        ...{ rises: [], unjudged: [], unanswered: [], undo: null, failure: null },
+        ...report,
+      },
+      { change: 'troop undo 7', undo: 'troop undo 8' },
+    ).flat(2)
+  const figures = '3 requests, 0 % errors, 33.3 % refusals; before 1000 requests, 5 % errors, 0 % refusals.'
+
+  it('names the nodes and routes that a good result does not cover', () => {
+    expect(linesOf({ unjudged: [route], unanswered: ['gw-2_192.0.2.2:7946_0a1b'] })).to.deep.equal([
+      ...['warn', 'The figures lack gw-2_192.0.2.2:7946, which did not answer.'],
+      ...['warn', 'Too few requests to judge route orders alone.'],
+      ...['ok', `No clear rise of errors or refusals in 60 s: ${figures}`],
+    ])
+  })
+
+  it('says that the change stays if there were too few requests, or no figures', () => {
+    const stays = 'The change stays. To take it back: troop undo 7'
+    expect(linesOf({ outcome: 'too-few' })).to.include.members([
+      `Too few requests to judge in 60 s: ${figures}`,
+      stays,
+    ])
+    expect(linesOf({ outcome: 'unwatched', failure: 'no answer' })).to.deep.equal([
+      'error',
+      'Not watched to the end: no answer',
+      stays,
+    ])
+  })
+
+  it('gives the figures and the reason if a later change is in the way of the undo', () => {
+    const [before, after] = [
+      { count: 50, requests: 1000 },
+      { count: 20, requests: 20 },
+    ]
+    const place = { hint: null, file: null, line: null, entity: null, field: null }
+    const undo = undoRefusal([{ code: 'rows-changed', message: 'mira changed route orders', ...place }])
+    const rises = [{ kind: 'errors', route, before, after, isSevere: true }] as const
+    expect(linesOf({ outcome: 'left', rises, undo })).to.deep.equal([
+      'error',
+      'Responses got worse in 60 s, and the change stays.',
+      'route orders: 20 of 20 requests (100 %) had errors, before 50 of 1000 (5 %)',
+      'It cannot be undone: mira changed route orders',
+    ])
+  })
+})
