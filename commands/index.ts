@@ -21,6 +21,7 @@ import { MigrationsList } from './migrations/list.ts'
 import { MigrationsReset } from './migrations/reset.ts'
 import { MigrationsUp } from './migrations/up.ts'
 import { Overview } from './overview.ts'
+import { PluginCheck } from './plugin/check.ts'
 import { PluginCreate } from './plugin/create.ts'
 import { PluginTest } from './plugin/test.ts'
 import { Quit } from './quit.ts'
@@ -59,6 +60,7 @@ export const commands = {
   'migrations:list': MigrationsList,
   'migrations:up': MigrationsUp,
   'migrations:reset': MigrationsReset,
+  'plugin:check': PluginCheck,
   'plugin:create': PluginCreate,
   'plugin:test': PluginTest,
   version: Version,

@@ -142,7 +142,7 @@ export const settings = {
     defaultWord: 'bundled',
     default: [],
     reload: true,
-    help: 'Additional plugins: names of installed modules, or paths. A relative path begins with `./` or `../`, and starts at the folder of the configuration file.',
+    help: 'Additional plugins: names of installed modules, paths of modules, or paths of folders with [plugins in Lua](lua-plugins.md). A relative path begins with `./` or `../`, and starts at the folder of the configuration file.',
   },
   'lua.enabled': {
     type: 'boolean',

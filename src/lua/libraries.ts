@@ -2,6 +2,11 @@
 import { luaModules } from './modules/modules.ts'
 import type { PdkContext } from './pdk/context.ts'
 import { pdkLibraries } from './pdk/pdk.ts'
+import { kongModules } from './plugins/kong-modules.ts'
 import type { LuaLibrary } from './runtime/library.ts'
 
-export const luaLibraries: readonly LuaLibrary<PdkContext>[] = [...pdkLibraries, ...luaModules]
+export const luaLibraries: readonly LuaLibrary<PdkContext>[] = [
+  ...pdkLibraries,
+  ...luaModules,
+  ...kongModules,
+]

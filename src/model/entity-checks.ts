@@ -95,12 +95,12 @@ function hasAny(row: Row, paths: readonly string[]): boolean {
   return paths.some((path) => !isEmpty(valueAt(row, path)))
 }
 
-function isEmpty(value: Json): boolean {
+export function isEmpty(value: Json): boolean {
   return value === null || value === '' || (typeof value === 'object' && Object.keys(value).length === 0)
 }
 
 /** @param path  dots between records; null where one of them is missing */
-function valueAt(row: Row, path: string): Json {
+export function valueAt(row: Row, path: string): Json {
   if (!path.includes('.')) return row[path] ?? null
   const value = path
     .split('.')

@@ -14,13 +14,17 @@ import { faultOfMetrics } from './metric-checks.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from './module-hooks.ts'
 import type { Plugin } from './plugin.ts'
 
-/** The parts of Troop itself whose names custom plugins can't take. */
+/** The parts of Troop itself whose names custom plugins can't take, and its loader of Lua. */
 export interface Shipped {
   /** For APIs. */
   readonly plugins: readonly Plugin[]
   /** Of Kong 3's model and of the plugins for routes. */
   readonly tables: readonly Table[]
+  /** Loads a folder that has `handler.lua`. The same version of it gives the same object. */
+  readonly loadLuaPlugin: (folder: string, version: string) => Promise<Plugin>
 }
+
+const luaHandler = 'handler.lua'
 
 /** Fingerprints of custom plugins that are files, by configured name; see fingerprint.ts. */
 export type PluginVersions = Readonly<Record<string, string>>
@@ -28,13 +32,13 @@ export type PluginVersions = Readonly<Record<string, string>>
 /** Packages have no version: a thread keeps the modules that it has loaded. */
 export async function versionsOf(customNames: readonly string[], fromDir: string): Promise<PluginVersions> {
   const paths = customNames.filter(isPath)
-  const versions = paths.map(async (name) => [name, await fingerprintOf(resolve(fromDir, name))])
+  const versions = paths.map(async (name) => [name, await fingerprintOf(entryOf(name, fromDir))])
   return Object.fromEntries(await Promise.all(versions))
 }
 
 /** Returns the source folders of custom plugins that are files. */
 export async function pluginFolders(customNames: readonly string[], fromDir: string): Promise<string[]> {
-  const folders = customNames.filter(isPath).map((name) => foldersOf(resolve(fromDir, name)))
+  const folders = customNames.filter(isPath).map((name) => foldersOf(entryOf(name, fromDir)))
   return [...new Set((await Promise.all(folders)).flat())]
 }
 
@@ -57,7 +61,12 @@ export async function loadPlugins(
   if (wanted.length > 0) registerTroopModules()
   const known = versions ?? (await versionsOf(wanted, fromDir))
   const custom: NamedPlugin[] = []
-  for (const name of wanted) custom.push({ name, plugin: await importPlugin(name, fromDir, known[name]) })
+  for (const name of wanted) {
+    const loading = isLuaFolder(name, fromDir)
+      ? loadLuaFolder(shipped, name, fromDir, known[name] ?? '')
+      : importPlugin(name, fromDir, known[name])
+    custom.push({ name, plugin: await loading })
+  }
   return joinPlugins(shipped, custom)
 }
 
@@ -101,6 +110,21 @@ export function joinPlugins(shipped: Shipped, custom: readonly NamedPlugin[]): r
   return [...plugins.values()]
 }
 
+function isLuaFolder(name: string, fromDir: string): boolean {
+  return isPath(name) && existsSync(resolve(fromDir, name, luaHandler))
+}
+
+/** Returns the file with which the code of a plugin begins. */
+function entryOf(path: string, fromDir: string): string {
+  return resolve(fromDir, path, isLuaFolder(path, fromDir) ? luaHandler : '')
+}
+
+function loadLuaFolder(shipped: Shipped, name: string, fromDir: string, version: string): Promise<Plugin> {
+  return shipped.loadLuaPlugin(resolve(fromDir, name), version).catch((cause: unknown) => {
+    throw broken(name, 'it failed to load', cause)
+  })
+}
+
 async function importPlugin(name: string, fromDir: string, version: string | undefined): Promise<unknown> {
   const specifier = locate(name, fromDir, version)
   try {
@@ -111,6 +135,12 @@ async function importPlugin(name: string, fromDir: string, version: string | und
     // The name is read as that of a package, but there is a file of that name.
     if (specifier === name && existsSync(resolve(fromDir, name))) {
       throw notInstalled(name, cause, `write ./${name}: a path begins with ./ or /`)
+    }
+    if (
+      codeOf(cause) === 'ERR_UNSUPPORTED_DIR_IMPORT' &&
+      describeError(cause).includes(`'${bare(specifier)}'`)
+    ) {
+      throw notInstalled(name, cause, `name a module's file, or the folder that has ${luaHandler}`)
     }
     // A module that exists but imports a missing one is broken, not missing.
     if (codeOf(cause) === 'ERR_MODULE_NOT_FOUND' && describeError(cause).includes(`'${bare(specifier)}'`)) {
@@ -151,8 +181,11 @@ function placeOf(error: unknown): string {
 /** Returns the reason why `value` is not a plugin. */
 function faultOf(value: unknown): string | undefined {
   if (typeof value !== 'object' || value === null) return 'it exports no plugin as default or as `plugin`'
-  const { name, priority, perConsumer, config, entities, migrations, open } = value as Record<string, unknown>
-  if (typeof name !== 'string' || !/^[a-z0-9-]+$/.test(name)) {
+  const { name, priority, perConsumer, config, entities, migrations, open, isLua } = value as Record<
+    string,
+    unknown
+  >
+  if (typeof name !== 'string' || !(isLua || /^[a-z0-9-]+$/.test(name))) {
     return 'its name may contain only lower-case letters, digits and -'
   }
   if (typeof priority !== 'number' || !Number.isFinite(priority)) return 'its priority must be a number'

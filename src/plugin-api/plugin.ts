@@ -45,6 +45,10 @@ export interface Plugin {
    * 503, and `troop status` names the row. Values of vaults are filled in; a missing one is null.
    */
   readonly checkStored?: (config: JsonObject) => string | undefined
+  /** True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in Kong. */
+  readonly isLua?: boolean
+  /** Returns the configuration that the phases get, for a plugin that needs parts of its row in all of them. */
+  readonly configOfRow?: (config: JsonObject, row: Row) => JsonObject
   /** A valid configuration, if the defaults alone are not one. */
   readonly example?: JsonObject
   /**

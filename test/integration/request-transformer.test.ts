@@ -501,10 +501,7 @@ describe('request-transformer for a route', () => {
   })
 
   const faults: [config: JsonObject, text: string][] = [
-    [
-      { add: { headers: ['a:$(ngx.now())'] } },
-      "template '$(ngx.now())': 'ngx' is not expected; supported are headers",
-    ],
+    [{ add: { headers: ['a:$(1 +)'] } }, "template '$(1 +)': <expression> expected near ')'"],
     [{ replace: { uri: 'http://other.test/a' } }, 'expected a path such as /v2/$(uri_captures.id)'],
     [{ add: { headers: ['Content-Length:5'] } }, 'Content-Length is set by the gateway'],
     [{ rename: { headers: ['X-Length:Content-Length'] } }, 'Content-Length is set by the gateway'],

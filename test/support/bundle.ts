@@ -28,6 +28,12 @@ const entryPoints = [
   'src/plugin-api/module-hooks.ts',
   'src/index.ts',
   'src/testing/testing.ts',
+  // Loaded at their first use, by src/lua/parts.ts.
+  'src/lua/check/source-check.ts',
+  'src/lua/fields/expressions.ts',
+  'src/lua/plugins/lua-plugin.ts',
+  'src/lua/plugins/plugin-check.ts',
+  'src/lua/snippets/snippets.ts',
 ]
 
 /** These packages look for files of their own, or are CommonJS and loaded by `import()`, which loses their names in a bundle. */

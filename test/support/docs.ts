@@ -12,6 +12,7 @@ import { contractLines, deviations } from './contract-lines.ts'
 import { entitiesPage } from './entity-tables.ts'
 import { fillBlock } from './generated-block.ts'
 import { kongVariablesPage } from './kong-variables.ts'
+import { luaReferencePage } from './lua-reference.ts'
 import { pluginPages, pluginsPage, priorityTable } from './plugin-tables.ts'
 import { readSources, root, type Source } from './sources.ts'
 
@@ -29,6 +30,7 @@ export const generatedPages: readonly GeneratedPage[] = [
     path: 'docs/kong-variables.md',
     make: () => kongVariablesPage(readFileSync(join(root, 'docs/kong-variables.md'), 'utf8')),
   },
+  { path: 'docs/lua-reference.md', make: luaReferencePage },
   { path: 'docs/metrics.md', make: metricsPage },
   ...pluginPages,
   { path: 'docs/plugins.md', make: () => pluginsPage(readFileSync(join(root, 'docs/plugins.md'), 'utf8')) },

@@ -74,6 +74,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'history',
     'plugin-api',
     'plugin-kit',
+    'lua',
     'plugins/plugins.ts',
     'proxy',
     'admin',
@@ -111,6 +112,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'control',
     'declarative',
     'plugin-api/module-hooks.ts',
+    'lua',
     'node',
     'dev',
     'cli',
@@ -173,6 +175,7 @@ const sideDoors: readonly string[] = [
   'src/event-log/event.ts',
   'src/event-log/history.ts',
   'src/event-log/transactions.ts',
+  'src/lua/fields/custom-fields.ts',
   'src/rpc/wire.ts',
 ]
 

@@ -29,6 +29,18 @@ describe('troop plugin', () => {
   const troop = (...words: string[]) => run(troopProgram, words)
   const inCheckout = (...words: string[]) => run(sourceProgram, words)
 
+  it('checks a plugin in Lua, and fails with the line of a name that Troop lacks', async () => {
+    const schema = 'return { name = "own", fields = { { config = { type = "record", fields = {} } } } }'
+    await writeFile(join(folder, 'schema.lua'), schema)
+    await writeFile(
+      join(folder, 'handler.lua'),
+      'return { PRIORITY = 1,\nlog = function() io.open("a") end }',
+    )
+    const { code, stdout } = await troop('check')
+    expect(stdout).to.match(/^handler.lua:2: Troop lacks io: .*\n× 1 finding: the plugin loads/)
+    expect(code).to.equal(1)
+  })
+
   it('creates a JavaScript plugin in the current directory, which passes its tests', async () => {
     const made = await inCheckout('create', 'my-plugin', '--language', 'js')
     expect(made.code, made.stdout).to.equal(0)

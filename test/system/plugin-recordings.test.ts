@@ -78,7 +78,7 @@ const differences: Readonly<Record<string, readonly string[]>> = {
   ],
   'A timestamp far in the future is refused, as the standard says': ['standard-webhooks: in the future'],
   'A request without an upstream has no upstream latency of -1': ['logs: datadog, refused'],
-  'The refusal says that Lua does not run here': ['logs: bad lua'],
+  'The parser of Lua has other texts': ['logs: bad lua'],
   'There is no nginx whose timers could be counted': ['prometheus: series'],
   'Kong checks the protocols only if the route is given by its id': [
     'combined: bad protocols of the route, by name',

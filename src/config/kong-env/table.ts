@@ -6,6 +6,7 @@ import type { SettingName } from '../settings.ts'
 import { luaRows } from './lua-rows.ts'
 import { directiveRow, tuning } from './nginx-rows.ts'
 import { pageRows } from './page-rows.ts'
+import { pluginRows } from './plugin-rows.ts'
 import { postgresDefaults, postgresRows } from './postgres-rows.ts'
 import {
   type Context,
@@ -77,15 +78,12 @@ const nodeRows: Record<string, Row> = {
     isQuiet: true,
   }),
   ...each('NGINX_USER NGINX_MAIN_USER', unneeded('a node runs as the user that starts it')),
-  PLUGINS: unless(
-    'bundled',
-    unneeded(
-      "Troop's plugins are always on, custom_plugins adds your own, and a configuration with any other plugin is refused",
-    ),
-  ),
+  ...pluginRows,
   ...each(
-    'LUA_PACKAGE_PATH LUA_PACKAGE_CPATH PLUGINSERVER_NAMES WASM WASM_FILTERS WASM_FILTERS_PATH WASM_DYNAMIC_MODULE',
-    unneeded('Troop loads no plugins that were written for Kong, and refuses a configuration that uses one'),
+    'LUA_PACKAGE_CPATH PLUGINSERVER_NAMES WASM WASM_FILTERS WASM_FILTERS_PATH WASM_DYNAMIC_MODULE',
+    unneeded(
+      'Troop loads no plugins in C, Go, Python or WebAssembly, and refuses a configuration that uses one',
+    ),
   ),
   ...luaRows,
   ROUTER_FLAVOR: unneeded('Troop has one router, which serves routes with an expression beside the others'),
@@ -208,13 +206,9 @@ function streamListeners(text: string): Outcome {
   }
 }
 
-/** Troop behaves as this value asks, so it needs no message. */
-function unless(value: string, row: Row): Row {
-  return { ...row, translate: (text, context) => (text === value ? {} : row.translate(text, context)) }
-}
-
+/** Troop behaves as `off` asks, so that value needs no message. */
 function unlessOff(row: Row): Row {
-  return unless('off', row)
+  return { ...row, translate: (text, context) => (text === 'off' ? {} : row.translate(text, context)) }
 }
 
 function accessLog(name: SettingName, help: string): Row {

@@ -1,5 +1,7 @@
 // The small functions of Kong's `kong.tools.*` that plugins use. `kong.tools.utils` has all of them.
-import { type LuaLibrary, namesOf } from '../runtime/library.ts'
+import { faultText } from '../../model/errors.ts'
+import { headerName } from '../../model/formats.ts'
+import { type LuaLibrary, namesOf, results } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'
 import type { ModuleContext } from './module-context.ts'
 import { randomBytesOf } from './resty-digests.ts'
@@ -138,7 +140,20 @@ end
 `,
 }
 
-const parts = [uuid, rand, string, table]
+const http: LuaLibrary<ModuleContext> = {
+  name: 'kong.tools.http',
+  kind: 'module',
+  functions: {
+    validate_header_name(_, value) {
+      if (value === undefined || value === '') return results(undefined, 'no header name provided')
+      const name = stringArgument(value, 1, 'validate_header_name')
+      const fault = headerName(name)
+      return fault ? results(undefined, faultText(fault)) : name
+    },
+  },
+}
+
+const parts = [uuid, rand, string, table, http]
 
 const all: LuaLibrary<ModuleContext> = {
   name: 'kong.tools.utils',

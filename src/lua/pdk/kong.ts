@@ -15,6 +15,12 @@ M.ctx = setmetatable({}, {
   __index = function(_, kind)
     if kind == 'shared' or kind == 'plugin' then return request_table(kind) end
   end,
+  -- Plugins write "kong.ctx.shared = kong.ctx.shared or {}". Storing that table would give it to all later requests.
+  __newindex = function(ctx, kind, members)
+    if kind ~= 'shared' and kind ~= 'plugin' then return rawset(ctx, kind, members) end
+    local own = request_table(kind)
+    for name, value in pairs(own and members or {}) do own[name] = value end
+  end,
 })
 setmetatable(M, {
   __index = function(_, name)

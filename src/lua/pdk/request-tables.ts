@@ -8,6 +8,7 @@ import { setCaller, tableOfRow } from './kong-client.ts'
 /** The members of `ngx.ctx` and `kong.ctx.shared` that Kong and its plugins set. */
 const members: Readonly<Record<string, (request: PluginRequest) => HostValue>> = {
   'ngx.route': ({ route }) => tableOfRow(route),
+  'ngx.router_matches': (request) => ({ uri_captures: capturesOf(request) }),
   'ngx.service': ({ service }) => tableOfRow(service),
   'ngx.authenticated_consumer': ({ consumer }) => tableOfRow(consumer),
   'ngx.authenticated_credential': ({ credential }) => tableOfRow(credential),
@@ -68,3 +69,8 @@ local function request_table(kind)
   return members
 end
 `
+
+function capturesOf({ captures = {} }: PluginRequest): HostValue {
+  const keyOf = (name: string) => (/^\d+$/.test(name) ? Number(name) : name)
+  return new Map(Object.entries(captures).map(([name, value]) => [keyOf(name), toBytes(value)]))
+}

@@ -1,11 +1,10 @@
 // The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
-import { createRequire } from 'node:module'
-import { extname } from 'node:path'
 import { Fault } from '../../model/fault.ts'
 import { described, list, notForConsumers, record, required, text } from '../../model/fields.ts'
 import { definePlugin, type Plugin, type PluginHost } from '../../plugin-api/plugin.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { maskAll } from '../../tables/masks.ts'
+import { loadSnippets, loadSourceCheck } from '../parts.ts'
 import type { LuaPhases } from '../pdk/phases.ts'
 import type { SnippetConfig } from './snippets.ts'
 
@@ -16,7 +15,7 @@ export function snippetPlugin(name: string, priority: number): Plugin {
     const format = (source: string) => faultOfSnippet(name, phase, source)
     // Code can have secrets in it.
     return described(
-      list(text({ required: false, format }), { ...required, default: [], redact: maskAll }),
+      list(text({ required: false, format, warn }), { ...required, default: [], redact: maskAll }),
       description,
     )
   }
@@ -51,6 +50,10 @@ export function snippetPlugin(name: string, priority: number): Plugin {
   })
 }
 
+function warn(source: string): string | undefined {
+  return loadSourceCheck().warnOfLua(source)
+}
+
 const noCertificate = 'Lua does not run in the phase certificate'
 
 function faultOfSnippet(plugin: string, phase: string, source: string): Fault | undefined {
@@ -69,9 +72,4 @@ function lazyPhases(host: PluginHost, name: string): LuaPhases<SnippetConfig> {
     log: (record, config, request) => phases().log(record, config, request),
     logs: (config) => config.log.length > 0,
   }
-}
-
-/** `require` is synchronous, as checks and phases are. The file ends with `.js` in the built package. */
-function loadSnippets(): typeof import('./snippets.ts') {
-  return createRequire(import.meta.url)(`./snippets${extname(import.meta.url)}`)
 }

@@ -5,6 +5,7 @@ import type { Logger } from '../../base/logger.ts'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
+import { loadLuaPlugin } from '../../lua/lua.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
@@ -36,7 +37,7 @@ const reservedForRoutes: ReadonlySet<string> = new Set([
   'standard-webhooks',
 ])
 
-export const shippedParts: Shipped = { plugins: kong08Plugins, tables: storedEntities }
+export const shippedParts: Shipped = { plugins: kong08Plugins, tables: storedEntities, loadLuaPlugin }
 
 /** Relative paths in `custom_plugins` start at the configuration file. */
 export function pluginDirOf(configPath: string | undefined): string {

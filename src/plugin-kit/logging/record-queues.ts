@@ -3,7 +3,7 @@ import { parseHost } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { LogRecord, Phases, PluginHost } from '../../plugin-api/plugin.ts'
+import type { LogRecord, Phases, PluginHost, PluginRequest } from '../../plugin-api/plugin.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 
 export const defaultTimeoutMs = 10_000
@@ -45,8 +45,11 @@ export function sendRecords<Config extends object, Options extends object>(
   host: PluginHost,
   optionsOf: (config: Config) => Options,
   open: (options: Options & { readonly clock: Clock }) => RecordSender,
-  textsOf: (record: LogRecord, config: NoInfer<Config>) => string | readonly string[] = (record) =>
-    JSON.stringify(record),
+  textsOf: (
+    record: LogRecord,
+    config: NoInfer<Config>,
+    request?: PluginRequest,
+  ) => string | readonly string[] = (record) => JSON.stringify(record),
 ): Phases<Config> {
   const queues = new Map<string, RecordQueue>()
   const keyOf = memoize((config: Config) => JSON.stringify(optionsOf(config)))
@@ -61,9 +64,9 @@ export function sendRecords<Config extends object, Options extends object>(
     return queue
   }
   return {
-    log(record, config) {
+    log(record, config, request) {
       const queue = queues.get(keyOf(config)) ?? openFor(config)
-      const texts = textsOf(record, config)
+      const texts = textsOf(record, config, request)
       if (typeof texts === 'string') queue.append(texts)
       else queue.append(...texts)
     },

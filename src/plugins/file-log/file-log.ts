@@ -1,11 +1,11 @@
 // Appends the record of each request to a file, one JSON object per line.
 import { isAbsolute } from 'node:path'
 import type { Json } from '../../base/json.ts'
+import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { writeRecords } from './record-lines.ts'
 
@@ -34,7 +34,7 @@ export const fileLog = definePlugin({
       }),
     },
   },
-  open: (host) => writeRecords(host, recordText),
+  open: (host) => writeRecords(host, recordTextFor(host)),
 })
 
 /** A relative path would depend on the directory in which each node was started. */

@@ -1,6 +1,6 @@
 // The phases of file-log, for routes and for APIs.
 import { LineBuffer, type LogTarget } from '../../base/line-buffer.ts'
-import type { LogRecord, Phases, PluginHost } from '../../plugin-api/plugin.ts'
+import type { LogRecord, Phases, PluginHost, PluginRequest } from '../../plugin-api/plugin.ts'
 import { LogWriter } from '../../plugin-kit/logging/log-writer.ts'
 
 /** Buffers that a worker keeps, one for each path. Paths pile up as configurations change, and a new buffer costs little. */
@@ -8,7 +8,7 @@ const buffersMax = 256
 
 export function writeRecords<Config extends LogTarget>(
   host: PluginHost,
-  textOf: (record: LogRecord, config: NoInfer<Config>) => string,
+  textOf: (record: LogRecord, config: NoInfer<Config>, request?: PluginRequest) => string,
 ): Phases<Config> {
   // A host outside of a node has no writer.
   const ownWriter = new LogWriter(host)
@@ -24,11 +24,11 @@ export function writeRecords<Config extends LogTarget>(
     return buffer
   }
   return {
-    log(record, config) {
+    log(record, config, request) {
       // No path begins with this character.
       const key = config.reopen ? `\0${config.path}` : config.path
       const buffer = buffers.get(key) ?? open(key, config)
-      buffer.append(textOf(record, config))
+      buffer.append(textOf(record, config, request))
     },
     async stop() {
       flush()

@@ -1,12 +1,12 @@
 // Sends the records of requests to an HTTP server, one at a time or in lists.
 import type { JsonObject } from '../../base/json.ts'
+import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import { isFieldValue } from '../../plugin-kit/header-field.ts'
-import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { queueFields, queueOptions } from '../../plugin-kit/logging/queue-fields.ts'
 import { connectionTimeFields } from '../../plugin-kit/logging/receiver-fields.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
@@ -77,7 +77,7 @@ export const httpLog = definePlugin({
         queue: queueOptions(config),
       }),
       (options) => new HttpSender(options, () => receiverTls(host)),
-      recordText,
+      recordTextFor(host),
     ),
 })
 

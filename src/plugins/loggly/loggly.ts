@@ -1,9 +1,9 @@
 // Sends the record of each request to Loggly, as a syslog message with the customer token.
 import type { JsonObject } from '../../base/json.ts'
+import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, record, required, set, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { severityTexts, syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
@@ -33,15 +33,23 @@ export const loggly = definePlugin({
       }),
     },
   },
-  open: ({ clock, ...others }) =>
-    sendRecords(
-      { clock, ...others },
+  open(host) {
+    const recordText = recordTextFor(host)
+    return sendRecords(
+      host,
       (config) =>
         udpOptions({ ...config, host: config.host ?? server.host, port: config.port ?? server.port }),
       (options) => new UdpSender(options),
-      (record, config) =>
-        syslogMessages(record, config, structuredData(config), clock, recordText(record, config)),
-    ),
+      (record, config, request) =>
+        syslogMessages(
+          record,
+          config,
+          structuredData(config),
+          host.clock,
+          recordText(record, config, request),
+        ),
+    )
+  },
 })
 
 /** 41058 is Loggly's private enterprise number. */

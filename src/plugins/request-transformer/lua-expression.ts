@@ -1,5 +1,6 @@
 // Lua expressions as templates have them: values of the request, texts and numbers, with operators and the usual methods
-// of strings. They become functions; no Lua runs.
+// of strings. They become functions, so they need no runtime. This subset does not grow: migrations/lua-fields.ts
+// describes it too.
 import { functions, isTrue, textOf, type Value } from './lua-functions.ts'
 
 /** Parts of a request that expressions can read, by name. */
@@ -14,9 +15,6 @@ export interface Expression {
   /** The value of a literal. */
   readonly constant?: Value
 }
-
-const supported =
-  'supported are headers, query_params and uri_captures, such as headers["x-user"] or "none", the operators and, or, not, .. and comparisons, and the methods lower, upper, len, sub, match, find and gsub'
 
 /** Brackets and `not` within each other, as the stack bears them. */
 const depthMax = 50
@@ -198,7 +196,7 @@ class Parser {
 
   #call(name: string, [subject, ...others]: readonly Expression[]): Expression {
     const make = Object.hasOwn(functions, name) ? functions[name] : undefined
-    if (!make || !subject) throw new SyntaxError(`${name} is not supported; ${supported}`)
+    if (!make || !subject) throw new SyntaxError(`${name} is not supported`)
     const apply = make(others.map(({ constant }) => constant))
     return (tables) => apply(textOf(subject(tables)), ...others.map((other) => other(tables)))
   }
@@ -229,9 +227,7 @@ class Parser {
   }
 
   #unexpected(): SyntaxError {
-    const found = Object.values(this.#peek()[1]).find((text) => text !== undefined)
-    const fault = found === undefined ? 'a closing bracket is missing' : `'${found}' is not expected`
-    return new SyntaxError(`${fault}; ${supported}`)
+    return new SyntaxError(`the subset ends at position ${this.at}`)
   }
 }
 

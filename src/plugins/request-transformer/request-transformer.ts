@@ -6,7 +6,7 @@ import { Fault } from '../../model/fault.ts'
 import { described, record, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Format } from '../../model/schema.ts'
-import { andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { andThen, definePlugin, type PluginHost, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import {
   headerNames,
@@ -19,9 +19,8 @@ import { type Edits, editsOf, headerEditsOf, mapValues } from '../../plugin-kit/
 import { queryValues } from '../../plugin-kit/query.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { maskUrl } from '../../tables/masks.ts'
-import type { Tables } from './lua-expression.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
-import { encodeForUri, parseTemplate, type Template, warnOfTemplate } from './template.ts'
+import { encodeForUri, parseTemplate, type Template, type TemplateInput, warnOfTemplate } from './template.ts'
 
 const template = { format: faultOfTemplate, warn: warnOfTemplate }
 
@@ -70,9 +69,9 @@ export const requestTransformer = definePlugin({
       }),
     },
   },
-  phases: {
+  open: (host) => ({
     access(request, config) {
-      const { uri, headers, querystring, body } = changesOf(config)(request)
+      const { uri, headers, querystring, body } = changesOf(config)(request, host)
       if (uri !== undefined) replacePath(request, uri)
       if (config.http_method !== null) request.method = config.http_method
       return andThen(config.http_method === null ? undefined : copyFormToQuery(request), () => {
@@ -85,7 +84,7 @@ export const requestTransformer = definePlugin({
         })
       })
     },
-  },
+  }),
 })
 
 interface Changes {
@@ -96,24 +95,24 @@ interface Changes {
 }
 
 /** Templates see the request as it was before the first change. */
-const changesOf = memoize((config: JsonObject): ((request: PluginRequest) => Changes) => {
+const changesOf = memoize((config: JsonObject): ((request: PluginRequest, host: PluginHost) => Changes) => {
   const { uri } = config.replace as { readonly uri?: string | null }
   const parse = (edits: Edits) => mapValues(edits, (text) => parseTemplate(text))
   const headers = parse(headerEditsOf(config))
   const [querystring, body] = [parse(editsOf(config, 'querystring')), parse(editsOf(config, 'body'))]
   const path = uri ? parseTemplate(uri, encodeForUri) : undefined
-  const fill = (tables: Tables): Changes => {
-    const render = (template: Template) => template(tables)
+  const fill = (input: TemplateInput): Changes => {
+    const render = (template: Template) => template(input)
     return {
-      uri: path?.(tables),
+      uri: path?.(input),
       // People put a blank after the colon.
-      headers: mapValues(headers, (template) => headerValue(template(tables).trim())),
+      headers: mapValues(headers, (template) => headerValue(template(input).trim())),
       querystring: mapValues(querystring, render),
       body: mapValues(body, render),
     }
   }
-  if (JSON.stringify(config).includes('$(')) return (request) => fill(requestTables(request))
-  const changes = fill({} as Tables)
+  if (JSON.stringify(config).includes('$(')) return (request, host) => fill(inputOf(request, host))
+  const changes = fill({} as TemplateInput)
   return () => changes
 })
 
@@ -137,7 +136,7 @@ function method(name: string): ReturnType<Format> {
 }
 
 /** Returns the parts of a request that templates can read. */
-function requestTables(request: PluginRequest): Tables {
+function inputOf(request: PluginRequest, host: PluginHost): TemplateInput {
   const { headers, incoming, query, captures } = request
   const header = (name: string) => {
     const values = (name.toLowerCase() === 'host' ? incoming.headers : headers).all(name)
@@ -145,6 +144,8 @@ function requestTables(request: PluginRequest): Tables {
     return values.length === 0 ? undefined : Buffer.from(values.join(', '), 'latin1').toString()
   }
   return {
+    host,
+    request,
     // Lua names have no hyphens, so nginx takes `user_agent` for `user-agent`.
     headers: (name) => header(name) ?? (name.includes('_') ? header(name.replaceAll('_', '-')) : undefined),
     query_params(name) {

@@ -1,7 +1,8 @@
 // Sends the record of each request to the syslog of the machine.
+
+import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { described, record, required, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { severityOf, severityTexts } from '../../plugin-kit/logging/syslog-message.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
@@ -50,15 +51,17 @@ export const syslog = definePlugin({
       }),
     },
   },
-  open: (host) =>
-    sendRecords(
+  open(host) {
+    const recordText = recordTextFor(host)
+    return sendRecords(
       host,
       () => ({}),
       () => new SyslogSender(),
-      (record, config) => {
+      (record, config, request) => {
         const severity = severityOf(record, config)
         if (severity === undefined) return []
-        return `<${8 * facilities[config.facility] + severity}>${recordText(record, config)}`
+        return `<${8 * facilities[config.facility] + severity}>${recordText(record, config, request)}`
       },
-    ),
+    )
+  },
 })

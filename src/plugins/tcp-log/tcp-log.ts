@@ -1,7 +1,8 @@
 // Sends the record of each request over TCP, one JSON object per line.
+
+import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { described, flag, record, required, text } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { connectionTimeFields, host, port } from '../../plugin-kit/logging/receiver-fields.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
 import { connectionTimes, receiverHost, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
@@ -37,6 +38,6 @@ export const tcpLog = definePlugin({
       }),
       (options) =>
         new TcpSender({ ...options, tls: options.tls && { ...options.tls, ...receiverTls(host) } }),
-      recordText,
+      recordTextFor(host),
     ),
 })

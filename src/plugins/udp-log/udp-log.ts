@@ -1,7 +1,8 @@
 // Sends the record of each request as a UDP datagram with one JSON object.
+
+import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { described, record, required } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { customFields, recordText } from '../../plugin-kit/logging/custom-fields.ts'
 import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
@@ -27,6 +28,6 @@ export const udpLog = definePlugin({
       host,
       (config) => udpOptions(config),
       (options) => new UdpSender(options),
-      recordText,
+      recordTextFor(host),
     ),
 })

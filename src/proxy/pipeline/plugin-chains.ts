@@ -123,7 +123,7 @@ export class PluginChains {
     const fault = findConfigFault(plugin, complete, config, (phases.access ?? phases.preread) !== undefined)
     return fault?.closes
       ? new RowUnusable('plugin', row, fault.reason)
-      : { ...installed, row, config, vaults }
+      : { ...installed, row, config: plugin.configOfRow?.(config, row) ?? config, vaults }
   }
 }
 

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -56,6 +56,25 @@ describe("Kong's variables", () => {
     expect(await luaOf({ KONG_UNTRUSTED_LUA: 'on', ...listed })).to.deep.equal([true, '*'])
     expect(await luaOf({ KONG_UNTRUSTED_LUA: 'on', TROOP_LUA_MODULES: 'x' })).to.deep.equal([true, 'x'])
     expect(await faultsOf({ KONG_UNTRUSTED_LUA: 'false' })).to.match(/write on, off or sandbox/)
+  })
+
+  it('find the folders of the plugins in KONG_PLUGINS, except for those of Kong itself', async () => {
+    const folders = [
+      'a/kong/plugins/own',
+      'b/kong/plugins/own',
+      'b/kong/plugins/other',
+      'a/kong/plugins/zipkin',
+    ]
+    for (const folder of folders) {
+      await mkdir(join(dir, folder), { recursive: true })
+      await writeFile(join(dir, folder, 'handler.lua'), '')
+    }
+    const { config, warnings } = await load({
+      KONG_PLUGINS: 'bundled, own,other,zipkin,gone',
+      KONG_LUA_PACKAGE_PATH: `${dir}/a/?/init.lua;${dir}/a/?.lua;${dir}/b/?.lua;;`,
+    })
+    expect(config.custom_plugins).to.deep.equal([`${dir}/a/kong/plugins/own`, `${dir}/b/kong/plugins/other`])
+    expect(warnings.map(({ reason }) => reason).join()).to.include('names gone, but')
   })
 
   describe('without kong_env', () => {

@@ -1,7 +1,9 @@
 import { expect } from 'chai'
-import type { JsonObject } from '../../../../src/base/json.ts'
-import { Fault } from '../../../../src/model/fault.ts'
-import { customFields, withCustomFields } from '../../../../src/plugin-kit/logging/custom-fields.ts'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { customFields, recordTextFor } from '../../../src/lua/fields/custom-fields.ts'
+import { Fault } from '../../../src/model/fault.ts'
+import type { PluginHost } from '../../../src/plugin-api/plugin.ts'
+import { subsetFields } from '../../support/lua-fields.ts'
 
 const record = {
   request: { method: 'GET', uri: '/a?b=1', headers: { 'x-team': 'red' } },
@@ -11,23 +13,13 @@ const record = {
 }
 
 describe('custom_fields_by_lua', () => {
-  const set = (fields: { [name: string]: string }): JsonObject => withCustomFields(record, fields)
+  // The subset uses nothing of the host.
+  const recordText = recordTextFor({} as PluginHost)
+  const set = (fields: { [name: string]: string }): JsonObject =>
+    JSON.parse(recordText(record, { custom_fields_by_lua: fields }))
   const check = (lua: string) => customFields.custom_fields_by_lua.values.format(lua)
 
-  const values: readonly (readonly [lua: string, value: unknown])[] = [
-    ['return "production"', 'production'],
-    [" return 'it\\'s'\n", "it's"],
-    ['return "a\\n\\"b\\"\\\\ \\065"', 'a\n"b"\\ A'],
-    ['return 1.5;', 1.5],
-    ['return false', false],
-    ['return ngx.var.remote_addr', '10.0.0.1'],
-    ['return kong.request.get_method()', 'GET'],
-    ['return kong.request.get_path()', '/a'],
-    ['return kong.response.get_status()', 404],
-    ['return kong.request.get_header("X-Team")', 'red'],
-    ["return kong.response.get_header('server')", 's'],
-  ]
-  for (const [lua, value] of values)
+  for (const [lua, value] of subsetFields)
     it(`understands ${lua.trim()}`, () => {
       expect(check(lua)).equal(undefined)
       expect(set({ mine: lua })).deep.equal({ ...record, mine: value })
@@ -53,19 +45,8 @@ describe('custom_fields_by_lua', () => {
     expect(record.request.method).equal('GET')
   })
 
-  it('refuses programs, and says what works', () => {
-    for (const lua of [
-      '',
-      'x',
-      'return (',
-      'return "a" .. "b"',
-      'local x = 1 return x',
-      'return os.time()',
-      'returnnil',
-    ]) {
-      const fault = check(lua)
-      expect(fault, lua).instanceOf(Fault)
-      expect(String(fault?.values)).match(/Lua does not run here.*"text".*ngx\.var\.remote_addr/)
-    }
+  it('refuses Lua that does not compile, with its line', () => {
+    for (const lua of ['x', 'return (', 'returnnil']) expect(check(lua), lua).instanceOf(Fault)
+    expect(String(check('local a\nreturn (')?.values)).to.include('line 2: ')
   })
 })

@@ -1,24 +1,29 @@
-// The field `custom_fields_by_lua`: changes of the log record. Lua does not run, but the expressions that most people write
-// are constants and getters.
+// The field `custom_fields_by_lua`: changes of the log record. Most people write constants and getters, which need no
+// runtime. This subset does not grow: migrations/lua-fields.ts describes it too.
 
+import { describeError } from '../../base/errors.ts'
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, text } from '../../model/fields.ts'
-import type { LogRecord } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginHost, PluginRequest } from '../../plugin-api/plugin.ts'
+import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { recordMember } from '../../plugin-kit/logging/record-member.ts'
+import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
 import { maskAll } from '../../tables/masks.ts'
-import { recordMember } from './record-member.ts'
+import { loadExpressions } from '../parts.ts'
+import type { LuaField } from './expressions.ts'
 
 export const customFields = {
   custom_fields_by_lua: described(
     {
       type: 'map',
       keys: text({ len_min: 1 }),
-      values: text({ len_min: 1, format: checkLua }),
+      values: text({ len_min: 1, format: checkLua, warn: (lua: string) => fieldOf(lua).warn() }),
       // A constant can be the token of a log service.
       redact: maskAll,
     },
-    'Changes members of the record, by name. Each value is `return` with a constant, with `nil` to remove the member, or with a getter such as `kong.request.get_header("name")`.',
+    'Changes members of the record, by name. Each value is [Lua](lua.md) that returns the new value, such as `return kong.request.get_header("name")`. The member is removed if the Lua returns `nil` or fails.',
   ),
 } as const
 
@@ -27,13 +32,24 @@ interface WithCustomFields {
 }
 
 /** Returns the JSON of a record with the changes that are configured. */
-export function recordText(record: LogRecord, { custom_fields_by_lua }: WithCustomFields): string {
-  return JSON.stringify(custom_fields_by_lua ? withCustomFields(record, custom_fields_by_lua) : record)
-}
+export type RecordText = (record: LogRecord, config: WithCustomFields, request?: PluginRequest) => string
 
-/** Returns a copy: the other plugins of the request have the same record. */
-export function withCustomFields(record: LogRecord, fields: { readonly [field: string]: string }): LogRecord {
-  return changesOf(fields).reduce((changed, { path, read }) => change(changed, path, read(record)), record)
+export function recordTextFor(host: PluginHost): RecordText {
+  const failures = new FailureLog(host, 'custom_fields_by_lua failed', (failed) => ({ failed }))
+  return (record, { custom_fields_by_lua: fields }, request) => {
+    // The other plugins of the request have the same record, so each change makes a copy.
+    let changed = record
+    for (const { path, field } of fields ? changesOf(fields) : []) {
+      try {
+        changed = change(changed, path, field.run(host, request, record))
+      } catch (error) {
+        // The Lua may be there to mask the member.
+        changed = change(changed, path, undefined)
+        failures.add(1, `${path.join('.')}: ${describeError(error)}`)
+      }
+    }
+    return JSON.stringify(changed)
+  }
 }
 
 /** Undefined for nil, which removes the field. */
@@ -43,9 +59,16 @@ const changesOf = memoize((fields: { readonly [field: string]: string }) =>
   Object.entries(fields).map(([name, lua]) => ({
     // A backslash keeps a dot in a name.
     path: name.split(/(?<!\\)\./).map((part) => part.replaceAll('\\.', '.')),
-    read: parseLua(lua) ?? (() => undefined),
+    field: fieldOf(lua),
   })),
 )
+
+/** @throws {SyntaxError} */
+function fieldOf(lua: string): LuaField {
+  const read = parseSubset(lua)
+  if (!read) return loadExpressions().compileField(lua)
+  return { run: (_host, _request, record) => read(record), warn: () => undefined }
+}
 
 function change(
   object: JsonObject,
@@ -59,22 +82,12 @@ function change(
 }
 
 function checkLua(lua: string): Fault | undefined {
-  if (parseLua(lua)) return undefined
-  const getter = 'kong.request.get_header("name")'
-  const examples = [
-    '"text"',
-    '1',
-    'true',
-    'nil',
-    ...Object.keys(getters),
-    getter,
-    getter.replace('request', 'response'),
-  ]
-  return new Fault('plugin', `Lua does not run here. After return, these work: ${examples.join(', ')}`)
+  const reason = faultOfPreparation(() => fieldOf(lua))
+  return reason === undefined ? undefined : new Fault('plugin', `Error parsing function: ${reason}`)
 }
 
-/** Returns undefined for unsupported Lua. */
-function parseLua(lua: string): Expression | undefined {
+/** Returns undefined for Lua that needs the runtime. */
+function parseSubset(lua: string): Expression | undefined {
   const [, expression] = /^\s*return\b\s*(.*?)\s*;?\s*$/s.exec(lua) ?? []
   if (expression === undefined) return undefined
   const constant = Object.hasOwn(constants, expression)

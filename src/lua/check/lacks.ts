@@ -1,0 +1,76 @@
+// Compares the names that Lua uses with the ones that Troop has.
+import { once } from '../../base/packages.ts'
+import { luaLibraries } from '../libraries.ts'
+import { variableNames } from '../pdk/ngx-variables.ts'
+import { refusedModules, standardLibraries } from '../runtime/standard-library.ts'
+import { NameTree } from './name-tree.ts'
+import type { Use } from './uses.ts'
+
+export interface Lack {
+  readonly line: number
+  readonly message: string
+}
+
+export interface Surroundings {
+  /** The uses in all code that shares its globals with the checked code. Default: the checked uses. */
+  readonly allUses?: readonly Use[]
+  readonly hasModule?: (name: string) => boolean
+  /** Also reports globals that are nil in Kong too, which are usually misspelt. */
+  readonly isStrict?: boolean
+}
+
+/** Kong has these globals, so code that names one expects it. Any other unknown global is nil in Kong too. */
+const globalsOfKong = new Set([
+  ...['io', 'debug', 'package', 'jit', 'ndk', 'module', 'newproxy', 'gcinfo', 'collectgarbage'],
+  ...['dofile', 'loadfile', 'getfenv', 'setfenv'],
+])
+
+const declared = once(() => {
+  const names = NameTree.of([...standardLibraries, ...luaLibraries])
+  for (const name of variableNames) names.globals.add(['ngx', 'var', name])
+  return names
+})
+
+/** True for the modules that Troop has or refuses. */
+export function isBuiltIn(module: string): boolean {
+  return treeOf(module) !== undefined || Object.hasOwn(refusedModules, module)
+}
+
+/** Reports each missing name once, at its first line. */
+export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack[] {
+  const writes = (around.allUses ?? uses).filter(({ kind }) => kind === 'write')
+  const defined = new Set(writes.map(({ module, names }) => pathOf(module, names)))
+  const lines = new Map<string, number>()
+  for (const use of uses) {
+    const name = use.kind === 'read' ? findMissing(use, around) : undefined
+    if (name !== undefined && !defined.has(name) && !lines.has(name)) lines.set(name, use.line)
+  }
+  return [...lines].map(([name, line]) => ({ line, message: describeLack(name) }))
+}
+
+function findMissing({ module, names }: Use, { hasModule, isStrict }: Surroundings): string | undefined {
+  const tree = module === undefined ? declared().globals : treeOf(module)
+  if (module !== undefined && !tree) {
+    return !isBuiltIn(module) && hasModule?.(module) ? undefined : `the module ${module}`
+  }
+  const missing = tree?.findMissing(names)
+  if (!missing) return undefined
+  const isNilInKong = module === undefined && missing.length === 1 && !globalsOfKong.has(names[0] as string)
+  return isNilInKong && !isStrict ? undefined : pathOf(module, missing)
+}
+
+/** The tables of the standard library are modules too. */
+function treeOf(module: string): NameTree | undefined {
+  const { globals, modules } = declared()
+  const isStandard = standardLibraries.some(({ name }) => name === module)
+  return modules.get(module) ?? (isStandard ? globals.get(module) : undefined)
+}
+
+function pathOf(module: string | undefined, names: readonly string[]): string {
+  return (module === undefined ? names : [module, ...names]).join('.')
+}
+
+function describeLack(name: string): string {
+  const module = name.replace('the module ', '')
+  return `Troop lacks ${name}${Object.hasOwn(refusedModules, module) ? `: ${refusedModules[module]}` : ''}`
+}

@@ -1,0 +1,121 @@
+// Reads the Lua of a plugin. A plugin keeps these texts, so a change of its files has no effect before a reload, and no
+// request reads a file.
+import { readdir, readFile, stat } from 'node:fs/promises'
+import { basename, dirname, join, relative, sep } from 'node:path'
+import { isBuiltIn } from '../check/lacks.ts'
+import { findUses, type Use } from '../check/uses.ts'
+import { parseLua } from '../runtime/compiler.ts'
+import { LuaSyntaxError } from '../runtime/errors.ts'
+
+export interface LuaFile {
+  readonly path: string
+  /** The name in error messages, such as `my-plugin/handler.lua`. */
+  readonly chunk: string
+  readonly source: string
+}
+
+/** Repositories have tests beside the handler, and Kong reads the others for its database and its Admin API. */
+const notModules = /^(?:\..*|spec|tests?|node_modules|migrations|daos\.lua|api\.lua)$/
+
+/** LuaRocks installs libraries here. */
+const rocksTree = '/usr/local/share/lua/5.1'
+
+export class PluginSources {
+  readonly folder: string
+  /** The folder's files, by the name of the module within the plugin, such as `policies` for `policies/init.lua`. */
+  readonly #own = new Map<string, LuaFile>()
+  /** The modules from outside of the folder, by their whole name. */
+  readonly #libraries = new Map<string, LuaFile>()
+
+  private constructor(folder: string) {
+    this.folder = folder
+  }
+
+  static async read(folder: string): Promise<PluginSources> {
+    const sources = new PluginSources(folder)
+    await sources.#readFolder(folder)
+    await sources.#readLibraries()
+    return sources
+  }
+
+  get files(): LuaFile[] {
+    return [...this.#own.values(), ...this.#libraries.values()]
+  }
+
+  /** Kong takes the name from the path `kong/plugins/<name>`. Elsewhere, the folder may have any name. */
+  get nameInPath(): string | undefined {
+    return dirname(this.folder).endsWith(`${sep}kong${sep}plugins`) ? basename(this.folder) : undefined
+  }
+
+  /**
+   * @param module  `kong.plugins.<name>.x` is `x.lua` in the folder
+   * @param name    of the plugin. While it is unknown, every name stands for the folder
+   */
+  find(module: string, name = this.nameInPath): LuaFile | undefined {
+    const dotted = module.replaceAll('/', '.')
+    const [, owner, inner = ''] = /^kong\.plugins\.([^.]+)\.(.+?)(?:\.init)?$/.exec(dotted) ?? []
+    const own = owner !== undefined && owner === (name ?? owner) ? this.#own.get(inner) : undefined
+    return own ?? this.#libraries.get(dotted)
+  }
+
+  async #readFolder(folder: string): Promise<void> {
+    for (const name of (await readdir(folder)).sort()) {
+      if (notModules.test(name)) continue
+      const path = join(folder, name)
+      if (name.endsWith('.lua')) {
+        const module = relative(this.folder, path).replace(/(?:[/\\]init)?\.lua$/, '')
+        this.#own.set(module.replaceAll(sep, '.'), await readLua(path, dirname(this.folder)))
+      } else if (await isFolder(path)) await this.#readFolder(path)
+    }
+  }
+
+  async #readLibraries(): Promise<void> {
+    const roots = this.nameInPath === undefined ? [rocksTree] : [join(this.folder, '../../..'), rocksTree]
+    const unread = this.files
+    for (const file of unread) {
+      for (const module of requiredBy(file)) {
+        const library = isBuiltIn(module) || this.find(module) ? undefined : await readLibrary(module, roots)
+        if (!library) continue
+        this.#libraries.set(module.replaceAll('/', '.'), library)
+        unread.push(library)
+      }
+    }
+  }
+}
+
+export function usesOf({ source, chunk }: LuaFile): Use[] | LuaSyntaxError {
+  try {
+    return findUses(parseLua(source, chunk))
+  } catch (error) {
+    if (error instanceof LuaSyntaxError) return error
+    throw error
+  }
+}
+
+/** A file that does not compile requires nothing. Its error is reported when it is required or checked. */
+function requiredBy(file: LuaFile): Set<string> {
+  const uses = usesOf(file)
+  return new Set(Array.isArray(uses) ? uses.flatMap(({ module }) => module ?? []) : [])
+}
+
+/** The modules of an installed Kong need nginx, so only those of plugins are taken from its tree. */
+async function readLibrary(module: string, roots: readonly string[]): Promise<LuaFile | undefined> {
+  if (/^kong[./](?!plugins[./])/.test(module)) return undefined
+  const stem = module.replaceAll('.', '/')
+  for (const root of roots) {
+    for (const name of [`${stem}.lua`, `${stem}/init.lua`]) {
+      const file = await readLua(join(root, name), root).catch(() => undefined)
+      if (file) return file
+    }
+  }
+  return undefined
+}
+
+async function readLua(path: string, root: string): Promise<LuaFile> {
+  return { path, chunk: relative(root, path), source: await readFile(path, 'utf8') }
+}
+
+/** Follows links, of which the volumes of Kubernetes are made. */
+async function isFolder(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => undefined))?.isDirectory() === true
+}
