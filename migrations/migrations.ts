@@ -14,6 +14,7 @@ import * as datastoreIdentity from './datastore-identity.ts'
 import * as gateway from './gateway.ts'
 import * as history from './history.ts'
 import * as hostCollation from './host-collation.ts'
+import * as luaFields from './lua-fields.ts'
 import * as newerPlugins from './newer-plugins.ts'
 import * as requiredVersions from './required-versions.ts'
 import * as routeExpressions from './route-expressions.ts'
@@ -50,4 +51,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0009_newer_plugins': newerPlugins,
   '0010_history': history,
   '0011_route_expressions': routeExpressions,
+  '0012_lua_fields': luaFields,
 }

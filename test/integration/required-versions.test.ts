@@ -9,6 +9,7 @@ import { PostgresStore } from '../../src/store/postgres-store.ts'
 import type { RowChange } from '../../src/store/store.ts'
 import type { Table } from '../../src/tables/define.ts'
 import { openDatabase } from '../support/log.ts'
+import { luaTemplates, subsetFields, subsetTemplates } from '../support/lua-fields.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
 const consumers = storedEntities.find(({ name }) => name === 'gateway_consumers') as Table
@@ -227,6 +228,26 @@ describe('nodes that are too old for some rows', () => {
     await addRoute('http.path == "/"')
     await owned.query('delete from gateway_routes where expression is not null')
     await register('old', '0.2.0')
+  })
+
+  it('prevent templates and custom fields that need Lua, and no others', async () => {
+    await register('old', '0.2.0')
+    const isRefused = async (name: string, config: Row) => {
+      const insert = `insert into gateway_plugins (name, config, protocols) values ($1, $2, '[]')`
+      const error = await owned.query(insert, [name, JSON.stringify(config)]).catch((error) => error)
+      await owned.query('delete from gateway_plugins')
+      if (error instanceof Error) expect(error.message).to.include('a custom field that needs Lua: old')
+      return error instanceof Error
+    }
+    const template = (text: string) => isRefused('request-transformer', { add: { headers: [`a:${text}`] } })
+    const field = (lua: string) => isRefused('http-log', { custom_fields_by_lua: { a: 'return 1', b: lua } })
+    for (const [text] of subsetTemplates) expect(await template(`it's + ${text} + "`), text).to.equal(false)
+    for (const [text] of luaTemplates) expect(await template(text), text).to.equal(true)
+    for (const [lua] of subsetFields) expect(await field(lua), lua).to.equal(false)
+    for (const lua of ['return "a" .. "b"', 'local a = 1 return a', 'return kong.request.get_host()'])
+      expect(await field(lua), lua).to.equal(true)
+    expect(await isRefused('http-log', { custom_fields_by_lua: null })).to.equal(false)
+    expect(await isRefused('request-transformer', { replace: { uri: null } })).to.equal(false)
   })
 
   it('are kept away by a record that is no migration', async () => {
