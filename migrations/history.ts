@@ -1,5 +1,5 @@
 // Lets people look back: the first event of a transaction can have a message, and an index finds the events about a row.
-import { type Kysely, sql } from 'kysely'
+import { type Kysely, type RawBuilder, sql } from 'kysely'
 
 /** A row belongs to the rows that these columns refer to. */
 const owners = ['service', 'route', 'consumer', 'upstream', 'certificate', 'set']
@@ -74,13 +74,10 @@ async function replaceAppend(db: Kysely<unknown>, schema: string): Promise<void>
 
 /**
  * The subjects of an event are the id, the name and the owners of its row, before and after the change. They are hashed,
- * since a long name would exceed the size of an index entry. The high cost keeps Postgres from computing them in a query.
+ * since a long name would exceed the size of an index entry. A deletion has them with the seed 1, too, so that it is found
+ * without the other events of its row. The high cost keeps Postgres from computing them in a query.
  */
 async function createIndex(db: Kysely<unknown>): Promise<void> {
-  const subjects = ['old', 'new'].flatMap((image) => [
-    ...['id', ...owners].map((column) => `${image} ->> '${column}'`),
-    `coalesce(${names.map((column) => `${image} ->> '${column}'`).join(', ')})`,
-  ])
   await sql`
     create function event_subjects(body text) returns bigint[]
     language plpgsql immutable parallel safe cost 1000
@@ -91,12 +88,19 @@ async function createIndex(db: Kysely<unknown>): Promise<void> {
       new constant jsonb := event -> 'new';
     begin
       if event ->> 'entity' in (${sql.join(unindexed.map((name) => sql.lit(name)))}) then return null; end if;
-      return array_remove(array[${sql.raw(subjects.map((text) => `hashtextextended(${text}, 0)`).join(', '))}], null);
+      return array_remove(${hashesOf('old', 0)} || case event ->> 'operation'
+        when 'delete' then ${hashesOf('old', 1)} else ${hashesOf('new', 0)} end, null);
     end $subjects$`.execute(db)
   // New entries wait in a list, which the writer that fills it sorts in under the log's lock. 256 kB take a few ms.
   await sql`
     create index events_subjects on events using gin (event_subjects(body))
     with (gin_pending_list_limit = 256)`.execute(db)
+}
+
+function hashesOf(image: 'old' | 'new', seed: number): RawBuilder<unknown> {
+  const member = (column: string) => `${image} ->> '${column}'`
+  const subjects = [...['id', ...owners].map(member), `coalesce(${names.map(member).join(', ')})`]
+  return sql.raw(`array[${subjects.map((text) => `hashtextextended(${text}, ${seed})`).join(', ')}]`)
 }
 
 /** `append_event` stays, as it writes the same events as before without a message. */

@@ -94,6 +94,17 @@ export class ChangeLog {
   async select<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
     return (await query.execute(this.#database.primary)).rows as Row[]
   }
+
+  /**
+   * For a query whose index may yield many events. With less memory, Postgres would remember only their pages, and parse
+   * all bodies there again. It would also compile the query, which takes longer than running it.
+   */
+  selectMany<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
+    return this.#database.primary.transaction().execute(async (trx) => {
+      await sql`select set_config('work_mem', '64MB', true), set_config('jit', 'off', true)`.execute(trx)
+      return (await query.execute(trx)).rows as Row[]
+    })
+  }
 }
 
 /** @param event  the first one of its transaction, since the others lack the message */

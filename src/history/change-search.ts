@@ -35,6 +35,8 @@ export interface FoundChanges {
   readonly until: Position | null
 }
 
+type Window = Pick<ChangeSearch, 'after' | 'until'>
+
 interface Match {
   readonly first: Position
   readonly rows: number
@@ -44,6 +46,10 @@ interface Match {
 /** Most pages are full after the first window. Each further one is wider, so that five of them cover 60 million events. */
 const firstWindow = 1000
 const windowGrowth = 16
+const narrowWindowMax = 50_000
+
+/** The index has the subjects of deletions a second time, hashed with it. */
+const deletionSeed = 1
 
 /** Without `ids`, one search reads about `searchedMax` events at most. */
 export async function searchChanges(
@@ -65,12 +71,12 @@ export async function searchChanges(
 }
 
 function matchWindow(log: ChangeLog, search: ChangeSearch): Promise<Match[]> {
-  const { after, until, size, slice } = search
-  return log.select<Match>(sql`
+  const { ids, size, slice } = search
+  const queryOf = (condition: RawBuilder<unknown>) => sql`
     select first, count(*) as rows,
       to_jsonb((array_agg(position order by position))[${slice.skipped + 1}:${slice.skipped + slice.size}]) as positions
-    from events where position > ${after} and position <= ${until} and ${conditionOf(search)}
-    group by first order by first desc limit ${size}`)
+    from events where ${condition} and ${conditionOf(search)} group by first order by first desc limit ${size}`
+  return ids ? selectAbout(log, ids, search, queryOf) : log.select(queryOf(isWithin(search)))
 }
 
 async function readMatches(log: ChangeLog, matches: readonly Match[]): Promise<FoundChange[]> {
@@ -96,7 +102,7 @@ export async function findDeletions(
 ): Promise<LoggedChange[]> {
   const rows = await log.select<LogEvent>(sql`
     select ${eventColumns} from events
-    where ${isAbout(subjects)} and ${member('operation')} = 'delete' and ${member('entity')} = ${table}`)
+    where ${isAbout(subjects, deletionSeed)} and ${member('entity')} = ${table}`)
   return rows.map(toLoggedChange).sort((one, other) => one.position - other.position)
 }
 
@@ -107,36 +113,64 @@ export async function findNewest(
   column: string,
   value: string,
 ): Promise<LoggedChange | undefined> {
-  // The offsets fix the order of the steps: the index, the sort, and only then the parsing, up to the first match.
-  const [row] = await log.select<LogEvent>(sql`
-    select ${eventColumns} from (
-      select * from (select * from events where ${isAbout([value])} offset 0) indexed
-      where ${member('entity')} = ${table} order by position desc offset 0
-    ) sorted
-    where ${value} in (body::jsonb -> 'old' ->> ${column}, body::jsonb -> 'new' ->> ${column}) limit 1`)
-  return row && toLoggedChange(row)
+  let { head: until } = await log.ends()
+  for (let width = firstWindow; until > 0; until -= width, width *= windowGrowth) {
+    // The offset keeps Postgres from parsing more bodies than those up to the first match.
+    const [row] = await selectAbout<LogEvent>(
+      log,
+      [value],
+      { after: until - width, until },
+      (condition) => sql`
+      select ${eventColumns} from (
+        select * from events where ${condition} and ${member('entity')} = ${table} order by position desc offset 0
+      ) sorted
+      where ${value} in (body::jsonb -> 'old' ->> ${column}, body::jsonb -> 'new' ->> ${column}) limit 1`,
+    )
+    if (row) return toLoggedChange(row)
+  }
+  return undefined
 }
 
-function conditionOf({ tables, ids, actor, hiddenActors, tags }: ChangeSearch): RawBuilder<unknown> {
+/**
+ * Runs a query with the condition for the events of a window that are about one of `subjects`. Postgres combines the index
+ * of the positions with that of the subjects, which pays in a narrow window alone. The sum hides the former from it.
+ */
+function selectAbout<Row>(
+  log: ChangeLog,
+  subjects: readonly string[],
+  window: Window,
+  queryOf: (condition: RawBuilder<unknown>) => RawBuilder<unknown>,
+): Promise<Row[]> {
+  const isWide = window.until - window.after > narrowWindowMax
+  const query = queryOf(
+    sql`${isAbout(subjects)} and ${isWithin(window, isWide ? sql`position + 0` : sql`position`)}`,
+  )
+  return isWide ? log.selectMany(query) : log.select(query)
+}
+
+function isWithin({ after, until }: Window, position = sql`position`): RawBuilder<unknown> {
+  return sql`${position} > ${after} and ${position} <= ${until}`
+}
+
+function conditionOf({ tables, actor, hiddenActors, tags }: ChangeSearch): RawBuilder<unknown> {
   const hasTags = (image: string) => sql`body::jsonb -> ${image} -> 'tags' @> ${JSON.stringify(tags)}::jsonb`
   const conditions = [
     sql`${member('entity')} = any(${tables}::text[])`,
     sql`${member('actor')} <> all(${hiddenActors}::text[])`,
-    ...(ids ? [isAbout(ids)] : []),
     ...(actor === undefined ? [] : [sql`strpos(lower(${member('actor')}), lower(${actor})) > 0`]),
     ...(tags.length > 0 ? [sql`(${hasTags('old')} or ${hasTags('new')})`] : []),
   ]
   return sql.join(conditions, sql` and `)
 }
 
-function isAbout(subjects: readonly string[]): RawBuilder<unknown> {
-  return sql`event_subjects(body) && array(select hashtextextended(unnest(${subjects}::text[]), 0))`
+function isAbout(subjects: readonly string[], seed = 0): RawBuilder<unknown> {
+  return sql`event_subjects(body) && array(select hashtextextended(unnest(${subjects}::text[]), ${seed}))`
 }
 
 /**
  * Selects a text member of an event in a sixth of the time that parsing takes, or '' for null. These members follow the
  * row images, so the last occurrence of a name is the event's own.
  */
-function member(name: 'actor' | 'entity' | 'operation'): RawBuilder<unknown> {
+function member(name: 'actor' | 'entity'): RawBuilder<unknown> {
   return sql`split_part(split_part(split_part(body, ${sql.lit(`"${name}": `)}, -1), ',', 1), '"', 2)`
 }

@@ -22,8 +22,8 @@ const pages = {
   'an author without changes, one request': 'actor=nobody',
 }
 
-export async function bench({ toy }: BenchOptions): Promise<string> {
-  const [events, routes, rounds] = toy ? [1000, 200, 1] : [1_000_000, 20_000, 7]
+export async function bench({ toy, report }: BenchOptions): Promise<string> {
+  const [events, routes, rounds] = toy ? [1000, 200, 1] : [1_000_000, 20_000, 9]
   const test = await testDatabase()
   const database = openDatabase(test, { connectTimeoutMs: 60_000, queryTimeoutMs: 600_000 })
   const db = database.primary as Kysely<unknown>
@@ -34,12 +34,13 @@ export async function bench({ toy }: BenchOptions): Promise<string> {
     await fill(test, events, routes)
     const migrationMs = await timed(() => migration.up(db))
     await test.query('analyze')
-    const rows = [['a page of 20 changes', 'first ms', 'median ms', `ratio to ${pageMsMax} ms`]]
+    const rows = [['a page of 20 changes', 'least ms', 'median ms', `ratio to ${pageMsMax} ms`]]
     for (const [title, query] of Object.entries(pages)) {
       const times = await repeated(rounds, () => timed(() => readPage(`${admin.origin}/history?${query}`)))
       const ms = median(times)
-      rows.push([title, (times[0] as number).toFixed(0), ms.toFixed(0), (ms / pageMsMax).toFixed(2)])
+      rows.push([title, Math.min(...times).toFixed(0), ms.toFixed(0), (ms / pageMsMax).toFixed(2)])
     }
+    report?.(table(rows))
     const indexedMs = median(await repeated(Math.min(rounds, 3), () => timeCommit(database)))
     await migration.down(db)
     const plainMs = median(await repeated(Math.min(rounds, 3), () => timeCommit(database)))

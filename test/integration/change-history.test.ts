@@ -279,6 +279,19 @@ describe('history of the configuration', () => {
       expect((await history('size=1&all=true')).data[0]).to.include({ actor: 'plugins' })
     })
 
+    it('finds the changes of an entity behind many other events', async () => {
+      const filler = `insert into events select head + n, head + n, '', now(), '{"entity": "nodes"}'
+        from (select max(position) as head from events) newest, generate_series(1, $1::int) n`
+      // More than the two narrow windows of a search.
+      await test.query(filler, [17_100])
+      expect(await names('entity=route&name=orders-read')).to.deep.equal([
+        'no route',
+        'secrets',
+        'renamed',
+        'applied',
+      ])
+    })
+
     it('refuses to look behind a write that the log has missed', async () => {
       await test.query(`alter table gateway_consumers disable trigger log_change;
         update gateway_consumers set custom_id = 'y';
