@@ -78,7 +78,7 @@ async function readSteps(
     count++
     const entity = byTable.get(event.entity)
     if (!entity) continue
-    requireSameColumns(entity, event)
+    requireSameForm(entity, event)
     for (const step of stepsOf(entity, event)) addStep(steps, step)
     if (steps.size > rowsMax)
       throw new PastUnknown(`more than ${rowsMax} rows differ: compare two exports instead`)
@@ -108,11 +108,11 @@ function differs({ entity, old, new: next }: RowStep): boolean {
   return !old || !next || differingFields(entity, old, next).length > 0
 }
 
-function requireSameColumns(entity: Entity, { schema, position }: LoggedChange): void {
+function requireSameForm(entity: Entity, { schema, position }: LoggedChange): void {
   const { version = 1 } = tableOf(entity)
   if (schema === version) return
   throw new PastUnknown(
-    `a migration has changed the columns of ${entity.name} since position ${position}, so its rows of that time do not fit`,
+    `a migration has given ${entity.name} another form since position ${position}, so the rows of that time do not fit`,
   )
 }
 

@@ -299,6 +299,15 @@ describe('history of the configuration', () => {
       expect((await ask(`/config?at=${at('port')}`)).message).to.match(/of consumers is not as the log says/)
     })
 
+    it('refuses rows of another version of their table', async () => {
+      const [{ position }] = await test.query(
+        `select append_event('gateway_services', 'delete', '{"id": "gone"}', null, 2) as position`,
+      )
+      expect((await ask(`/config?at=${position - 1}`)).message).to.match(
+        /^a migration has given services another form/,
+      )
+    })
+
     it('refuses a pruned position with the oldest that it has', async () => {
       await test.query('delete from events where position <= $1', [at('port')])
       for (const path of [

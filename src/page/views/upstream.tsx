@@ -14,7 +14,6 @@ import { canWrite } from '../state/rights.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, capitalized, counted, listed, percent } from '../words/numbers.ts'
 import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
-import { RowHistory } from './row-history.tsx'
 import { TargetLines } from './target-lines.tsx'
 import { Checks, checksLinkOf, isChecked, recoveryOf } from './upstream-checks.tsx'
 
@@ -64,7 +63,6 @@ export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
       >
         <Checks upstream={row} users={users} />
       </Section>
-      <RowHistory kind={upstreams} id={String(row.id)} />
     </>
   )
 }
