@@ -34,6 +34,8 @@ export interface FurtherConditions {
   readonly serverNames: readonly NamePattern[] | undefined
   readonly headers: readonly HeaderCondition[]
   readonly regex: PathRegex | undefined
+  /** True if the request's path has to equal `path`. This spares `/shop-17` the expression of a route for `/shop-1`. */
+  readonly isWholePath: boolean
   readonly expression: Expression | undefined
 }
 
@@ -51,9 +53,16 @@ export function hostsOf({ route, further }: Candidate): readonly NamePattern[] {
 function expressionCandidates(route: Route): Candidate[] {
   const expression = conditionOf(route)
   const { tier, withinTier } = expressionPriority(route.priority ?? 0)
-  return keysOf(expression).map(({ host, path, header }, rank) => {
+  return keysOf(expression).map(({ host, path, isWholePath, header }, rank) => {
     const headers = header ? [header] : nothingFurther.headers
-    const further = { ...nothingFurther, hosts: host && [host], headers, expression }
+    const further = {
+      hosts: host && [host],
+      serverNames: undefined,
+      headers,
+      regex: undefined,
+      isWholePath,
+      expression,
+    }
     return { route, id: route.id, tier, withinTier, rank, path, methods: undefined, further, plan: undefined }
   })
 }
@@ -92,6 +101,7 @@ const nothingFurther: FurtherConditions = {
   serverNames: undefined,
   headers: [],
   regex: undefined,
+  isWholePath: false,
   expression: undefined,
 }
 
@@ -106,6 +116,7 @@ function furtherConditions({ hosts, snis, headers }: Route): FurtherConditions |
     serverNames: listed(snis)?.map(parseNamePattern),
     headers: headerConditions(headers ?? {}),
     regex: undefined,
+    isWholePath: false,
     expression: undefined,
   }
   return further.hosts || further.serverNames || further.headers.length > 0 ? further : undefined

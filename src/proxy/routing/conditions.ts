@@ -17,7 +17,7 @@ export function isMet(candidate: Candidate, request: RequestAttributes): boolean
     (!further.hosts || further.hosts.some((host) => isHostMet(host, request))) &&
     isServerNameMet(further, request) &&
     further.headers.every((condition) => isHeaderMet(condition, request.headers)) &&
-    (!further.regex || further.regex.matches(request.path)) &&
+    isRestOfPathMet(further, path, request) &&
     (!further.expression || isExpressionMet(further.expression, request))
   )
 }
@@ -33,9 +33,17 @@ export function unmetAttributes(candidate: Candidate, request: RequestAttributes
     hosts: hosts.length === 0 || hosts.some((host) => isHostMet(host, request)),
     headers: !further || further.headers.every((condition) => isHeaderMet(condition, request.headers)),
     snis: !further || isServerNameMet(further, request),
-    paths: request.path.startsWith(path) && (!further?.regex || further.regex.matches(request.path)),
+    paths: request.path.startsWith(path) && (!further || isRestOfPathMet(further, path, request)),
   }
   return (Object.keys(isMetBy) as Attribute[]).filter((attribute) => !isMetBy[attribute])
+}
+
+function isRestOfPathMet(
+  { regex, isWholePath }: FurtherConditions,
+  beginning: string,
+  { path }: RequestAttributes,
+): boolean {
+  return isWholePath ? path.length === beginning.length : !regex || regex.matches(path)
 }
 
 export function isHostMet(host: NamePattern, { hostName, port }: RequestAttributes): boolean {

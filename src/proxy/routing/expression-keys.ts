@@ -8,6 +8,8 @@ export interface ExpressionKey {
   readonly host: NamePattern | undefined
   /** The beginning of the path. */
   readonly path: string
+  /** Whether the path has to end there. */
+  readonly isWholePath: boolean
   readonly header: HeaderCondition | undefined
 }
 
@@ -48,10 +50,12 @@ function isNarrowing(comparison: Comparison): boolean {
 
 function keyOf(alternative: Alternative): ExpressionKey {
   const hosts = alternative.flatMap((comparison) => hostOf(comparison) ?? [])
-  const paths = [...alternative.map(pathOf), segmentPath(alternative)]
+  const whole = alternative.find((comparison) => comparison.operator === '==' && pathOf(comparison) !== '')
+  const paths = whole ? [pathOf(whole)] : [...alternative.map(pathOf), segmentPath(alternative)]
   return {
     host: hosts.find(({ kind }) => kind === 'exact') ?? hosts[0],
     path: paths.reduce((longest, path) => (path.length > longest.length ? path : longest)),
+    isWholePath: whole !== undefined,
     header: alternative.map(headerOf).find((header) => header),
   }
 }

@@ -168,6 +168,7 @@ describe('routes with an expression', () => {
       (i: number) => `http.host =^ ".h${i}.test" || http.host ^= "h${i}."`,
       (i: number) => `http.host ~ r#"^h${i}\\.[a-z]+$"#`,
       (i: number) => `http.path == "/v1/p${i}" || http.path ~ "^/v1/p${i}/.+"`,
+      (i: number) => `http.path == "${'/v1/p0/a'.slice(0, 8 - (i % 8))}${i < 8 ? '' : i}"`,
       (i: number) => `http.path.segments.1 == "p${i}" && http.path.segments.0 == "v1"`,
       (i: number) => `http.headers.tenant == "t${i}"`,
     ]
