@@ -12,7 +12,7 @@ export interface DictionaryEntry {
 
 const bucketCount = 2 ** 14
 /** Words of 32 bits. A bucket has the offset of its newest record, or 0. */
-const word = { lock: 0, turns: 1, end: 2, firstBucket: 3 } as const
+const word = { lock: 0, turns: 1, losses: 2, end: 3, firstBucket: 4 } as const
 const recordsAt = (word.firstBucket + bucketCount) * 4
 /** Offsets in a record. The key and the value follow. */
 const field = { next: 0, keyBytes: 4, valueBytes: 8, expiresAt: 12, key: 20 } as const
@@ -37,6 +37,11 @@ export class SharedDictionary {
     this.#bytes = Buffer.from(buffer)
     this.#clock = clock
     this.entryBytesMax = Math.floor((buffer.byteLength - recordsAt) / 8) - field.key
+  }
+
+  /** Changes whenever living entries have had to give way. */
+  get losses(): number {
+    return Atomics.load(this.#words, word.losses)
   }
 
   get(key: string): DictionaryEntry | undefined {
@@ -75,6 +80,7 @@ export class SharedDictionary {
       // Only one of the waiting threads takes the lock over. The records can be half written, so they go.
       if (isLate && Atomics.compareExchange(words, word.turns, turns, turns + 1) === turns) {
         words.fill(0, word.end)
+        Atomics.add(words, word.losses, 1)
         break
       }
     }
@@ -125,6 +131,7 @@ export class SharedDictionary {
     const living = this.#living()
     const room = (this.#bytes.length - recordsAt) * 0.75
     let left = living.reduce((sum, at) => sum + this.#sizeAt(at), 0)
+    if (left > room) Atomics.add(this.#words, word.losses, 1)
     this.#words.fill(0, word.end)
     for (const at of living) {
       const size = this.#sizeAt(at)

@@ -366,6 +366,16 @@ describe("Kong's functions for Lua", () => {
       expect(await resultsOf(source, '/?v=new')).to.deep.equal(['new', 'new'])
     })
 
+    it('keep a value invalid when ngx.shared overflows', async () => {
+      const source = `
+        kong.cache:get('revoked', nil, function() return 'old' end)
+        kong.cache:invalidate('revoked')
+        local large = string.rep('x', 900000)
+        for key = 1, 10 do ngx.shared.full:set(key, large) end
+        return (kong.cache:get('revoked', nil, function() return 'new' end))`
+      expect(await resultsOf(source)).to.deep.equal(['new'])
+    })
+
     it("share ngx.shared and the cache's invalidations with another worker", async () => {
       const other = await LuaGateway.start({ lua: { ...options } })
       try {

@@ -18,8 +18,9 @@ export const kongCache: LuaLibrary<PdkContext> = {
   kind: 'global',
   internals: {
     seconds: ({ clock }) => clock.monotonic() / 1000,
+    // A mark that has given way must not bring the value back that it had invalidated.
     marks: ({ thread: { dictionary } }, key) =>
-      `${dictionary.get(purges)?.value} ${dictionary.get(markOf(key))?.value}`,
+      `${dictionary.losses} ${dictionary.get(purges)?.value} ${dictionary.get(markOf(key))?.value}`,
     invalidate: (context, key) => setMark(context, markOf(key)),
     purge: (context) => setMark(context, purges),
   },
