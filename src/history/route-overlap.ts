@@ -2,7 +2,7 @@
 import type { Row } from '../base/json.ts'
 
 /** A route that has one of these can win over a route with a longer path. */
-const conditions = ['hosts', 'methods', 'headers', 'snis']
+const conditions = ['hosts', 'methods', 'headers', 'snis', 'sources', 'destinations']
 
 /** The fields that decide which requests a route takes. */
 export const matchingFields = [
@@ -16,6 +16,7 @@ export const matchingFields = [
 
 /** Whether `winner` can take requests that would go to `loser` without it. */
 export function canShadow(winner: Row, loser: Row): boolean {
+  if (!somePair(winner, loser, 'protocols', (one, other) => isWeb(one) === isWeb(other))) return false
   if (!somePair(winner, loser, 'hosts', isSameHost)) return false
   if (!somePair(winner, loser, 'methods', (one, other) => one === other)) return false
   if (somePair(winner, loser, 'paths', liesWithin)) return true
@@ -32,6 +33,11 @@ function somePair(one: Row, other: Row, field: string, fits: (a: string, b: stri
 function isSet(route: Row, field: string): boolean {
   const value = route[field]
   return Array.isArray(value) ? value.length > 0 : Boolean(value)
+}
+
+/** Routes for TCP, TLS and UDP have listeners of their own. */
+function isWeb(protocol: string): boolean {
+  return /^(http|grpc|ws)/.test(protocol)
 }
 
 function isSameHost(one: string, other: string): boolean {

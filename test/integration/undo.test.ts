@@ -292,6 +292,19 @@ describe('undo', () => {
       ])
     })
 
+    it('a guarded TCP route that leaves its connections to another TCP route', async () => {
+      const guard = '{ name: ip-restriction, config: { allow: [10.0.0.0/8] } }'
+      const routeOf = (name: string, port: number, plugins = '') =>
+        `{ name: ${name}, protocols: [tcp], destinations: [{ port: ${port} }], plugins: [${plugins}] }`
+      const withPort = (port: number) =>
+        apply(`routes: [{ name: web, paths: [/] }]
+services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port, guard)}, ${routeOf('open', 2)}] }]`)
+      await withPort(1)
+      expect(await openingsOf(await withPort(2))).to.deep.equal([
+        'guard: route inner can leave requests to route open, which lacks its ip-restriction',
+      ])
+    })
+
     it('credentials and groups that are valid again', async () => {
       expect(await openingsOf(await write('DELETE', '/consumers/ann'))).to.deep.equal([
         'credential: keyauth credential of consumer ann is valid again',
