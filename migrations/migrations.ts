@@ -49,7 +49,8 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0007_bulk_speed': bulkSpeed,
   '0008_secret_references': secretReferences,
   '0009_newer_plugins': newerPlugins,
-  '0010_history': history,
-  '0011_route_expressions': routeExpressions,
-  '0012_lua_fields': luaFields,
+  '0010_route_expressions': routeExpressions,
+  '0011_lua_fields': luaFields,
+  // It takes the log's lock, which writers take after their locks on the tables that the others change.
+  '0012_history': history,
 }

@@ -317,7 +317,9 @@ describe('event log', () => {
 
   it("has no other deferred constraint, so that nothing locks rows after the log's lock", async () => {
     const others = await test.query(
-      `select distinct conname as name from pg_constraint where condeferred and conname <> 'log_change' order by name`,
+      `select distinct case tgfoid when 'require_version'::regproc then 'require_version' else conname end as name
+       from pg_constraint c left join pg_trigger on tgconstraint = c.oid
+       where condeferred and conname <> 'log_change' order by name`,
     )
     expect(others.map(({ name }) => name)).to.deep.equal([
       // It changes the very row that its transaction has written, and so has locked, before.
@@ -325,11 +327,6 @@ describe('event log', () => {
       // They change a record that nothing changes without the log's lock.
       'refuse_old_node',
       'require_version',
-      'require_version_after',
-      'require_version_on_delete',
-      'require_version_on_insert',
-      'require_version_on_undo',
-      'require_version_on_update',
     ])
   })
 
