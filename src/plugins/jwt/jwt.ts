@@ -11,15 +11,15 @@ import {
   Denial,
   runOnPreflight,
 } from '../../plugin-kit/auth/authenticator.ts'
+import { bearerTokens } from '../../plugin-kit/auth/bearer.ts'
+import { BadToken, type Token } from '../../plugin-kit/auth/token.ts'
 import { algorithmNames, unusable } from '../../plugin-kit/auth/token-algorithms.ts'
+import { TokenCache } from '../../plugin-kit/auth/token-cache.ts'
+import { faultsOfTimes, isTime } from '../../plugin-kit/auth/token-times.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { lookupBy } from '../../tables/define.ts'
-import { bearerTokens } from './bearer.ts'
 import { jwtSecrets } from './jwt-secrets.ts'
-import { faultsOfTimes, isTime } from './times.ts'
-import { BadToken, type Token } from './token.ts'
-import { TokenCache } from './token-cache.ts'
 import { verifierOf } from './verifiers.ts'
 
 const { anonymous, realm } = authenticationFields

@@ -6,9 +6,9 @@ import type { View } from '../../catalog/catalog.ts'
 import { tableOf } from '../../model/stored.ts'
 import { andThen, type PluginHost } from '../../plugin-api/plugin.ts'
 import { hasExpired } from '../../plugin-kit/auth/authenticator.ts'
+import { sessionEntity } from '../../plugin-kit/auth/session-entity.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { lookupBy } from '../../tables/define.ts'
-import { sessionEntity } from './session-entity.ts'
 import type { Caller, Ticket } from './ticket.ts'
 
 export interface Session {

@@ -3,9 +3,9 @@
 
 import { notForConsumers, record } from '../../model/fields.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
+import { sessionEntity } from '../../plugin-kit/auth/session-entity.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { warnOfCookies } from './cookie-warning.ts'
-import { sessionEntity } from './session-entity.ts'
 import { formerSessionFields, sessionFields } from './session-fields.ts'
 import { Sessions } from './sessions.ts'
 

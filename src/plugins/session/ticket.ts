@@ -1,6 +1,7 @@
 // The content of a cookie: only nodes that have the same secret can read or make one.
-import { createCipheriv, createDecipheriv, hash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Random } from '../../base/random.ts'
+import { sealJson, unsealJson } from '../../plugin-kit/auth/sealed-json.ts'
 
 /** Times are in seconds since 1970. */
 export interface Ticket {
@@ -25,9 +26,7 @@ export interface Caller {
   readonly groups: readonly string[] | null
 }
 
-const cipher = 'aes-256-gcm'
-const nonceBytes = 12
-const tagBytes = 16
+type Packed = readonly [id: string, madeAt: number, renewedAt: number, usedAt: number, caller: Caller | null]
 
 export function keyOf(secret: string): Buffer {
   return hash('sha256', `session ${secret}`, 'buffer')
@@ -36,27 +35,13 @@ export function keyOf(secret: string): Buffer {
 /** @param purpose  tells apart tickets of the same secret that must not stand for each other */
 export function seal(ticket: Ticket, key: Buffer, purpose: string, random: Random): string {
   const { id, madeAt, renewedAt, usedAt, caller } = ticket
-  const nonce = Buffer.from(random.hex(nonceBytes), 'hex')
-  const sealing = createCipheriv(cipher, key, nonce).setAAD(Buffer.from(purpose))
-  const text = JSON.stringify([id, madeAt, renewedAt, usedAt, caller])
-  return Buffer.concat([nonce, sealing.update(text, 'utf8'), sealing.final(), sealing.getAuthTag()]).toString(
-    'base64url',
-  )
+  return sealJson([id, madeAt, renewedAt, usedAt, caller], key, purpose, random)
 }
 
 /** Returns undefined for anything that `seal` has not made. */
 export function unseal(text: string, key: Buffer, purpose: string): Ticket | undefined {
-  const bytes = Buffer.from(text, 'base64url')
-  if (bytes.length <= nonceBytes + tagBytes) return undefined
-  const opening = createDecipheriv(cipher, key, bytes.subarray(0, nonceBytes), { authTagLength: tagBytes })
-    .setAAD(Buffer.from(purpose))
-    .setAuthTag(bytes.subarray(-tagBytes))
-  try {
-    const json =
-      opening.update(bytes.subarray(nonceBytes, -tagBytes), undefined, 'utf8') + opening.final('utf8')
-    const [id, madeAt, renewedAt, usedAt, caller] = JSON.parse(json)
-    return { id, madeAt, renewedAt, usedAt, caller }
-  } catch {
-    return undefined
-  }
+  const packed = unsealJson<Packed>(text, key, purpose)
+  if (!packed) return undefined
+  const [id, madeAt, renewedAt, usedAt, caller] = packed
+  return { id, madeAt, renewedAt, usedAt, caller }
 }

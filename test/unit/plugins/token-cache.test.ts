@@ -1,7 +1,7 @@
 import { expect } from 'chai'
+import { BadToken } from '../../../src/plugin-kit/auth/token.ts'
 import { algorithmNames, type Verify } from '../../../src/plugin-kit/auth/token-algorithms.ts'
-import { BadToken } from '../../../src/plugins/jwt/token.ts'
-import { TokenCache } from '../../../src/plugins/jwt/token-cache.ts'
+import { TokenCache } from '../../../src/plugin-kit/auth/token-cache.ts'
 import { signedToken } from '../../support/token.ts'
 
 describe('TokenCache', () => {

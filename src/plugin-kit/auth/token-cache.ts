@@ -1,7 +1,7 @@
 import QuickLRU from 'quick-lru'
 import { detachText } from '../../base/detach-text.ts'
-import type { Verify } from '../../plugin-kit/auth/token-algorithms.ts'
 import { isSigned, parseToken, type Token, type TokenRules } from './token.ts'
+import type { Verify } from './token-algorithms.ts'
 
 /** The cache of a thread holds up to twice as many tokens. A usual one takes about 2 KB with its claims. */
 const tokensMax = 2500

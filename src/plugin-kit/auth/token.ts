@@ -2,7 +2,7 @@
 // differently.
 import { isUtf8 } from 'node:buffer'
 import { isObject, type JsonObject } from '../../base/json.ts'
-import { type Algorithm, isAlgorithm, type Verify } from '../../plugin-kit/auth/token-algorithms.ts'
+import { type Algorithm, isAlgorithm, type Verify } from './token-algorithms.ts'
 
 export interface Token {
   readonly text: string
