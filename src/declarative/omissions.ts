@@ -21,7 +21,7 @@ function refusalOf(omissions: readonly Omission[]): FileFault {
   return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, place)
 }
 
-/** `oidc (2 times) and saml` */
+/** `opa (2 times) and saml` */
 function listTimes(names: ReadonlyMap<string, readonly unknown[]>): string {
   return joinWithAnd(
     [...names].map(([name, { length }]) => (length === 1 ? name : `${name} (${length} times)`)),

@@ -405,9 +405,9 @@ export interface AccessTools {
   readonly vaults?: VaultValues | undefined
   /**
    * Set if nothing but the answer is wanted: nothing may be sent, written or counted. Takes the reason, e.g. `413 of 900
-   * used this minute`.
+   * used this minute`. A plugin that cannot tell the outcome of this request adds `unknown`, and returns nothing.
    */
-  readonly explain?: (reason: string) => void
+  readonly explain?: (reason: string, outcome?: 'unknown') => void
 }
 
 export interface VaultValues {

@@ -20,6 +20,8 @@ import { keyAuth } from './key-auth/key-auth.ts'
 import { ldapAuth } from './ldap-auth/ldap-auth.ts'
 import { loggly } from './loggly/loggly.ts'
 import { oauth2 } from './oauth2/oauth2.ts'
+import { oidc } from './openid-connect/oidc.ts'
+import { openidConnect } from './openid-connect/openid-connect.ts'
 import { postFunction } from './post-function/post-function.ts'
 import { preFunction } from './pre-function/pre-function.ts'
 import { prometheus } from './prometheus/prometheus.ts'
@@ -50,7 +52,9 @@ export const gatewayPlugins: readonly Plugin[] = [
   jwt,
   ldapAuth,
   oauth2,
+  openidConnect,
   forwardAuth,
+  oidc,
   acl,
   rateLimiting,
   responseRatelimiting,

@@ -152,13 +152,16 @@ class Forecasts {
           record('unknown')
           return undefined
         }
-        const explain = (text: string) => {
+        let unknown: 'unknown' | undefined
+        const explain = (text: string, outcome?: 'unknown') => {
           reason = text
+          unknown = outcome
         }
         try {
           const answer = await phases.access?.(request, config, { ...tools, explain })
           if (!answer && authenticates) reason ??= ownerOf(request, authenticates)
-          record(answer ? 'answers' : 'passes')
+          if (unknown && authenticates) this.#unidentified.add(request)
+          record(unknown ?? (answer ? 'answers' : 'passes'))
           return answer
         } catch (error) {
           record('refuses')

@@ -10,6 +10,7 @@ import { Nginx } from '../support/nginx.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { testDatabase } from '../support/postgres.ts'
 import { findProgram } from '../support/program.ts'
+import { ScriptedIssuer } from '../support/scripted-issuer.ts'
 import { Slapd } from '../support/slapd.ts'
 import { othersCpuMs } from '../support/usage.ts'
 import type { BenchOptions } from './bench.ts'
@@ -53,6 +54,8 @@ export async function bench(options: BenchOptions): Promise<string> {
   releases.defer(() => upstream.stop())
   const receivers = await new Receivers().start()
   releases.defer(() => receivers.stop())
+  const issuer = await new ScriptedIssuer().start()
+  releases.defer(() => issuer.stop())
   const program = findProgram('slapd')
   const slapd = program && (await Slapd.start(program, { people: { [person.name]: person.password } }))
   if (slapd) releases.defer(() => slapd.stop())
@@ -64,7 +67,7 @@ export async function bench(options: BenchOptions): Promise<string> {
   await cores.pin(node.pid, 'proxy')
 
   const logPath = join(node.dir, 'requests.log')
-  const surroundings = { upstreamUrl: upstream.url, receivers, slapd: slapd || undefined, logPath }
+  const surroundings = { upstreamUrl: upstream.url, receivers, issuer, slapd: slapd || undefined, logPath }
   const known = setups(surroundings)
   const measured = known.filter(({ name, plugin = name }) =>
     toy ? name === 'key-auth' : (options.only ?? [plugin]).includes(plugin),

@@ -132,10 +132,10 @@ describe('files that a node applies', () => {
   })
 
   it('name the routes that run without a plugin that was left out, at the start and in the log', async () => {
-    const routes = 'routes: [{name: bays, paths: [/bays], plugins: [{name: oidc}]}]'
+    const routes = 'routes: [{name: bays, paths: [/bays], plugins: [{name: opa}]}]'
     const { applier, logger } = await prepare('one', `_format_version: "3.0"\n${routes}`)
     const omitted = await applier.start()
-    expect(omitted.join()).to.match(/one\.yml:2: plugin oidc: left out, .*; route bays runs without it$/)
+    expect(omitted.join()).to.match(/one\.yml:2: plugin opa: left out, .*; route bays runs without it$/)
     expect(await logger.next('parts of the files were left out')).to.deep.include({ omitted })
   })
 

@@ -21,6 +21,7 @@ import { until } from '../support/log.ts'
 import { route } from '../support/models.ts'
 import { basic, cheapHash } from '../support/passwords.ts'
 import { answeredTo, ask, type RawRequest, type RawResponse } from '../support/raw-http.ts'
+import { ScriptedIssuer } from '../support/scripted-issuer.ts'
 import { signedByDate } from '../support/signing.ts'
 import { root } from '../support/sources.ts'
 import { signedToken } from '../support/token.ts'
@@ -29,6 +30,8 @@ import { UdpSink } from '../support/udp-sink.ts'
 interface Receivers {
   /** Approves requests with `Authorization`. */
   readonly judge: string
+  /** Calls the token `good` active. */
+  readonly issuer: string
   /** Host and port. */
   readonly tcp: JsonObject
   readonly udp: JsonObject
@@ -161,6 +164,21 @@ const cases: Readonly<Record<string, Case>> = {
     passes: [200, /"x-credential-identifier":"app"/, { headers: ['Authorization', 'Bearer token'] }],
     refused: [401, /www-authenticate: Bearer/],
   },
+  oidc: {
+    config: ({ issuer }) => ({
+      discovery: issuer,
+      client_id: 'gateway',
+      client_secret: 's',
+      bearer_only: 'yes',
+    }),
+    passes: [200, /"x-access-token":"good"/, { headers: ['Authorization', 'Bearer good'] }],
+    refused: [401, /www-authenticate: Bearer realm="kong"/],
+  },
+  'openid-connect': {
+    config: ({ issuer }) => ({ issuer, client_id: 'gateway', timeout: 60_000 }),
+    passes: [200, /"x-credential-identifier":"bob"/, { headers: ['Authorization', 'Bearer good'] }],
+    refused: [302, /set-cookie: session_signin_/],
+  },
   prometheus: observer({ status_code_metrics: true }, [
     /^requests .* 200 service/m,
     /^requests .* 401 kong/m,
@@ -270,6 +288,7 @@ for (const [title, send] of Object.entries(protocols))
     let metered: Upstream
     let collector: Upstream
     let judge: Upstream
+    let issuer: ScriptedIssuer
     let grpc: GrpcServer
     let udp: UdpSink
     let folder: string
@@ -286,6 +305,8 @@ for (const [title, send] of Object.entries(protocols))
       judge = await new Upstream().start()
       judge.answer = ({ headers }, response) =>
         response.writeHead(headers.authorization ? 200 : 401).end('not yet')
+      issuer = await new ScriptedIssuer().start()
+      issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'bob' } }
       grpc = await new GrpcServer().start()
       udp = await new UdpSink().start()
       folder = await mkdtemp(join(tmpdir(), 'troop-plugins-'))
@@ -293,6 +314,7 @@ for (const [title, send] of Object.entries(protocols))
       const at: Receivers = {
         ...{ http: collector.url, judge: judge.url, folder, udp: { host: '127.0.0.1', port: udp.port } },
         tcp: { host: '127.0.0.1', port: await listen((bytes) => void received.push(bytes)) },
+        issuer: issuer.url,
         directory: await listen((bytes, reply) => reply(answerBind(bytes))),
       }
       gateway = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
@@ -312,7 +334,7 @@ for (const [title, send] of Object.entries(protocols))
       await gateway?.stop()
       for (const server of servers.splice(0)) server.close()
       grpc?.stop()
-      await Promise.all([upstream, metered, collector, judge, udp].map((server) => server?.stop()))
+      await Promise.all([upstream, metered, collector, judge, issuer, udp].map((server) => server?.stop()))
       await rm(folder, { recursive: true, force: true })
     })
 

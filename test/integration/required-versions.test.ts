@@ -182,7 +182,14 @@ describe('nodes that are too old for some rows', () => {
     })
   })
 
-  for (const plugin of ['pre-function', 'post-function', 'grpc-gateway', 'forward-auth'])
+  for (const plugin of [
+    'pre-function',
+    'post-function',
+    'grpc-gateway',
+    'forward-auth',
+    'openid-connect',
+    'oidc',
+  ])
     it(`prevent the plugin ${plugin}, and may return when its last row is gone`, async () => {
       const addPlugin = (name: string) =>
         owned.query(`insert into gateway_plugins (name, config, protocols) values ($1, '{}', '[]')`, [name])

@@ -128,10 +128,10 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
 
   it('are applied without what Troop lacks, if someone says so', async () => {
     await apply(second)
-    const more = `${second}plugins:\n- name: saml\n- name: oidc\n- name: oidc\n`
+    const more = `${second}plugins:\n- name: saml\n- name: opa\n- name: opa\n`
     expect(
       (await apply(more)).stderr,
-    ).to.equal(`kong.yml:11: plugins saml and oidc (2 times): this gateway does not have them
+    ).to.equal(`kong.yml:11: plugins saml and opa (2 times): this gateway does not have them
   --skip-unknown applies the rest, and names the routes that this affects
 
 × Nothing was changed: 1 error in kong.yml
@@ -140,7 +140,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect(stdout).to.match(/^Nothing to change\. 2 /)
     expect(stderr.split('\n')).to.deep.equal([
       'kong.yml:11: plugin saml: left out, since this gateway does not have it; route orders-write runs without it',
-      'kong.yml:12: plugin oidc: left out here and in line 13, since this gateway does not have it; route orders-write runs without it',
+      'kong.yml:12: plugin opa: left out here and in line 13, since this gateway does not have it; route orders-write runs without it',
       '',
     ])
   })

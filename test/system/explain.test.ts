@@ -39,6 +39,21 @@ describe('explain', () => {
     ])
   })
 
+  it('foresees the redirect of openid-connect, and leaves the outcome for a token unknown', async () => {
+    const issuer = 'https://issuer.test'
+    await post('/services/orders/routes', { name: 'signed-in', hosts: ['wiki.test'] })
+    const config = { issuer, client_id: 'gateway' }
+    expect((await post('/routes/signed-in/plugins', { name: 'openid-connect', config })).status).to.equal(201)
+    const forecastFor = async (headers: object) => {
+      const response = await post('/explain', { url: 'http://wiki.test/', headers })
+      return ((await response.json()) as RequestExplanation).plugins[0]
+    }
+    const reason = `it redirects to the sign-in at ${issuer}`
+    expect(await forecastFor({})).to.include({ outcome: 'answers', reason })
+    expect(await forecastFor({ authorization: 'Bearer t' })).to.include({ outcome: 'unknown' })
+    await fetch(`${admin}/routes/signed-in`, { method: 'DELETE' })
+  })
+
   it('finds a consumer whose name is a UUID', async () => {
     const username = '0b6f7c1e-5d0a-4c1b-9a77-2f1f0c9d3e11'
     await post('/consumers', { username })

@@ -13,6 +13,7 @@ import { until } from '../support/log.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { testDatabase } from '../support/postgres.ts'
 import { findProgram, requireProgram } from '../support/program.ts'
+import { ScriptedIssuer } from '../support/scripted-issuer.ts'
 import { Slapd } from '../support/slapd.ts'
 import { root } from '../support/sources.ts'
 import { UdpSink } from '../support/udp-sink.ts'
@@ -70,12 +71,14 @@ describe('examples of the manual', () => {
     datagrams = resources.use('datagrams', await new UdpSink().start())
     const judge = resources.use('service of forward-auth', await new Upstream().start())
     judge.answer = ({ headers }, response) => response.writeHead(headers.cookie ? 200 : 302).end()
+    const issuer = resources.use('OpenID issuer', await new ScriptedIssuer().start())
     const slapd = findProgram('slapd')
     const people = { einstein: 'relativity' }
     const directory = slapd && resources.use('directory server', await Slapd.start(slapd, { people }))
     ports = {
       ...{ 8009: upstream.port, 50051: upstream.port, 9001: logs.port, 8125: datagrams.port },
       9091: judge.port,
+      8180: issuer.port,
       ...(directory && { 389: directory.port }),
     }
     const listeners = { 8000: portOf(node.proxy), 8002: portOf(node.gatewayAdmin), 8443: node.tlsPort }

@@ -6,7 +6,7 @@ export const consumers: Entity = {
   description:
     'A consumer is a person or a program that sends requests. Credentials, groups and plugin configurations can belong to it.',
   key: 'username',
-  lookups: ['id', 'username'],
+  lookups: ['id', 'username', 'custom_id'],
   fields: {
     ...identity,
     username: described(

@@ -4,7 +4,7 @@ import type { Entity } from '../../model/schema.ts'
 export const sessionEntity: Entity = {
   name: 'sessions',
   description:
-    'A session that the session plugin keeps if its `storage` is `kong`. Deleting it ends the session on all nodes.',
+    'A session of openid-connect, or of the session plugin if its `storage` is `kong`. Deleting it ends the session on all nodes.',
   key: 'session_id',
   isIssued: true,
   expires: true,
@@ -17,6 +17,6 @@ export const sessionEntity: Entity = {
       'The id that the cookies of the session carry.',
     ),
     expires: described({ type: 'integer' }, 'When the session ends, in seconds since 1970.'),
-    data: described(text(), 'What the session plugin knows of the caller.'),
+    data: described(text(), 'What the plugin knows of the caller.'),
   },
 }

@@ -2,6 +2,7 @@
 import { generateKeyPairSync, sign } from 'node:crypto'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { basic } from '../../support/passwords.ts'
+import type { ScriptedIssuer } from '../../support/scripted-issuer.ts'
 import { signedByDate } from '../../support/signing.ts'
 import { type Slapd, slapdBase } from '../../support/slapd.ts'
 import { encodedPart, signedToken } from '../../support/token.ts'
@@ -24,6 +25,7 @@ export interface Setup {
 export interface Surroundings {
   readonly upstreamUrl: string
   readonly receivers: Receivers
+  readonly issuer: ScriptedIssuer
   /** Undefined where the machine has none: ldap-auth is left out. */
   readonly slapd: Slapd | undefined
   /** A file that may be written. */
@@ -39,7 +41,7 @@ export function setups(surroundings: Surroundings): readonly Setup[] {
   return [...authenticating(surroundings), ...deciding, ...changing, ...logging(surroundings)]
 }
 
-function authenticating({ slapd }: Surroundings): Setup[] {
+function authenticating({ slapd, issuer }: Surroundings): Setup[] {
   const shown = basic(person.name, person.password)
   const bearer = (token: string) => ({ authorization: `Bearer ${token}` })
   const rsa = signer('RS256', generateKeyPairSync('rsa', { modulusLength: 2048 }))
@@ -80,6 +82,11 @@ function authenticating({ slapd }: Surroundings): Setup[] {
       plugin: 'jwt',
       gives: { jwt: { key: 'ES256', algorithm: 'ES256', rsa_public_key: ec.publicKey } },
       headers: bearer(ec.token),
+    },
+    {
+      name: 'openid-connect',
+      config: { issuer: issuer.url, audience_required: ['gateway'], consumer_claim: ['sub'] },
+      headers: bearer(issuer.sign({ sub: person.name })),
     },
     {
       name: 'oauth2',

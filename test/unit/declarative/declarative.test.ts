@@ -432,12 +432,12 @@ plugins:
 
   it('name all that the gateway does not have at once', async () => {
     expect(
-      await errorsOf(`${v3}plugins: [{name: oidc}, {name: cors}, {name: saml}]
-services: [{host: h, plugins: [{name: oidc}]}]
+      await errorsOf(`${v3}plugins: [{name: opa}, {name: cors}, {name: saml}]
+services: [{host: h, plugins: [{name: opa}]}]
 vaults: [{name: hcv, prefix: safe}]
 filter_chains: [{name: f}]`),
     ).to.deep.equal([
-      'kong.yml:2: plugins oidc (2 times) and saml: this gateway does not have them',
+      'kong.yml:2: plugins opa (2 times) and saml: this gateway does not have them',
       'kong.yml:4: vault hcv: this gateway does not have it',
       'kong.yml:5: filter_chains: this gateway does not have them',
     ])

@@ -17,6 +17,10 @@ import { ManualClock } from '../../support/manual-clock.ts'
 import { readSchemaDocument } from '../../support/schema-document.ts'
 import { withShippedEntities } from '../../support/shipped-entities.ts'
 
+/** The plugins and entities that the free Kong lacks. */
+const ownNames = ['forward-auth', 'openid-connect', 'oidc']
+const isKongs = (name: string) => !ownNames.includes(name)
+
 describe('schema documents', () => {
   it('are the tables without their functions and faults', () => {
     const pattern = new LuaPattern('^%u+$')
@@ -78,7 +82,7 @@ describe('schema documents', () => {
       clock: new ManualClock(),
       random: systemRandom,
     })
-    for (const name of model.entities.keys())
+    for (const name of model.entities.keys().filter(isKongs))
       expect(comparable(model.entityDocument(name) ?? null), name).to.deep.equal(
         comparable(withExpression(name, withOwnReferences(name, read(`${name}.json`)))),
       )
@@ -86,13 +90,13 @@ describe('schema documents', () => {
       expect(comparable(model.pluginDocument(name) ?? null), name).to.deep.equal(
         comparable(read(`plugins/${name}.json`)),
       )
-    for (const plugin of gatewayPlugins.filter(({ schema }) => schema))
+    for (const plugin of gatewayPlugins.filter(({ name, schema }) => schema && isKongs(name)))
       expect(comparable(schemaDocument(pluginTypeOf(plugin))), plugin.name).to.deep.equal(
         comparable(read(`plugins/${plugin.name}.json`)),
       )
   })
 
-  for (const plugin of gatewayPlugins)
+  for (const plugin of gatewayPlugins.filter(({ name }) => isKongs(name)))
     it(`of ${plugin.name} equals Kong's`, function () {
       const folder = requireContract(this, 'v3/schemas/plugins')
       const document = JSON.parse(readFileSync(join(folder, `${plugin.name}.json`), 'utf8')) as JsonObject

@@ -1,0 +1,171 @@
+// Decides what a request is: a logout, the end of a sign-in, a caller with a session or a token, or a stranger.
+import { memoize } from '../../base/memoize.ts'
+import {
+  type AccessTools,
+  andThen,
+  type PluginAnswer,
+  type PluginHost,
+  type PluginRequest,
+  type PluginResponse,
+  Refusal,
+} from '../../plugin-api/plugin.ts'
+import { Authenticator, Denial } from '../../plugin-kit/auth/authenticator.ts'
+import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
+import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { PerRequest } from '../../plugin-kit/per-request.ts'
+import { AccessTokens, tokensOf } from './access-tokens.ts'
+import { admit } from './admission.ts'
+import { type Reply, takeSecrets } from './cookies.ts'
+import { IssuerAway } from './errors.ts'
+import { Issuers } from './issuers.ts'
+import { Logout } from './logout.ts'
+import { Refresher } from './refresher.ts'
+import { SessionStore, type Stored } from './session-store.ts'
+import { type Caller, type Settings, uses } from './settings.ts'
+import { callbackState, canShowPage, isAtRedirectUri, returnedFrom, SignIn } from './sign-in.ts'
+
+type Outcome = undefined | PluginAnswer | Promise<undefined | PluginAnswer>
+
+interface Access {
+  readonly request: PluginRequest
+  readonly settings: Settings
+  readonly tools: AccessTools
+}
+
+const noToken = new Denial({ message: 'Unauthorized' })
+const invalidToken = new Denial({ message: 'Unauthorized' }, 'error="invalid_token"')
+const strayCallback = 'This browser has not begun this sign-in, or it took too long'
+
+/** `Authorization` stays until the plugin replaces it, since it holds the credentials for this plugin and for others. */
+const ownNamesOf = memoize(({ headers }: Settings) =>
+  headers.map(([name]) => name).filter((name) => name.toLowerCase() !== 'authorization'),
+)
+
+export class Guard {
+  readonly #authenticator: Authenticator
+  readonly #issuers: Issuers
+  readonly #tokens: AccessTokens
+  readonly #store: SessionStore
+  readonly #refresher: Refresher
+  readonly #signIn: SignIn
+  readonly #logout: Logout
+  readonly #cookies = new PerRequest<readonly string[]>()
+  /** Kept with the incoming request: a write makes `access` run again, and a code or a logout works once. */
+  readonly #replies = new PerRequest<Promise<Reply>>()
+
+  constructor(host: PluginHost) {
+    this.#authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'id' })
+    this.#issuers = new Issuers(host)
+    this.#tokens = new AccessTokens(this.#issuers, host.clock)
+    this.#store = new SessionStore(host)
+    this.#refresher = new Refresher(host, this.#store, this.#issuers)
+    this.#signIn = new SignIn(host, this.#store, this.#issuers)
+    this.#logout = new Logout(host.clock, this.#store, this.#issuers)
+  }
+
+  access(request: PluginRequest, settings: Settings, tools: AccessTools): Outcome {
+    const ownNames = ownNamesOf(settings)
+    if (ownNames.length > 0) removeOwnCopies(request.headers, ownNames)
+    const access = { request, settings, tools }
+    const secrets = uses(settings, 'session') ? takeSecrets(request, settings) : undefined
+    if (settings.skips(request)) return undefined
+    const outcome = secrets ? this.#withSessions(access, secrets) : this.#withoutSession(access)
+    return outcome instanceof Promise ? outcome.catch(refuseIfAway) : outcome
+  }
+
+  headers({ headers }: PluginResponse, request: PluginRequest): void {
+    for (const cookie of this.#cookies.get(request) ?? []) headers.append('Set-Cookie', cookie)
+  }
+
+  stop(): void {
+    this.#issuers.stop()
+  }
+
+  #withSessions(access: Access, secrets: readonly string[]): Outcome {
+    const { request, settings, tools } = access
+    const { method } = request.incoming
+    const path = request.matchedPath ?? clientUrl(request).path
+    const find = () => this.#store.find(secrets, settings, tools.catalog)
+    const suffix = settings.backchannel_logout_uri_suffix
+    if (suffix !== null && method === 'POST' && path.endsWith(suffix))
+      return this.#reply(access, 200, 'it takes a logout token of the issuer', () =>
+        this.#logout.byIssuer(request, settings),
+      )
+    if (settings.isLogout(method, path))
+      return this.#reply(access, 302, 'it ends the session', async () =>
+        this.#logout.byBrowser(request, settings, await find()),
+      )
+    const state = uses(settings, 'authorization_code') ? callbackState(request) : undefined
+    const returned = state && returnedFrom(request, settings, state)
+    if (returned)
+      return this.#reply(access, 302, 'it finishes a sign-in', () =>
+        this.#signIn.finish(request, settings, returned),
+      )
+    if (state && isAtRedirectUri(request, settings)) throw new Refusal(401, strayCallback)
+    const found = andThen(find(), (stored) =>
+      stored && !tools.explain ? this.#use(stored, settings) : stored,
+    )
+    return andThen(found, (stored) =>
+      stored ? this.#identify(access, stored.session.grant) : this.#withoutSession(access),
+    )
+  }
+
+  #use(stored: Stored, settings: Settings): Stored | undefined | Promise<Stored | undefined> {
+    return andThen(this.#refresher.current(stored, settings), (current) => {
+      if (current) this.#store.extend(current, settings)
+      return current
+    })
+  }
+
+  #withoutSession(access: Access): Outcome {
+    const { request, settings, tools } = access
+    if (settings.anonymous !== null && request.credential) return undefined
+    return andThen(tokensOf(request, settings), ([token, other]): Outcome => {
+      if (token === undefined) return this.#withoutToken(access)
+      // The service might read another token than the verified one.
+      if (other !== undefined) return this.#identify(access, invalidToken)
+      if (tools.explain) return void tools.explain(`the token is verified with ${settings.issuer}`, 'unknown')
+      return andThen(this.#tokens.verify(token, settings), (caller) =>
+        this.#identify(access, caller ?? invalidToken),
+      )
+    })
+  }
+
+  #withoutToken(access: Access): Outcome {
+    const { request, settings } = access
+    if (!uses(settings, 'authorization_code') || !canShowPage(request)) return this.#identify(access, noToken)
+    // Another redirect would never end for a browser that refuses cookies.
+    if (callbackState(request)) throw new Refusal(401, strayCallback)
+    return this.#reply(access, 302, `it redirects to the sign-in at ${settings.issuer}`, () =>
+      this.#signIn.begin(request, settings),
+    )
+  }
+
+  #identify({ request, settings, tools }: Access, caller: Caller | Denial): Outcome {
+    return this.#authenticator.authenticate(request, settings, tools.catalog, () =>
+      caller instanceof Denial ? caller : admit(request, caller, settings, tools.catalog),
+    )
+  }
+
+  /** `troop explain` gets the usual status and the reason, and nothing is sent or written for it. */
+  async #reply(
+    { request, tools }: Access,
+    status: number,
+    reason: string,
+    make: () => Promise<Reply>,
+  ): Promise<PluginAnswer> {
+    if (tools.explain) {
+      tools.explain(reason)
+      return { status }
+    }
+    const reply = this.#replies.get(request.incoming) ?? make()
+    this.#replies.set(request.incoming, reply)
+    const { answer, cookies } = await reply
+    this.#cookies.set(request, cookies)
+    return answer
+  }
+}
+
+function refuseIfAway(error: unknown): never {
+  throw error instanceof IssuerAway ? new Refusal(503, 'The identity provider is unavailable') : error
+}

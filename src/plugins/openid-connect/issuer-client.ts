@@ -1,0 +1,193 @@
+// The gateway as a client of an issuer. The library openid-client speaks the protocol, and is loaded at its first use.
+import type * as Library from 'openid-client'
+import type { JsonObject } from '../../base/json.ts'
+import { GrantRefused, IssuerAway } from './errors.ts'
+import type { Issuers } from './issuers.ts'
+import { type Caller, clientIdOf, type Settings } from './settings.ts'
+
+/** The secrets that tie the issuer's answer to the browser that began the sign-in. */
+export interface Attempt {
+  readonly state: string
+  readonly nonce: string
+  readonly verifier: string
+}
+
+export interface Grant extends Caller {
+  readonly idToken: string
+  readonly refreshToken: string | undefined
+  /** Of the access token. */
+  readonly lifeSeconds: number
+}
+
+type Call<Result> = (library: typeof Library, client: Library.Configuration) => Result | Promise<Result>
+
+/** Without any leeway, an issuer whose clock is a second ahead could sign nobody in. */
+const leewayMinSeconds = 30
+
+/** All methods throw {IssuerAway} or {GrantRefused}. */
+export class IssuerClient {
+  readonly #issuers: Issuers
+  readonly #settings: Settings
+
+  constructor(issuers: Issuers, settings: Settings) {
+    this.#issuers = issuers
+    this.#settings = settings
+  }
+
+  signInUrl({ state, nonce, verifier }: Attempt, redirectUri: string): Promise<string> {
+    const {
+      audience,
+      authorization_query_args_names: names,
+      authorization_query_args_values: values,
+    } = this.#settings
+    return this.#call(async (library, client) => {
+      const parameters = {
+        ...Object.fromEntries((names ?? []).map((name, i) => [name, values?.[i] ?? ''])),
+        ...(audience?.length ? { audience: audience.join(' ') } : {}),
+        ...{ scope: this.#scope(), redirect_uri: redirectUri, state, nonce },
+        code_challenge: await library.calculatePKCECodeChallenge(verifier),
+        code_challenge_method: 'S256',
+      }
+      return library.buildAuthorizationUrl(client, parameters).href
+    })
+  }
+
+  /** @param callback  the `redirect_uri` of the attempt, with the query that the browser has brought */
+  async redeem(callback: URL, { state, nonce, verifier }: Attempt): Promise<Grant> {
+    const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier }
+    return this.#grantOf(
+      await this.#call((library, client) => library.authorizationCodeGrant(client, callback, checks)),
+    )
+  }
+
+  async refresh(old: Grant): Promise<Grant> {
+    const token = old.refreshToken as string
+    return this.#grantOf(await this.#call((library, client) => library.refreshTokenGrant(client, token)), old)
+  }
+
+  introspect(token: string): Promise<JsonObject> {
+    const hint = { token_type_hint: 'access_token' }
+    return this.#call((library, client) =>
+      library.tokenIntrospection(client, token, hint),
+    ) as Promise<JsonObject>
+  }
+
+  revoke(token: string): Promise<void> {
+    return this.#call((library, client) => library.tokenRevocation(client, token))
+  }
+
+  async #grantOf(tokens: Library.TokenEndpointResponse, old?: Grant): Promise<Grant> {
+    const idToken = tokens.id_token ?? (old?.idToken as string)
+    // The key of an earlier ID token may have been withdrawn since it was verified.
+    const identity = tokens.id_token ? await this.#verified(idToken) : this.#issuers.read(idToken)?.claims
+    if (!identity) throw new GrantRefused("the ID token lacks the issuer's name or signature")
+    if (old && identity.sub !== old.claims.sub) throw new GrantRefused('the ID token is of another user')
+    const access = await this.#verified(tokens.access_token)
+    const userInfo = await this.#userInfo(tokens.access_token, String(identity.sub), old)
+    // The newer source wins.
+    const claims = tokens.id_token
+      ? { ...access, ...userInfo, ...identity }
+      : { ...identity, ...access, ...userInfo }
+    return {
+      claims: {
+        ...claims,
+        sub: identity.sub ?? null,
+        aud: [...new Set([identity.aud ?? [], access?.aud ?? []].flat())],
+        scope: tokens.scope ?? access?.scope ?? old?.claims.scope ?? this.#scope(),
+      },
+      ...{ idToken, userInfo, accessToken: tokens.access_token },
+      refreshToken: tokens.refresh_token ?? old?.refreshToken,
+      lifeSeconds: tokens.expires_in ?? Number(identity.exp) - Number(identity.iat),
+    }
+  }
+
+  async #verified(text: string): Promise<JsonObject | undefined> {
+    const token = this.#issuers.read(text)
+    return token && (await this.#issuers.hasSigned(this.#settings, token)) ? token.claims : undefined
+  }
+
+  async #userInfo(token: string, subject: string, old?: Grant): Promise<JsonObject | undefined> {
+    if (!this.#settings.search_user_info && !old?.userInfo) return undefined
+    if (!(await this.#issuers.metadata(this.#settings)).userinfo_endpoint) return undefined
+    try {
+      return (await this.#call((library, client) =>
+        library.fetchUserInfo(client, token, subject),
+      )) as JsonObject
+    } catch (error) {
+      // The old refresh token is spent, so the new one must not be lost.
+      if (old && error instanceof IssuerAway) return old.userInfo
+      throw error
+    }
+  }
+
+  #scope(): string {
+    return [...new Set(['openid', ...(this.#settings.scopes ?? [])])].join(' ')
+  }
+
+  async #call<Result>(call: Call<Result>): Promise<Result> {
+    const library = await import('openid-client')
+    try {
+      return await call(library, await this.#configure(library))
+    } catch (error) {
+      throw ownError(error as LibraryError)
+    }
+  }
+
+  async #configure(library: typeof Library): Promise<Library.Configuration> {
+    const settings = this.#settings
+    const { issuer, introspection_endpoint, leeway } = settings
+    const server = {
+      ...(await this.#issuers.metadata(settings)),
+      ...(introspection_endpoint && { introspection_endpoint }),
+    }
+    const client = new library.Configuration(
+      server as Library.ServerMetadata,
+      clientIdOf(settings) as string,
+      { [library.clockTolerance]: Math.max(leeway, leewayMinSeconds) },
+      authenticationOf(library, settings),
+    )
+    if ([issuer, introspection_endpoint].some((url) => url?.startsWith('http:')))
+      library.allowInsecureRequests(client)
+    client[library.customFetch] = (url, options) => this.#fetch(url, options)
+    return client
+  }
+
+  /** Node's own `fetch` knows neither the node's certificate authorities nor its clock. */
+  async #fetch(url: string, { method, headers, body }: Library.CustomFetchOptions): Promise<Response> {
+    const call = { url: new URL(url), method, headers, body: body?.toString() }
+    const result = await this.#issuers.send(this.#settings, call)
+    const fields = Object.entries(result.headers).map(([name, values = []]): [string, string] => [
+      name,
+      values.join(', '),
+    ])
+    return new Response(result.body.length > 0 ? result.body.toString() : null, {
+      status: result.status,
+      headers: fields,
+    })
+  }
+}
+
+function authenticationOf(
+  library: typeof Library,
+  { client_auth, client_secret }: Settings,
+): Library.ClientAuth {
+  const [method, secret] = [client_auth?.[0], client_secret?.[0]]
+  if (method === 'none' || !secret) return library.None()
+  return method === 'client_secret_post'
+    ? library.ClientSecretPost(secret)
+    : library.ClientSecretBasic(secret)
+}
+
+type LibraryError = Error & {
+  readonly error?: string
+  readonly error_description?: string
+  readonly status?: number
+}
+
+/** The library's errors carry tokens and claims, so only their texts are kept. */
+function ownError(failure: LibraryError): Error {
+  const { cause, message, error, error_description, status } = failure
+  const away = [failure, cause].find((one) => one instanceof IssuerAway)
+  const parts = [cause instanceof Error ? cause.message : message, status, error, error_description]
+  return away ?? new GrantRefused(parts.filter(Boolean).join(': '))
+}

@@ -1,0 +1,158 @@
+// Asks issuers for their discovery documents and keys, and verifies their signatures.
+import QuickLRU from 'quick-lru'
+import { isObject, type JsonObject } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
+import { andThen, type PluginHost } from '../../plugin-api/plugin.ts'
+import { BadToken, type Token } from '../../plugin-kit/auth/token.ts'
+import { algorithmNames, publicKeyKind } from '../../plugin-kit/auth/token-algorithms.ts'
+import { TokenCache } from '../../plugin-kit/auth/token-cache.ts'
+import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { type HttpCall, HttpClient, type HttpResult } from '../../plugin-kit/http-client.ts'
+import { IssuerAway } from './errors.ts'
+import { Fetched } from './fetched.ts'
+import { IssuerKeys } from './issuer-keys.ts'
+import type { Settings } from './settings.ts'
+
+/** The discovery document (OpenID Connect Discovery, 3). */
+export type Metadata = JsonObject & { readonly issuer: string }
+
+interface Documents {
+  readonly metadata: Fetched<Metadata>
+  readonly keys: Fetched<IssuerKeys>
+}
+
+const wellKnown = '/.well-known/openid-configuration'
+
+/** Bounds the documents that outlive their configurations. */
+const issuersMax = 1000
+
+/** With a shared secret, anybody could sign by the text of a public key. */
+const algorithms = algorithmNames.filter((name) => publicKeyKind(name) !== undefined)
+
+export class Issuers {
+  readonly #host: PluginHost
+  readonly #http: HttpClient
+  readonly #failures: FailureLog
+  readonly #tokens = new TokenCache({ algorithms, isAnyType: true })
+  /** Configurations of one issuer share its documents, so a changed configuration works while the issuer is away. */
+  readonly #shared = new QuickLRU<string, Documents>({ maxSize: issuersMax })
+
+  constructor(host: PluginHost) {
+    this.#host = host
+    this.#http = new HttpClient(host)
+    this.#failures = new FailureLog(host, 'calls to an OpenID issuer failed', (calls) => ({ calls }))
+  }
+
+  /** @throws {IssuerAway} */
+  metadata(settings: Settings): Metadata | Promise<Metadata> {
+    return this.#documentsOf(settings).metadata.get(() => this.#discover(settings))
+  }
+
+  /** Returns the token without verifying it; undefined if it is no JWT with an algorithm for public keys. */
+  read(text: string): Token | undefined {
+    try {
+      return this.#tokens.read(text)
+    } catch (error) {
+      if (error instanceof BadToken) return undefined
+      throw error
+    }
+  }
+
+  /**
+   * Returns whether the token has the issuer's name and signature.
+   * @throws {IssuerAway}
+   */
+  hasSigned(settings: Settings, token: Token): boolean | Promise<boolean> {
+    return andThen(this.metadata(settings), (metadata) => {
+      if (!isAllowedIssuer(settings, metadata, token.claims.iss)) return false
+      // Each set of keys is tried once, since a signature is expensive.
+      let tried: IssuerKeys | undefined
+      let isSigned = false
+      const hasKey = (keys: IssuerKeys) => {
+        if (keys !== tried) isSigned = keys.some(token, (verify) => this.#tokens.isSigned(token, verify))
+        tried = keys
+        return isSigned
+      }
+      const { keys } = this.#documentsOf(settings)
+      return andThen(
+        keys.get(() => this.#fetchKeys(settings, metadata), hasKey),
+        hasKey,
+      )
+    })
+  }
+
+  /** @throws {IssuerAway} also for a status by which the issuer says that it cannot answer now */
+  async send(settings: Settings, call: Omit<HttpCall, 'timeoutMs'>): Promise<HttpResult> {
+    const result = await this.#http
+      .send({ ...call, timeoutMs: settings.timeout, skipsVerification: !settings.ssl_verify })
+      .catch((error: Error) => {
+        throw this.away(call.url, error.message)
+      })
+    if (result.status >= 500 || result.status === 429) throw this.away(call.url, `status ${result.status}`)
+    return result
+  }
+
+  /** Logs a failure, and returns its error. */
+  away(url: URL | string, reason: string): IssuerAway {
+    const { origin, pathname } = new URL(url)
+    const error = new IssuerAway(`${origin}${pathname}: ${reason}`)
+    this.#failures.add(1, error)
+    return error
+  }
+
+  stop(): void {
+    this.#http.close()
+  }
+
+  readonly #documentsOf = memoize(({ issuer, issuers_allowed, ssl_verify }: Settings): Documents => {
+    const { clock } = this.#host
+    const key = JSON.stringify([issuer, issuers_allowed, ssl_verify])
+    const documents = this.#shared.get(key) ?? { metadata: new Fetched(clock), keys: new Fetched(clock) }
+    this.#shared.set(key, documents)
+    return documents
+  })
+
+  async #discover(settings: Settings): Promise<Metadata> {
+    const given = withoutFinalSlash(settings.issuer)
+    const isDocument = given.includes('/.well-known/')
+    const url = isDocument ? given : given + wellKnown
+    const document = await this.#fetchObject(settings, url)
+    const { issuer } = document
+    if (typeof issuer !== 'string') throw this.away(url, 'the document names no issuer')
+    if (isDocument || withoutFinalSlash(issuer) === given || settings.issuers_allowed?.length)
+      return { ...document, issuer }
+    throw this.away(url, `the issuer calls itself ${issuer}; if that is right, add it to issuers_allowed`)
+  }
+
+  async #fetchKeys(settings: Settings, { jwks_uri }: Metadata): Promise<IssuerKeys> {
+    const url = URL.parse(String(jwks_uri))
+    if (url?.protocol !== 'https:' && url?.protocol !== new URL(settings.issuer).protocol)
+      throw this.away(settings.issuer, 'jwks_uri is missing, or lacks https')
+    const { keys } = await this.#fetchObject(settings, String(url))
+    if (!Array.isArray(keys)) throw this.away(String(url), 'the document has no keys')
+    return new IssuerKeys(keys)
+  }
+
+  async #fetchObject(settings: Settings, url: string): Promise<JsonObject> {
+    const { status, body } = await this.send(settings, {
+      url: new URL(url),
+      headers: { accept: 'application/json' },
+    })
+    if (status !== 200) throw this.away(url, `status ${status}`)
+    try {
+      const value = JSON.parse(body.toString())
+      if (isObject(value)) return value
+    } catch {
+      // Reported below.
+    }
+    throw this.away(url, 'the response is no JSON object')
+  }
+}
+
+export function isAllowedIssuer({ issuers_allowed }: Settings, { issuer }: Metadata, name: unknown): boolean {
+  return issuers_allowed?.length ? issuers_allowed.includes(name as string) : name === issuer
+}
+
+function withoutFinalSlash(url: string): string {
+  return url.replace(/\/$/, '')
+}

@@ -1,0 +1,74 @@
+// Authenticates callers by an OpenID provider: programs by its tokens, and browsers by a sign-in and a session.
+import type { Json } from '../../base/json.ts'
+import { Fault } from '../../model/fault.ts'
+import { notForConsumers, record } from '../../model/fields.ts'
+import type { Alias } from '../../model/schema.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { forHttp } from '../../plugin-kit/schema-fields.ts'
+import { kongFields } from './kong-fields.ts'
+import { type OpenidConfig, openidFields } from './openid-fields.ts'
+import { openPhases } from './phases.ts'
+import { settingsOf, uses } from './settings.ts'
+
+/** Kong has lists for these fields, and people write texts. */
+const singleValues = ['client_id', 'client_secret', 'client_auth', 'redirect_uri'].map(
+  (name): [string, Alias] => [name, { type: 'string', replace: (value) => ({ [name]: listOf(value) }) }],
+)
+
+export const openidConnect = definePlugin({
+  name: 'openid-connect',
+  priority: 1050,
+  foresees: true,
+  authenticates: 'token',
+  checkStored(config) {
+    const missing = ['client_id', 'client_secret'].find((name) => isEmptyList(config[name]))
+    return missing && `${missing} has no value in its vault`
+  },
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record(openidFields, {
+        shorthand_fields: { ...kongFields, ...Object.fromEntries(singleValues) },
+        check(config: Json) {
+          const fault = faultOf(config as OpenidConfig)
+          return fault === undefined ? undefined : new Fault('plugin', fault)
+        },
+        warn: (config: Json) => warningOf(config as OpenidConfig),
+      }),
+    },
+  },
+  open: (host) => openPhases(host, settingsOf),
+})
+
+/** An empty list is stored as null, so a list that a node finds empty has lost its value from a vault. */
+function listOf(value: Json): Json {
+  if (typeof value === 'string') return [value]
+  return isEmptyList(value) ? null : value
+}
+
+function isEmptyList(value: Json | undefined): boolean {
+  return Array.isArray(value) && value.length === 0
+}
+
+const pairs = [
+  ['upstream_headers_claims', 'upstream_headers_names'],
+  ['authorization_query_args_names', 'authorization_query_args_values'],
+] as const
+
+function faultOf(config: OpenidConfig): string | undefined {
+  const uneven = pairs.find(([one, other]) => (config[one]?.length ?? 0) !== (config[other]?.length ?? 0))
+  if (uneven) return `${uneven.join(' and ')} must have the same length`
+  if (config.login_action === 'redirect' && !config.login_redirect_uri?.length)
+    return 'the login_action redirect needs login_redirect_uri'
+  if (uses(config, 'authorization_code') && !uses(config, 'session'))
+    return 'auth_methods needs session beside authorization_code'
+  if (uses(config, 'bearer') || uses(config, 'introspection') || uses(config, 'session')) return undefined
+  return 'no caller could authenticate: auth_methods needs bearer, or a client_id with session or introspection'
+}
+
+function warningOf(config: OpenidConfig): string | undefined {
+  if (config.audience_required?.length || !(uses(config, 'bearer') || uses(config, 'introspection')))
+    return undefined
+  return 'tokens that the issuer has made for any other application pass: set audience_required, or take bearer and introspection out of auth_methods'
+}

@@ -1,0 +1,62 @@
+// The form in which both plugins of this folder hand their configurations to the code that they share.
+import type { JsonObject } from '../../base/json.ts'
+import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { Token } from '../../plugin-kit/auth/token.ts'
+import type { OpenidConfig } from './openid-fields.ts'
+
+/** An authenticated caller. It stays the same object while its token or session is cached. */
+export interface Caller {
+  readonly claims: JsonObject
+  readonly accessToken: string
+  /** Only sessions have these two. */
+  readonly idToken?: string
+  readonly userInfo?: JsonObject | undefined
+}
+
+export type UpstreamHeader = readonly [name: string, valueFor: (caller: Caller) => unknown]
+
+export interface Settings extends OpenidConfig {
+  readonly realm: string | null
+  readonly headers: readonly UpstreamHeader[]
+  /** True for a request that passes without authentication. */
+  readonly skips: (request: PluginRequest) => boolean
+  /** False for a token that the issuer's keys must not decide about. */
+  readonly fitsKeys: (token: Token) => boolean
+  readonly isLogout: (method: string, path: string) => boolean
+  /** Where a browser goes after a logout, in place of the issuer's page for that. */
+  readonly logoutPage?: { readonly url: string; readonly getsIdToken: boolean } | undefined
+}
+
+export function settingsOf(config: OpenidConfig): Settings {
+  const { logout_uri_suffix: suffix, logout_methods } = config
+  return {
+    ...config,
+    realm: null,
+    headers: headersOf(config),
+    skips: ({ incoming }) => !config.run_on_preflight && incoming.method === 'OPTIONS',
+    fitsKeys: () => true,
+    isLogout: (method, path) =>
+      suffix !== null && path.endsWith(suffix) && logout_methods.some((one) => one === method),
+  }
+}
+
+function headersOf(config: OpenidConfig): UpstreamHeader[] {
+  const headers = (config.upstream_headers_names ?? []).map((name, i): UpstreamHeader => {
+    const claim = config.upstream_headers_claims?.[i] ?? ''
+    return [name, ({ claims }) => (Object.hasOwn(claims, claim) ? claims[claim] : undefined)]
+  })
+  const [name, scheme] = config.upstream_access_token_header?.split(':') ?? []
+  if (name) headers.push([name, ({ accessToken }) => (scheme ? `Bearer ${accessToken}` : accessToken)])
+  if (config.upstream_id_token_header)
+    headers.push([config.upstream_id_token_header, ({ idToken }) => idToken])
+  return headers
+}
+
+export function clientIdOf({ client_id }: OpenidConfig): string | undefined {
+  return client_id?.[0]
+}
+
+/** All methods but `bearer` need a client at the issuer. */
+export function uses(config: OpenidConfig, method: OpenidConfig['auth_methods'][number]): boolean {
+  return config.auth_methods.includes(method) && (method === 'bearer' || clientIdOf(config) !== undefined)
+}
