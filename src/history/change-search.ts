@@ -1,5 +1,6 @@
 // Finds changes in the log, newest first. The index of migrations/history.ts finds the events about a row.
 import { type RawBuilder, sql } from 'kysely'
+import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { LogEvent } from '../event-log/event.ts'
 import { historyLimits, type LoggedChange, toLoggedChange } from '../event-log/history.ts'
@@ -47,6 +48,9 @@ interface Match {
 const firstWindow = 1000
 const windowGrowth = 16
 const narrowWindowMax = 50_000
+
+/** Events per statement of `rewindTable`. All of them can belong to the table. */
+const rewoundAtOnce = 5000
 
 /** The index has the subjects of deletions a second time, hashed with it. */
 const deletionSeed = 1
@@ -129,6 +133,27 @@ export async function findNewest(
     if (row) return toLoggedChange(row)
   }
   return undefined
+}
+
+/** Returns the rows of `table` as they were at `after`, given the `rows` that it has at `until`. */
+export async function rewindTable(
+  log: ChangeLog,
+  table: string,
+  rows: readonly Row[],
+  { after, until }: Window,
+): Promise<Row[]> {
+  const byId = new Map(rows.map((row) => [row.id, row]))
+  for (let end = until; end > after; end -= rewoundAtOnce) {
+    const window = { after: Math.max(after, end - rewoundAtOnce), until: end }
+    const events = await log.select<LogEvent>(sql`
+      select ${eventColumns} from events
+      where ${isWithin(window)} and ${member('entity')} = ${table} order by position desc`)
+    for (const { old, new: next } of events.map(toLoggedChange)) {
+      if (next) byId.delete(next.id)
+      if (old) byId.set(old.id, old)
+    }
+  }
+  return [...byId.values()]
 }
 
 /**

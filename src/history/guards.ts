@@ -28,8 +28,8 @@ export function isGuard(plugin: Row): boolean {
 }
 
 export class Guards {
-  readonly routes: readonly Row[]
-  readonly guardedRoutes: readonly Row[]
+  /** The routes of a group have the same protocols and equal guards, so one of them can stand for all. */
+  readonly routeGroups: readonly (readonly Row[])[]
   readonly #all: ReadonlySet<Row>
   /** By the id of the route, else of the service. Null is the key of the guards for all routes. */
   readonly #bySubject: ReadonlyMap<Json, readonly Row[]>
@@ -43,9 +43,9 @@ export class Guards {
     this.#all = new Set(guards)
     this.#bySubject = Map.groupBy(general, ({ route, service }) => route ?? service ?? null)
     this.#deniedGroups = new Set(acls.flatMap(({ config }) => ((config as Row).deny ?? []) as string[]))
-    this.routes = rows.get('routes') ?? []
-    this.guardedRoutes = this.routes.filter((route) => this.isGuarded(route))
-    this.#serviceIds = new Map(this.routes.map(({ id, service }) => [id, service]))
+    const routes = rows.get('routes') ?? []
+    this.routeGroups = [...Map.groupBy(routes, (route) => this.#groupKeyOf(route)).values()]
+    this.#serviceIds = new Map(routes.map(({ id, service }) => [id, service]))
   }
 
   has(plugin: Row): boolean {
@@ -54,11 +54,6 @@ export class Guards {
 
   denies(group: Json | undefined): boolean {
     return this.#deniedGroups.has(group)
-  }
-
-  /** Whether the route or its service has a guard. A guard for all routes meets a request wherever it goes. */
-  isGuarded({ id, service }: Row): boolean {
-    return this.#on([id, service ?? undefined]).length > 0
   }
 
   /** Returns the guards that run for the route. Of several with one name, that is the narrowest. */
@@ -75,6 +70,11 @@ export class Guards {
       ? [...this.#bySubject.values()].flat()
       : this.#on([route ?? undefined, service ?? this.#serviceIds.get(route) ?? undefined, null])
     return candidates.filter((other) => other.name === plugin.name && other.id !== plugin.id)
+  }
+
+  #groupKeyOf(route: Row): string {
+    const guards = this.runningOn(route).map(({ name, config, protocols }) => [name, config, protocols])
+    return JSON.stringify([route.protocols, guards])
   }
 
   #on(subjects: readonly (Json | undefined)[]): readonly Row[] {

@@ -1,7 +1,7 @@
 // Finds the parts of an undo that can let requests pass that are refused now. In doubt a change counts as one: a needless
 // question costs less than an open route.
 import { isDeepStrictEqual } from 'node:util'
-import type { Row } from '../base/json.ts'
+import type { Json, Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
 import { isCredential } from '../declarative/entry.ts'
 import type { StoredRows } from '../declarative/matching.ts'
@@ -15,11 +15,19 @@ import { canShadow, matchingFields } from './route-overlap.ts'
 export interface OpeningOptions {
   readonly entities: ReadonlyMap<string, Entity>
   readonly stored: StoredRows
+  /** The plugins as they were before the changes. Only an undo that `restoresAccess` needs them. */
+  readonly formerPlugins: readonly Row[]
   readonly nowMs: number
 }
 
 /** These fields have no effect on a request. */
 const descriptiveFields = ['tags', 'instance_name', 'created_at']
+
+/** These fields decide which requests reach which server, by the kind of their entity. */
+const accessFields: Readonly<Record<string, readonly string[]>> = {
+  routes: [...matchingFields, 'service'],
+  services: ['enabled', 'host', 'port', 'path'],
+}
 
 /** So many pairs of routes take about a second. Beyond that, any two routes count as overlapping. */
 const routePairsMax = 5_000_000
@@ -29,22 +37,35 @@ export function findOpenings(inverse: Inverse, options: OpeningOptions): Opening
   return inverse.changes.flatMap((change) => finder.openingOf(change) ?? [])
 }
 
+/** Whether the change brings back a way for requests to reach a server. */
+export function restoresAccess({ kind, before, after, fields }: Change): boolean {
+  const deciding = accessFields[kind]
+  if (!deciding || !after) return false
+  return !before || fields.some((field) => deciding.includes(field))
+}
+
 class OpeningFinder {
   readonly #inverse: Inverse
   readonly #options: OpeningOptions
+  readonly #former: Guards
   readonly #now: Guards
   readonly #afterwards: Guards
+  /** As they are afterwards. */
+  readonly #routesByService: ReadonlyMap<Json | undefined, readonly Row[]>
   readonly #deletedIds: ReadonlySet<unknown>
   readonly #canShadow: typeof canShadow
 
   constructor(inverse: Inverse, options: OpeningOptions) {
     const { changes, final } = inverse
+    const routes = final.get('routes') ?? []
     this.#inverse = inverse
     this.#options = options
+    this.#former = new Guards(new Map([['plugins', options.formerPlugins]]))
     this.#now = new Guards(options.stored)
     this.#afterwards = new Guards(final)
+    this.#routesByService = Map.groupBy(routes, ({ service }) => service)
     this.#deletedIds = new Set(changes.filter(({ after }) => !after).map(({ before }) => before?.id))
-    const pairs = changes.filter(({ kind }) => kind === 'routes').length * this.#afterwards.routes.length
+    const pairs = changes.filter(({ kind }) => kind === 'routes').length * routes.length
     this.#canShadow = pairs > routePairsMax ? () => true : canShadow
   }
 
@@ -63,14 +84,22 @@ class OpeningFinder {
     return change.kind === 'routes' ? this.#effectOfRoute(change) : this.#effectOfService(change)
   }
 
-  /** The routes of a disabled service take no requests. */
-  #effectOfService({ after, fields }: Change): string | undefined {
-    if (!after || !fields.includes('enabled')) return undefined
-    for (const route of this.#afterwards.routes.filter(({ service }) => service === after.id)) {
-      const effect = after.enabled ? this.#requestsTakenBy(route) : this.#requestsLostBy(route)
-      if (effect) return effect
+  /** The routes of a service that comes back have changes of their own. */
+  #effectOfService(change: Change): string | undefined {
+    const { before, after, fields } = change
+    if (!before || !after || !restoresAccess(change)) return undefined
+    for (const route of this.#routesByService.get(after.id) ?? []) {
+      const moved = fields.includes('enabled') && this.#effectOfSwitch(after, route)
+      if (moved) return moved
+      const lost = after.enabled && this.#guardsLostSince(route)
+      if (lost) return `is reached by ${this.#inverse.labels.of('routes', route)} without its former ${lost}`
     }
     return undefined
+  }
+
+  /** The routes of a disabled service take no requests. */
+  #effectOfSwitch(service: Row, route: Row): string | undefined {
+    return service.enabled ? this.#requestsTakenBy(route) : this.#requestsLostBy(route)
   }
 
   #effectOfPlugin({ before, after, fields }: Change): string | undefined {
@@ -87,16 +116,21 @@ class OpeningFinder {
     return losesSubject ? undefined : 'is deleted'
   }
 
-  #effectOfRoute({ action, before, after, fields }: Change): string | undefined {
-    if (action === 'update' && !fields.some((field) => field === 'service' || matchingFields.includes(field)))
-      return undefined
-    return (before && this.#requestsLostBy(before)) ?? (after && this.#requestsTakenBy(after))
+  #effectOfRoute(change: Change): string | undefined {
+    const { before, after } = change
+    if (!after) return before && this.#requestsLostBy(before)
+    if (!restoresAccess(change)) return undefined
+    const moved = (before && this.#requestsLostBy(before)) ?? this.#requestsTakenBy(after)
+    if (moved) return moved
+    const lost = this.#guardsLostSince(after)
+    return lost ? `comes back without its former ${lost}` : undefined
   }
 
   #requestsLostBy(route: Row): string | undefined {
-    if (!this.#now.isGuarded(route)) return undefined
-    for (const heir of this.#afterwards.routes) {
-      const lost = this.#canShadow(route, heir) && this.#guardsLost(route, heir)
+    if (this.#now.runningOn(route).length === 0) return undefined
+    for (const group of this.#afterwards.routeGroups) {
+      const heir = group.find((other) => this.#canShadow(route, other))
+      const lost = heir && this.#guardsLost(route, heir)
       if (!lost) continue
       if (heir.id === route.id) return `runs without its ${lost}`
       return `can leave requests to ${this.#inverse.labels.of('routes', heir)}, which lacks its ${lost}`
@@ -105,8 +139,9 @@ class OpeningFinder {
   }
 
   #requestsTakenBy(route: Row): string | undefined {
-    for (const owner of this.#now.guardedRoutes) {
-      const lost = this.#canShadow(route, owner) && this.#guardsLost(owner, route)
+    for (const group of this.#now.routeGroups) {
+      const owner = group.find((other) => this.#canShadow(route, other))
+      const lost = owner && this.#guardsLost(owner, route)
       if (lost)
         return `can take requests of ${this.#inverse.labels.of('routes', owner)}, and lacks its ${lost}`
     }
@@ -115,12 +150,18 @@ class OpeningFinder {
 
   /** Names the guards that a request no longer meets if it goes to the route `to`. The text is empty if it meets all. */
   #guardsLost(from: Row, to: Row): string {
-    const remaining = this.#afterwards.runningOn(to)
-    const lost = this.#now
-      .runningOn(from)
-      .filter((guard) => !remaining.some((other) => isSameGuard(guard, other)))
-      .map(({ name }) => name as string)
-    return lost.length > 0 ? joinWithAnd(lost) : ''
+    // A guard that the undo itself changes has an opening of its own.
+    const replaces = (other: Row, guard: Row) =>
+      (other.id === guard.id || hasSameSettings(other, guard)) &&
+      protocolsMissed(to, other).every((protocol) => protocolsMissed(from, guard).includes(protocol))
+    return nameLost(this.#now.runningOn(from), this.#afterwards.runningOn(to), replaces)
+  }
+
+  /** Names the guards that the route had before the changes, and that later changes have removed or altered. */
+  #guardsLostSince(route: Row): string {
+    const replaces = (other: Row, guard: Row) =>
+      hasSameSettings(other, guard) && isDeepStrictEqual(other.protocols, guard.protocols)
+    return nameLost(this.#former.runningOn(route), this.#afterwards.runningOn(route), replaces)
   }
 
   #effectOnCredentials({ kind, before, after, fields }: Change): string | undefined {
@@ -137,7 +178,21 @@ class OpeningFinder {
   }
 }
 
-/** A guard that the undo itself changes has an opening of its own. */
-function isSameGuard(one: Row, other: Row): boolean {
-  return one.id === other.id || (one.name === other.name && isDeepStrictEqual(one.config, other.config))
+function nameLost(
+  guards: readonly Row[],
+  remaining: readonly Row[],
+  replaces: (other: Row, guard: Row) => boolean,
+): string {
+  const lost = guards.filter((guard) => !remaining.some((other) => replaces(other, guard)))
+  return lost.length > 0 ? joinWithAnd(lost.map(({ name }) => name as string)) : ''
+}
+
+function hasSameSettings(one: Row, other: Row): boolean {
+  return one.name === other.name && isDeepStrictEqual(one.config, other.config)
+}
+
+/** Returns the protocols of the route for which the guard does not run. */
+function protocolsMissed(route: Row, guard: Row): string[] {
+  const covered = (guard.protocols ?? []) as string[]
+  return ((route.protocols ?? []) as string[]).filter((protocol) => !covered.includes(protocol))
 }

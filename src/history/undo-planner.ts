@@ -13,9 +13,10 @@ import { configuredKinds, tableOf } from '../model/stored.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
 import { nameOfRange, type UndoRange } from '../reports/undo.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
+import { rewindTable } from './change-search.ts'
 import { type Inverse, invert } from './inverse.ts'
 import { describeObstacles } from './obstacles.ts'
-import { findOpenings } from './openings.ts'
+import { findOpenings, restoresAccess } from './openings.ts'
 
 export interface UndoPlannerOptions {
   readonly changeLog: ChangeLog
@@ -53,6 +54,10 @@ export class UndoPlanner implements UndoPlanning {
       ...this.#findMissingPlugins(inverse),
     ]
     if (errors.length > 0) return errors
+    const since = { after: (events[0]?.position ?? head) - 1, until: head }
+    const formerPlugins = inverse.changes.some(restoresAccess)
+      ? await rewindTable(changeLog, 'gateway_plugins', stored.get('plugins') ?? [], since)
+      : []
     return {
       changes: inverse.changes,
       kept: inverse.kept,
@@ -61,7 +66,7 @@ export class UndoPlanner implements UndoPlanning {
       undoes: changes
         .filter((change) => this.#isConfiguration(change))
         .map(({ position, actor, atMs }) => ({ position, actor, at: new Date(atMs).toISOString() })),
-      openings: findOpenings(inverse, options),
+      openings: findOpenings(inverse, { ...options, formerPlugins }),
     }
   }
 

@@ -305,6 +305,48 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
+    it('a route that leaves its requests to one that overrides a global guard', async () => {
+      const lax = '{ name: all, paths: [/], plugins: [{ name: key-auth, config: { anonymous: guest } }] }'
+      await withRoutes(lax)
+      await write('POST', '/plugins', { name: 'key-auth' })
+      const position = await write('POST', '/services/s/routes', { name: 'admin', paths: ['/admin'] })
+      expect(await openingsOf(position)).to.deep.equal([
+        'guard: route admin can leave requests to route all, which lacks its key-auth',
+      ])
+    })
+
+    it('a route that gets back a protocol for which its guard does not run', async () => {
+      await apply(shop.replace('name: key-auth', 'name: key-auth, protocols: [https]'))
+      const position = await write('PATCH', '/routes/orders-read', { protocols: ['https'] })
+      expect(await openingsOf(position)).to.deep.equal(['guard: route orders-read runs without its key-auth'])
+    })
+
+    for (const [owner, path] of [
+      ['its service', '/services/orders/plugins'],
+      ['the gateway', '/plugins'],
+    ] as const) {
+      it(`a route that comes back after ${owner} has lost a guard`, async () => {
+        const guard = `/plugins/${(await ask('POST', path, { name: 'jwt' })).body.id}`
+        const position = await write('DELETE', '/routes/orders-read')
+        const opening = 'guard: route orders-read comes back without its former jwt'
+        expect(await openingsOf(position)).to.deep.equal([])
+        await write('PATCH', guard, { config: { anonymous: 'ann' } })
+        expect(await openingsOf(position)).to.deep.equal([opening])
+        await write('DELETE', guard)
+        expect(await openingsOf(position)).to.deep.equal([opening])
+        await write('POST', path, { name: 'jwt' })
+        expect(await openingsOf(position)).to.deep.equal([])
+      })
+    }
+
+    it('a service that gets its former address after its route has lost a guard', async () => {
+      const position = await write('PATCH', '/services/orders', { host: 'public.test' })
+      await run(`delete from gateway_plugins where name = 'key-auth'`)
+      expect(await openingsOf(position)).to.deep.equal([
+        'guard: service orders is reached by route orders-read without its former key-auth',
+      ])
+    })
+
     it('credentials and groups that are valid again', async () => {
       expect(await openingsOf(await write('DELETE', '/consumers/ann'))).to.deep.equal([
         'credential: keyauth credential of consumer ann is valid again',
