@@ -37,6 +37,9 @@ export const coreMigrations: Readonly<Record<string, Migration>> = {
 export const datastoreMigrations: Readonly<Record<string, Migration>> = {
   '0001_datastore_identity': datastoreIdentity,
   '0002_host_collation': hostCollation,
+  // A module is one transaction, and this index can take a minute. Among the gateway's migrations, it would keep their
+  // tables locked against readers for that long.
+  '0003_history': history,
 }
 
 export const gatewayMigrations: Readonly<Record<string, Migration>> = {
@@ -51,6 +54,4 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0009_newer_plugins': newerPlugins,
   '0010_route_expressions': routeExpressions,
   '0011_lua_fields': luaFields,
-  // It takes the log's lock, which writers take after their locks on the tables that the others change.
-  '0012_history': history,
 }

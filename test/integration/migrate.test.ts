@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { Kysely, PostgresDialect, sql } from 'kysely'
 import pg from 'pg'
+import * as history from '../../migrations/history.ts'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import type { MigrationFailed } from '../../src/database/errors.ts'
 import {
@@ -248,6 +249,25 @@ describe('database migrations', () => {
       ).to.deep.equal([])
     })
   }
+
+  it('locks no table of the gateway against readers while it indexes the log', async () => {
+    const locks: unknown[][] = []
+    const observed = {
+      async up(trx: Kysely<unknown>) {
+        await history.up(trx)
+        const { rows } = await sql`select relname from pg_locks join pg_class on oid = relation
+          where pid = pg_backend_pid() and mode = 'AccessExclusiveLock' and relkind = 'r'
+            and starts_with(relname, 'gateway_')`.execute(trx)
+        locks.push(rows)
+      },
+    }
+    const modules = ownModules.map(({ name, migrations }) => {
+      const entries = Object.entries(migrations).map(([key, one]) => [key, one === history ? observed : one])
+      return { name, migrations: Object.fromEntries(entries) }
+    })
+    await migrateUp(db, modules, systemClock)
+    expect(locks).to.deep.equal([[]])
+  })
 
   it('compares hosts of APIs as ASCII under any collation of the database', async () => {
     const turkish = `${owned.database}_tr`
