@@ -1,6 +1,7 @@
 // What a plan changes, field by field, for people and programs. Secrets are masked.
 
 import { isObject, type Json, type Row } from '../base/json.ts'
+import { maskRow } from '../model/masked-row.ts'
 import type { Entity, Field } from '../model/schema.ts'
 import type { ReportedChange } from '../reports/configuration-change.ts'
 import { mask } from '../tables/masks.ts'
@@ -27,6 +28,25 @@ export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameO
     name: kind === 'plugins' ? (row.name as string) : isSecret ? null : (name as string | null),
     fields: Object.fromEntries(differences.map(([path, old, next]) => [path, { old, new: next }])),
   }
+}
+
+/**
+ * Also masks the values that may hold a secret, such as those of headers. The real rows tell which fields differ, and the
+ * masked ones give the values.
+ */
+export function reportMaskedChange(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {
+  const { before, after } = change
+  const masked = {
+    ...change,
+    ...(before && { before: maskRow(entity, before) }),
+    ...(after && { after: maskRow(entity, after) }),
+  }
+  const shown = reportChange(masked, entity, nameOf)
+  const fields = Object.entries(reportChange(change, entity, nameOf).fields).map(([path, real]) => {
+    const hidden = { old: real.old === null ? null : mask, new: real.new === null ? null : mask }
+    return [path, shown.fields[path] ?? hidden] as const
+  })
+  return { ...shown, fields: Object.fromEntries(fields) }
 }
 
 function differencesOf(

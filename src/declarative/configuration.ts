@@ -26,7 +26,7 @@ import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../st
 import type { RowChange, Store, StoreTransaction, WriteResult } from '../store/store.ts'
 import type { Table } from '../tables/define.ts'
 import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
-import { reportChange } from './change-report.ts'
+import { reportChange, reportMaskedChange } from './change-report.ts'
 import { readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported } from './errors.ts'
@@ -90,7 +90,11 @@ interface MadePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
   readonly warnings: ReportedError[]
 }
 
-type ReportedPlan = Pick<MadePlan, 'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes'>
+interface ReportedPlan
+  extends Pick<MadePlan, 'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes'> {
+  /** Default: `reportChange`. */
+  readonly describe?: typeof reportChange
+}
 
 interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
   readonly actor: string
@@ -157,7 +161,7 @@ export class GatewayConfiguration {
     const plan = await undoPlanner.plan(request, snapshot)
     if (Array.isArray(plan)) return { report: undoRefusal(plan) }
     const { undoes, openings } = plan
-    const made = { ...plan, position: snapshot.position }
+    const made = { ...plan, position: snapshot.position, describe: reportMaskedChange }
     if (actor === undefined) return { report: { ...this.#report(made), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
       return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
@@ -291,6 +295,7 @@ export class GatewayConfiguration {
 
   #report(plan: ReportedPlan): ConfigurationReport {
     const { entities } = this.#options.model
+    const { describe = reportChange } = plan
     const count = (action: string) => plan.changes.filter((change) => change.action === action).length
     return {
       outcome: 'planned',
@@ -304,7 +309,7 @@ export class GatewayConfiguration {
       keep: plan.kept,
       changes: plan.changes.flatMap((change) => {
         const entity = entities.get(change.kind)
-        return entity ? [reportChange(change, entity, plan.nameOf)] : []
+        return entity ? [describe(change, entity, plan.nameOf)] : []
       }),
       errors: [],
       warnings: plan.warnings,

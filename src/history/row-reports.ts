@@ -1,7 +1,7 @@
 // Tells what happened to rows as a plan does, field by field, but without any secret.
 import { nextTurn } from '../base/event-loop.ts'
 import type { Row } from '../base/json.ts'
-import { reportChange } from '../declarative/change-report.ts'
+import { reportMaskedChange } from '../declarative/change-report.ts'
 import { differingFields } from '../declarative/comparison.ts'
 import { foreignFields } from '../declarative/entry.ts'
 import { RowLabels } from '../declarative/row-labels.ts'
@@ -9,7 +9,6 @@ import { maskRow } from '../model/masked-row.ts'
 import type { Entity } from '../model/schema.ts'
 import { tableOf } from '../model/stored.ts'
 import type { ReportedChange } from '../reports/configuration-change.ts'
-import { mask } from '../tables/masks.ts'
 import { findDeletions } from './change-search.ts'
 import type { HistorySources } from './subject.ts'
 
@@ -39,30 +38,16 @@ export async function reportSteps(
   return reports
 }
 
-/** The real rows tell which fields differ, and the masked ones give the values. */
-function reportStep(step: RowStep, labels: RowLabels): ReportedChange {
-  const { entity, old, new: next } = step
-  const shown = describe(
-    { entity, old: old && maskRow(entity, old), new: next && maskRow(entity, next) },
-    labels,
-  )
-  const fields = Object.entries(describe(step, labels).fields).map(([path, real]) => {
-    const hidden = { old: real.old === null ? null : mask, new: real.new === null ? null : mask }
-    return [path, shown.fields[path] ?? hidden] as const
-  })
-  return { ...shown, fields: Object.fromEntries(fields) }
-}
-
-function describe({ entity, old, new: next }: RowStep, labels: RowLabels): ReportedChange {
+function reportStep({ entity, old, new: next }: RowStep, labels: RowLabels): ReportedChange {
   const change = {
     action: old && next ? 'update' : next ? 'create' : 'delete',
     kind: entity.name,
-    label: labels.of(entity.name, (old ?? next) as Row),
+    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row)),
     ...(old && { before: old }),
     ...(next && { after: next }),
     fields: old && next ? differingFields(entity, old, next) : [],
   } as const
-  return reportChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id)
+  return reportMaskedChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id)
 }
 
 /** Returns the masked rows that labels mention, by kind. A route without a name is called by its service. */

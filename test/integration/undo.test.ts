@@ -112,6 +112,15 @@ describe('undo', () => {
     expect(JSON.stringify(report)).not.to.match(/k-ann|argon/)
   })
 
+  it('shows no former or present value that the history masks', async () => {
+    const adding = (value: string) =>
+      apply(`plugins: [{ name: request-transformer, config: { add: { headers: ["X-Key:${value}"] } } }]`)
+    await adding('s3cret-1')
+    const position = await adding('s3cret-2')
+    for (const report of [await plan({ position }), await undo({ position })])
+      expect(JSON.stringify(report)).to.include('config.add.headers').and.not.include('s3cret')
+  })
+
   it('never brings back a token', async () => {
     const application = { name: 'app', redirect_uris: ['https://app.test/'] }
     const { id } = (await ask('POST', '/consumers/ann/oauth2', application)).body
