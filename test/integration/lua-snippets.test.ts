@@ -116,7 +116,7 @@ describe('pre-function and post-function', () => {
           `local id = kong.request.get_header('x-id')
            kong.ctx.shared.id = id
            ngx.shared.waits:incr('waiting', 1, 0)
-           while ngx.shared.waits:get('waiting') < 100 do ngx.sleep(0.02 + id % 7 / 1000) end
+           while ngx.shared.waits:get('waiting') < 100 do ngx.sleep(0.1 + id % 7 / 1000) end
            kong.service.request.set_header('x-seen', id .. ' ' .. kong.ctx.shared.id .. ' ' .. ngx.var.http_x_id)`,
         ],
         header_filter: ['ngx.header.id = kong.ctx.shared.id'],
@@ -271,6 +271,7 @@ describe('pre-function and post-function', () => {
         { access: ['require "cjson"\nrequire "resty.redis"'] },
         ":2: module 'resty.redis' reaches the network",
       ],
+      [{ access: ['ngx.re.gmatch(("a"):rep(30000), "a")'] }, 'access[1]:1: the code ran more than'],
       [{ access: ['ngx.sleep(61)'] }, 'Lua may sleep for 60 s'],
       [{ access: ['while true do pcall(function() while true do end end) end'] }, 'instructions'],
       [{ access: ['local t = {} while true do t[#t + 1] = string.rep("x", 2^20) .. #t end'] }, 'memory'],

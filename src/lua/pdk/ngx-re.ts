@@ -4,13 +4,14 @@ import type { RE2JS } from 're2js'
 import { describeError } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
 import { compileProgram } from '../../plugin-kit/pattern.ts'
-import { LuaError, LuaFault } from '../runtime/errors.ts'
+import { LuaFault } from '../runtime/errors.ts'
 import { type LuaLibrary, results } from '../runtime/library.ts'
 import { type HostValue, type LuaValue, stringArgument, toBytes, toText } from '../runtime/values.ts'
 import type { PdkContext } from './context.ts'
 
 /** As nginx's `lua_regex_cache_max_entries`. */
 const programsMax = 1024
+const instructionsPerMatch = 50
 const programsOf = memoize((_thread: object) => new Map<string, RE2JS>())
 
 /** Offsets count bytes from 0. A group that took no part is undefined. */
@@ -104,15 +105,12 @@ function search(
   const text = options.includes('u') ? toText(bytes) : bytes
   const toOffset = (index: number) => (text === bytes ? index : toBytes(text.slice(0, index)).length)
   const matcher = program.matcher(text)
-  const { clock, thread } = context
-  const deadline = clock.monotonic() + thread.options.bounds.cpuMs
   const matches: Match[] = []
   let at = text === bytes ? Math.max(from, 0) : toText(bytes.slice(0, from)).length
   while (matches.length < most && at <= text.length && matcher.find(at)) {
     if (options.includes('a') && matcher.start() !== at) break
     // Each search is linear, but many of them on one subject need not be.
-    if (matches.length > 0 && clock.monotonic() > deadline)
-      throw new LuaError('ngx.re took longer than lua.cpu_time_max', undefined, 'time')
+    context.runtime.spend(instructionsPerMatch)
     const groups = Array.from({ length: program.groupCount() + 1 }, (_, n) =>
       matcher.start(n) < 0 ? undefined : ([toOffset(matcher.start(n)), toOffset(matcher.end(n))] as const),
     )

@@ -87,6 +87,11 @@ export class Machine<Context> {
     return this.#run(call, args.length)
   }
 
+  /** @throws {BoundReached} */
+  spend(instructions: number): void {
+    this.#call.budget.spend(instructions)
+  }
+
   /** Keeps the value that `push` leaves on the main thread. */
   keep(push: (L: Thread) => void): LuaRef {
     const { api, main } = this.instance
@@ -130,6 +135,8 @@ export class Machine<Context> {
    */
   relay(L: Thread): number {
     const call = this.#call
+    // Each coroutine counts its instructions from 0, so the hook never sees a short one.
+    call.budget.spend(instructionsPerHostCall)
     if (call.awaited === undefined) return 0
     if (this.instance.api.lua_isyieldable(L)) return this.instance.suspend(L, Suspension.relay)
     const { awaited } = call

@@ -102,6 +102,11 @@ export class LuaRuntime<Context> {
     return this.#machine.call(fn, args, context, false) as LuaValue[]
   }
 
+  /** Counts the work of a host function against the bounds of its call. The function must not have waited yet. */
+  spend(instructions: number): void {
+    this.#machine.spend(instructions)
+  }
+
   /** Builds a value in Lua once, so that many calls can receive the same table. */
   hold(value: HostValue): LuaRef {
     return this.#machine.keep((L) => this.#machine.stack.push(L, value))

@@ -22,6 +22,8 @@ const endless = {
   'a loop in a callback of C': `while true do pcall(table.sort, { 1, 2 }, function() ${forever} end) end`,
   'a loop in the handler of xpcall': `xpcall(table.sort, function() ${forever} end, { 1, 2 }, function() ${forever} end)`,
   'a loop of waits': 'while true do host.wait() end',
+  'a tree of short coroutines':
+    'local function f(n) if n > 0 then coroutine.wrap(f)(n - 1) coroutine.wrap(f)(n - 1) end end f(14)',
   recursion: 'local function f() return 1 + f() end f()',
   'a pattern that takes quadratic time': 'local _ = ("a" .. (" "):rep(8000) .. "b"):match("^%s*(.-)%s*$")',
   'a pattern that takes exponential time':
