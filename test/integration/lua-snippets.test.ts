@@ -272,6 +272,8 @@ describe('pre-function and post-function', () => {
         ":2: module 'resty.redis' reaches the network",
       ],
       [{ access: ['ngx.re.gmatch(("a"):rep(30000), "a")'] }, 'access[1]:1: the code ran more than'],
+      [{ access: ['pcall(ngx.decode_args, ("&"):rep(5e5))'] }, 'cannot decode more than 500000 values'],
+      [{ access: ['require("cjson.safe").decode("[" .. ("1,"):rep(5e5))'] }, 'more than 500000 values'],
       [{ access: ['ngx.sleep(61)'] }, 'Lua may sleep for 60 s'],
       [{ access: ['while true do pcall(function() while true do end end) end'] }, 'instructions'],
       [{ access: ['local t = {} while true do t[#t + 1] = string.rep("x", 2^20) .. #t end'] }, 'memory'],

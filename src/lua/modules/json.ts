@@ -1,6 +1,14 @@
 // JSON as OpenResty's lua-cjson writes and reads it. Both directions work on bytes, and neither checks their UTF-8.
 import { LuaFault } from '../runtime/errors.ts'
-import { formatDigits, type HostValue, LuaTable, type LuaValue, toBytes, typeOf } from '../runtime/values.ts'
+import {
+  checkDecodedValues,
+  formatDigits,
+  type HostValue,
+  LuaTable,
+  type LuaValue,
+  toBytes,
+  typeOf,
+} from '../runtime/values.ts'
 
 export interface JsonOptions {
   readonly emptyTableAsObject: boolean
@@ -117,6 +125,7 @@ class JsonReader {
   readonly #text: string
   readonly #marksArrays: boolean
   #at = 0
+  #valueCount = 0
 
   constructor(text: string, marksArrays: boolean) {
     this.#text = text
@@ -130,6 +139,7 @@ class JsonReader {
   }
 
   #value(depth: number): LuaValue {
+    checkDecodedValues(++this.#valueCount)
     const first = this.#peek()
     if (first === '"') return this.#string()
     if (first !== '{' && first !== '[') {

@@ -1,6 +1,13 @@
 // Percent-encoding and query strings as nginx has them. Each character is one byte.
 import { LuaFault } from '../runtime/errors.ts'
-import { formatNumber, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
+import {
+  checkDecodedValues,
+  decodedValuesMax,
+  formatNumber,
+  LuaTable,
+  type LuaValue,
+  typeOf,
+} from '../runtime/values.ts'
 
 export function percentEncode(byte: string): string {
   return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
@@ -26,7 +33,9 @@ export type Arguments = Map<string, Argument | Argument[]>
 
 /** Reads `a=1&a=2&b` as `{ a = { '1', '2' }, b = true }`. Kong stops after 100, which lets a client hide one from a guard. */
 export function decodeArguments(query = ''): Arguments {
-  const pairs = query.split('&').map((part): [string, Argument] => {
+  const parts = query.split('&', decodedValuesMax + 1)
+  checkDecodedValues(parts.length)
+  const pairs = parts.map((part): [string, Argument] => {
     const mark = part.indexOf('=')
     if (mark < 0) return [unescapeComponent(part), true]
     return [unescapeComponent(part.slice(0, mark)), unescapeComponent(part.slice(mark + 1))]

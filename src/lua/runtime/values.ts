@@ -1,5 +1,5 @@
 // Values on their way between JavaScript and Lua.
-import { LuaFault } from './errors.ts'
+import { LuaError, LuaFault } from './errors.ts'
 
 /**
  * A value that comes from Lua. `undefined` is nil, and `null` is `cjson.null`. A string has one character per byte,
@@ -40,6 +40,15 @@ export function typeOf(value: LuaValue): string {
   if (value === null) return 'userdata'
   if (value instanceof LuaTable) return 'table'
   return typeof value === 'object' ? value.type : typeof value
+}
+
+/** Two bytes of a client's body can be a value, which takes some hundred bytes outside of Lua's bound on memory. */
+export const decodedValuesMax = 500_000
+
+/** @throws {LuaError} which `pcall` cannot catch, since a guard may let a body pass that it cannot read */
+export function checkDecodedValues(count: number): void {
+  if (count > decodedValuesMax)
+    throw new LuaError(`Lua cannot decode more than ${decodedValuesMax} values at once`, undefined, 'memory')
 }
 
 const beyondAscii = /[^\0-\x7f]/
