@@ -253,6 +253,15 @@ describe('pre-function and post-function', () => {
   })
 
   describe('a failure', () => {
+    it('of a buffered body shows header_filter the error page', async () => {
+      lua.upstream.answer = (_, response) => response.end('x'.repeat(2 ** 23 + 1))
+      await pre({
+        access: ['kong.service.request.enable_buffering(); ngx.header.early = 1'],
+        header_filter: ['ngx.header.seen = ngx.status'],
+      })
+      expect((await lua.send()).headers).to.include({ early: '1', seen: '502' })
+    })
+
     const failures: [config: JsonObject, message: string][] = [
       [{ access: ['return', '\nerror("no")'] }, 'pre-function.access[2]:2: no'],
       [

@@ -52,7 +52,8 @@ export class ResponseState implements Fields {
 
   /** Adds the fields of earlier phases. As in nginx, those of the upstream come in addition, and an answer's own win. */
   begin(head: PluginResponse): void {
-    if (this.#head) return
+    // An error page takes the place of a held response whose body has failed.
+    if (this.#head === head) return
     this.#head = head
     for (const { name, values } of this.#early.values()) {
       const present = head.headers.all(name)
