@@ -98,6 +98,11 @@ describe('pre-function and post-function', () => {
       expect((await lua.send('/', ['x-gone', '1'])).body).to.equal('1nil')
     })
 
+    it('show a header in ngx.var although the client repeats it with underscores', async () => {
+      await pre({ access: ['kong.response.exit(200, ngx.var.http_x_role)'] })
+      expect((await lua.send('/', ['X-Role', 'admin', 'x_role', 'guest'])).body).to.equal('admin, guest')
+    })
+
     it('set a snippet up once if it returns a function', async () => {
       await pre({
         access: ['local n = 0\nreturn function() n = n + 1; kong.response.exit(200, tostring(n)) end'],
