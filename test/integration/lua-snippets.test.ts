@@ -233,6 +233,12 @@ describe('pre-function and post-function', () => {
       expect((await lua.send()).body).to.equal('80000é')
     })
 
+    it('goes on, as in nginx, if body_filter sets ngx.header too late', async () => {
+      await post({ body_filter: ['ngx.header.content_length = nil'] })
+      expect((await lua.forwarded()).url).to.equal('/')
+      expect(lua.gateway.lines[0]?.fields.message).to.contain('ngx.header.content_length after the head')
+    })
+
     it('is cut off if body_filter collects more than the bound', async () => {
       lua.upstream.answer = (_, response) => response.end('x'.repeat(100_001))
       await post({ body_filter: ['kong.response.get_raw_body()'] })

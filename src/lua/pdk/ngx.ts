@@ -98,7 +98,11 @@ export const ngx: LuaLibrary<PdkContext> = {
     get_header: during(withRequest, (state, name) =>
       oneOrList(valuesOf(responseFieldsOf(state), nameArgument(name))),
     ),
-    set_header: during(beforeHead, ({ response }, name, value) => assignField(response, name, value)),
+    set_header(context, name, value) {
+      const { response } = context.stateIn(withRequest)
+      if (beforeHead.includes(context.phase)) assignField(response, name, value)
+      else writeLog(context, 'error', ['attempt to set ngx.header.', name, ' after the head has gone'])
+    },
     get_status: during(withRequest, (state) => statusOf(state) ?? 0),
     set_status: during(beforeHead, ({ response }, status) => {
       response.status = statusCode(numberArgument(status, 3, 'ngx.status'))
