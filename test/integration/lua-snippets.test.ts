@@ -10,13 +10,15 @@ describe('pre-function and post-function', () => {
   let lua: LuaGateway
   const clock = new BenchClock()
   /** Requests wait in this plugin, between the two others, until the test lets them go. */
-  let gate = () => Promise.resolve(undefined)
-  const waiting = definePlugin({ name: 'waiting', phases: { access: () => gate() } })
+  let gate: (() => Promise<undefined>) | undefined
+  const waiting = definePlugin({ name: 'waiting', phases: { access: () => gate?.() } })
   before(async () => {
     lua = await LuaGateway.start({ plugins: [waiting], clock, lua: luaOptions({ modules: ['resty.http'] }) })
+    lua.gateway.add('plugins', { name: 'waiting', config: {} })
   })
   beforeEach(() => {
     lua.reset()
+    gate = undefined
     // A failure is logged once in ten seconds.
     clock.advance(10_001)
   })
@@ -321,6 +323,16 @@ describe('pre-function and post-function', () => {
       expect(lua.gateway.lines.map(({ fields }) => fields.route)).to.deep.equal([lua.route.id, other.id])
     })
 
+    it('ends a request whose tables are lost because another has filled the memory', async () => {
+      const filling = 'local s = ("x"):rep(1e5) for i = 1, 1e4 do string[i] = s .. i end'
+      await pre({ access: [`if ngx.var.arg_fill then ${filling} end kong.ctx.shared.denied = true`] })
+      await post({ access: ['if kong.ctx.shared.denied then kong.response.exit(403) end'] })
+      gate = () => lua.send('/?fill=1').then(() => undefined)
+      expect((await lua.send()).status).to.equal(500)
+      gate = undefined
+      expect((await lua.send()).status).to.equal(403)
+    })
+
     it('keeps every request from the upstream while lua.enabled is false', async () => {
       const off = await LuaGateway.start({ lua: luaOptions({ isEnabled: false }) })
       try {
@@ -341,7 +353,6 @@ describe('pre-function and post-function', () => {
     let asked = 0
     lua.upstream.answer = ({ url }, response) => response.end(url === '/asked' ? String(++asked) : '')
     await pre({ access: [step('run'), calling] })
-    lua.gateway.add('plugins', { name: 'waiting', config: {} })
     let runs = 0
     gate = async () => {
       if (++runs === 1) await lua.add('correlation-id', {})

@@ -73,9 +73,14 @@ export class RequestState {
     return started[index] as Promise<T>
   }
 
-  /** The request's tables in a runtime, such as `ngx.ctx`. They are released when the request has ended. */
+  /**
+   * The request's tables in a runtime, such as `ngx.ctx`. They are released when the request has ended.
+   * @throws {Error} if they are in a runtime that was replaced, since a guard could take empty ones for permission
+   */
   tablesIn(runtime: object): Map<string, LuaRef> {
     if (this.#tables?.runtime === runtime) return this.#tables.byName
+    if (this.#tables)
+      throw new Error("Lua has started again during the request, so the request's tables are lost")
     const byName = new Map<string, LuaRef>()
     this.#tables = { runtime, byName }
     const release = () => {
