@@ -360,4 +360,23 @@ describe('pre-function and post-function', () => {
     }
     expect([(await lua.send()).headers['x-steps'], runs, asked]).to.deep.equal(['run 12', 2, 2])
   })
+
+  for (const [method, status, calls] of [
+    ['POST', 503, 1],
+    ['GET', 200, 2],
+  ] as const)
+    it(`give ${status} if access runs again and its ${method} has a new nonce`, async () => {
+      let asked = 0
+      lua.upstream.answer = ({ url }, response) => response.end(url === '/asked' ? String(++asked) : '')
+      const options = `{ method = '${method}', headers = { nonce = require('kong.tools.uuid').uuid() } }`
+      await pre({
+        access: [`require('resty.http').new():request_uri('${lua.upstream.url}/asked', ${options})`],
+      })
+      let runs = 0
+      gate = async () => {
+        if (++runs === 1) await lua.add('correlation-id', {})
+        return undefined
+      }
+      expect([(await lua.send()).status, asked]).to.deep.equal([status, calls])
+    })
 })

@@ -37,7 +37,7 @@ export interface HttpAnswer {
 const idleMs = 4000
 /** The default of `proxy.held_body_max`. */
 const defaultBodyBytesMax = 8 * 2 ** 20
-const repeatableMethods = new Set(['GET', 'HEAD', 'OPTIONS'])
+export const repeatableMethods = new Set(['GET', 'HEAD', 'OPTIONS'])
 
 const socketErrors: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',

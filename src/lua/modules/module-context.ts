@@ -4,13 +4,20 @@ import { LuaFault } from '../runtime/errors.ts'
 /** Lua also runs in the main thread and in commands, which have no more than this. */
 export type ModuleHost = Pick<PluginHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities'>
 
+export interface CallIdentity {
+  /** Everything that is sent, and its address. */
+  readonly content: string
+  /** The address and the kind of the call, without its data. Undefined if the call only reads. */
+  readonly effect: string | undefined
+}
+
 /** The part of a call's context that the modules use. */
 export interface ModuleContext {
   readonly host: ModuleHost
   /** False in the phases in which Kong forbids calls to the network. */
   readonly mayWait: boolean
-  /** If `access` runs again, the n-th call with a key receives the promise of the n-th such call of the first run. */
-  once<T>(key: string, act: () => Promise<T>): Promise<T>
+  /** If `access` runs again, a call receives the promise of the equal call in the first run. */
+  once<T>(call: CallIdentity, act: () => Promise<T>): Promise<T>
 }
 
 /** Call this before anything is sent. */

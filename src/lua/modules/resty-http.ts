@@ -3,7 +3,7 @@
 import { LuaFault } from '../runtime/errors.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaTable, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
-import { exchange, type HttpCall } from './http-exchange.ts'
+import { exchange, type HttpCall, repeatableMethods } from './http-exchange.ts'
 import { checkMayWait, type ModuleContext } from './module-context.ts'
 
 /** OpenResty's default for each of a socket's timeouts. */
@@ -198,7 +198,9 @@ end
 }
 
 async function send(call: HttpCall, context: ModuleContext): Promise<HostResult> {
-  const answer = await context.once(`resty.http ${JSON.stringify(call)}`, () => exchange(call, context.host))
+  const content = `resty.http ${JSON.stringify(call)}`
+  const effect = repeatableMethods.has(call.method) ? undefined : `${call.method} ${call.host}:${call.port}`
+  const answer = await context.once({ content, effect }, () => exchange(call, context.host))
   if (typeof answer === 'string') return results(undefined, answer)
   return results(answer.status, answer.reason, answer.headers, answer.body)
 }

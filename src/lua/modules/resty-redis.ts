@@ -200,7 +200,9 @@ async function run(context: ModuleContext, given: LuaValue, batch: LuaTable): Pr
   // The fixed order makes equal settings equal keys.
   const settings = { host, port, timeout, database, username, password, ssl, ssl_verify, server_name }
   const sent = batch.list().map((command) => (command as LuaTable).list() as string[])
-  const key = `resty.redis ${JSON.stringify([settings, sent])}`
-  const outcome = await context.once(key, () => sessionsOf(context.host).run(settings, sent))
+  const content = `resty.redis ${JSON.stringify([settings, sent])}`
+  // An empty batch only opens the connection.
+  const effect = sent.length === 0 ? undefined : `${sent.map(([name]) => name)} ${host}:${port}`
+  const outcome = await context.once({ content, effect }, () => sessionsOf(context.host).run(settings, sent))
   return 'replies' in outcome ? outcome.replies : results(outcome.isReply ? false : undefined, outcome.error)
 }

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { SharedDictionary } from '../../base/shared-dictionary.ts'
 import type { LuaOptions, PluginHost } from '../../plugin-api/plugin.ts'
-import type { ModuleContext, ModuleHost } from '../modules/module-context.ts'
+import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { HostFunction } from '../runtime/library.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
@@ -77,9 +77,9 @@ export class PdkContext implements ModuleContext {
     return this.mayWait ? this.runtime.call(fn, args, this) : this.runtime.callSync(fn, args, this)
   }
 
-  once<T>(key: string, start: () => Promise<T>): Promise<T> {
+  once<T>(call: CallIdentity, start: () => Promise<T>): Promise<T> {
     this.requireWaiting()
-    return this.state ? this.state.once(key, start) : start()
+    return this.state ? this.state.calls.once(call, start) : start()
   }
 
   requireWaiting(): void {

@@ -3,13 +3,11 @@ import type { Row } from '../../base/json.ts'
 import type { AccessTools, LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import type { LuaRef } from '../runtime/values.ts'
+import { OutgoingCalls } from './outgoing-calls.ts'
 import { RequestFields } from './request-fields.ts'
 import { ResponseState } from './response-state.ts'
 
 const states = new PerRequest<RequestState>()
-
-/** By the key of a call. They are kept with the client's request, which stays the same when `access` runs again. */
-const startedCalls = new PerRequest<Map<string, Promise<unknown>[]>>()
 
 export function stateOf(request: PluginRequest): RequestState {
   let state = states.get(request)
@@ -30,7 +28,7 @@ export class RequestState {
   /** The request's body, once Lua has read or replaced it. */
   body: Buffer | undefined
   #response: ResponseState | undefined
-  #callCounts: Map<string, number> | undefined
+  #calls: OutgoingCalls | undefined
   #tables: { readonly runtime: object; readonly byName: Map<string, LuaRef> } | undefined
 
   constructor(request: PluginRequest) {
@@ -41,6 +39,11 @@ export class RequestState {
   get response(): ResponseState {
     this.#response ??= new ResponseState(this.request)
     return this.#response
+  }
+
+  get calls(): OutgoingCalls {
+    this.#calls ??= new OutgoingCalls(this.request.incoming)
+    return this.#calls
   }
 
   /** The service with the changes of plugins. */
@@ -57,20 +60,6 @@ export class RequestState {
   setBody(bytes: string): void {
     this.body = Buffer.from(bytes, 'latin1')
     this.request.setBody(this.body)
-  }
-
-  /** The n-th call with a key gets the result of the n-th such call in an earlier run of `access`. */
-  once<T>(key: string, start: () => Promise<T>): Promise<T> {
-    const { incoming } = this.request
-    const calls = startedCalls.get(incoming) ?? new Map<string, Promise<unknown>[]>()
-    startedCalls.set(incoming, calls)
-    const started = calls.get(key) ?? []
-    calls.set(key, started)
-    this.#callCounts ??= new Map()
-    const index = this.#callCounts.get(key) ?? 0
-    started[index] ??= start()
-    this.#callCounts.set(key, index + 1)
-    return started[index] as Promise<T>
   }
 
   /**

@@ -106,7 +106,7 @@ describe('resty.http', () => {
       expect((await lua.failureOf(source, upstream.url)).message).to.include('API disabled')
       lua.context = {
         ...context,
-        once: (key, act) =>
+        once: ({ content: key }, act) =>
           made.get(key) ?? (made.set(key, act() as Promise<never>).get(key) as Promise<never>),
       }
       for (const body of ['a', 'a', 'b'])
