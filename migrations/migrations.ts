@@ -15,6 +15,7 @@ import * as gateway from './gateway.ts'
 import * as history from './history.ts'
 import * as hostCollation from './host-collation.ts'
 import * as luaFields from './lua-fields.ts'
+import * as mtlsCredentials from './mtls-credentials.ts'
 import * as newerPlugins from './newer-plugins.ts'
 import * as requiredVersions from './required-versions.ts'
 import * as routeExpressions from './route-expressions.ts'
@@ -54,4 +55,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0009_newer_plugins': newerPlugins,
   '0010_route_expressions': routeExpressions,
   '0011_lua_fields': luaFields,
+  '0012_mtls_credentials': mtlsCredentials,
 }

@@ -2,7 +2,15 @@
 import type { Kysely } from 'kysely'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 
-const names = ['pre-function', 'post-function', 'grpc-gateway', 'forward-auth', 'openid-connect', 'oidc']
+const names = [
+  'pre-function',
+  'post-function',
+  'grpc-gateway',
+  'forward-auth',
+  'mtls-auth',
+  'openid-connect',
+  'oidc',
+]
 
 const plugins: readonly NewerRows[] = names.map((name) => ({
   version: '0.3.0',

@@ -123,6 +123,7 @@ const wordings = new Map<string, Pick<Kind, 'noun' | 'nameOf'>>([
   ['basicauth_credentials', { noun: 'basic-auth login', nameOf: named('username') }],
   ['jwt_secrets', { noun: 'JWT secret', nameOf: ({ key }) => `issuer ${key}` }],
   ['hmacauth_credentials', { noun: 'HMAC secret', nameOf: named('username') }],
+  ['mtls_auth_credentials', { noun: 'certificate name', nameOf: named('subject_name') }],
   ['oauth2_credentials', { noun: 'OAuth application', nameOf: named('name') }],
   ['acls', { noun: 'group', nameOf: named('group') }],
 ])

@@ -36,6 +36,11 @@ export interface Plugin {
    * configuration on such a route or on its service closes the route.
    */
   readonly streams?: StreamRole
+  /**
+   * With this member, TLS clients are asked for a certificate if they name a server of a route that has the plugin. It returns the
+   * ids of the `ca_certificates` to name to them. The handshake accepts any certificate or its absence: `access` has to verify it.
+   */
+  readonly asksForCertificate?: (config: JsonObject) => readonly string[]
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
   /** Says why a valid configuration for APIs will not do what its author means. A `schema` has `warn` for that. */
@@ -93,6 +98,8 @@ export interface PluginHost {
   readonly nodeId?: () => string
   /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
   readonly authorities?: string | undefined
+  /** Returns the row of `ca_certificates` with this id, from memory. It is the same object until the row changes. */
+  readonly caCertificate?: (id: string) => Row | null
   /** The setting `proxy.log_receiver_verify`. */
   readonly verifiesLogReceivers?: boolean
   /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */

@@ -19,6 +19,7 @@ import { jwt } from './jwt/jwt.ts'
 import { keyAuth } from './key-auth/key-auth.ts'
 import { ldapAuth } from './ldap-auth/ldap-auth.ts'
 import { loggly } from './loggly/loggly.ts'
+import { mtlsAuth } from './mtls-auth/mtls-auth.ts'
 import { oauth2 } from './oauth2/oauth2.ts'
 import { oidc } from './openid-connect/oidc.ts'
 import { openidConnect } from './openid-connect/openid-connect.ts'
@@ -51,6 +52,7 @@ export const gatewayPlugins: readonly Plugin[] = [
   hmacAuth,
   jwt,
   ldapAuth,
+  mtlsAuth,
   oauth2,
   openidConnect,
   forwardAuth,

@@ -13,7 +13,7 @@ import { clientAddressRule, peerTrustRule, type RealIp } from './http/client-add
 import type { RefusalPage } from './http/errors.ts'
 import type { RequestHandler } from './inbound/inbound.ts'
 import type { StreamHandler } from './inbound/stream-inbound.ts'
-import type { ContextFor } from './inbound/tls-server.ts'
+import type { ClientAuthoritiesFor, ContextFor } from './inbound/tls-server.ts'
 import type { Outbound } from './outbound/outbound.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './pipeline/active-request.ts'
 import { ActiveStream, type ActiveStreamDeps } from './pipeline/active-stream.ts'
@@ -24,6 +24,7 @@ import { ReadConsistency } from './pipeline/read-consistency.ts'
 import { RequestResolver, type RequestResolverDeps } from './pipeline/request-resolver.ts'
 import { UpstreamFailureLog } from './pipeline/upstream-failure-log.ts'
 import { type ExplainedRequest, explainRequest, type Resolving } from './request-explainer.ts'
+import { CertificateRequests } from './routing/certificate-requests.ts'
 import { gatewayHeaders, type HeaderOptions } from './routing/gateway-headers.ts'
 import { RouteRouting } from './routing/route-routing.ts'
 import type { RouteTables } from './routing/route-tables.ts'
@@ -86,6 +87,7 @@ export interface Gateway {
   readonly handle: RequestHandler
   readonly handleStream: StreamHandler
   readonly contextFor: ContextFor
+  readonly clientAuthoritiesFor: ClientAuthoritiesFor
   /** True while the configuration needs the hellos of TLS clients. */
   readonly needsHellos: () => boolean
   /** Says what would be done with a request, without doing it. */
@@ -148,6 +150,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   }
   const { routing, resolver } = connect(routeChains, chains, { logger, logThrottle })
   const certificates = new SniCertificates({ catalog, routing })
+  const certificateRequests = new CertificateRequests(options.routes, options.routePlugins)
   const openRequests = new RequestWaitGroup()
   const deps: ActiveRequestDeps = {
     resolver,
@@ -193,7 +196,8 @@ export function createProxy(options: ProxyOptions): Gateway {
     refusalPage: (reason) => routing.dialect.refusalPage(reason),
     trusts: (remoteAddress) => peerTrust?.({ remoteAddress }) ?? false,
     contextFor: (serverName) => certificates.contextFor(serverName),
-    needsHellos: () => options.routes.needsHellos,
+    clientAuthoritiesFor: (serverName) => certificateRequests.authoritiesFor(serverName),
+    needsHellos: () => options.routes.needsHellos || certificateRequests.isUsed,
     explain: (request) =>
       explainRequest(
         {

@@ -115,6 +115,7 @@ export class DataPlane {
         counters: options.counting ?? countersOf(pluginClock, logger),
         writer: options.writer ?? noWriter,
         series: this.series,
+        caCertificate: (id) => this.routes.authority(id),
         ...options.trust,
         ...(options.lua && { lua: options.lua }),
       },
@@ -145,10 +146,14 @@ export class DataPlane {
       http2: options.http2 ?? true,
       ...(options.proxyProtocol && { proxyProtocol: { isTrusted: this.gateway.trusts } }),
     }
-    const { contextFor, needsHellos } = this.gateway
+    const { contextFor, clientAuthoritiesFor, needsHellos } = this.gateway
     this.inbound = new HttpInbound(inboundOptions)
     this.tlsInbound =
-      options.tls && new HttpInbound({ ...inboundOptions, tls: { contextFor, needsHellos, ...options.tls } })
+      options.tls &&
+      new HttpInbound({
+        ...inboundOptions,
+        tls: { contextFor, clientAuthoritiesFor, needsHellos, ...options.tls },
+      })
   }
 
   async start(): Promise<this> {

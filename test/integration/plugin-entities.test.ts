@@ -126,6 +126,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
       'hmacauth_credentials',
       'jwt_secrets',
       'keyauth_credentials',
+      'mtls_auth_credentials',
       'oauth2_credentials',
       'cards',
       'locks',

@@ -159,6 +159,8 @@ const cases: Readonly<Record<string, Case>> = {
     refused: [401, /www-authenticate: /, { headers: ['Authorization', basic('bob', 'other')] }],
   },
   loggly: observer(({ udp }) => ({ ...udp, key: 'k' }), records('loggly')),
+  // These connections have no certificate, so the plugin leaves them to key-auth. mtls-auth.test.ts has the others.
+  'mtls-auth': observer({ ca_certificates: ['00000000-0000-4000-8000-000000000000'], anonymous: 'ann' }),
   oauth2: {
     config: { enable_client_credentials: true, global_credentials: true },
     passes: [200, /"x-credential-identifier":"app"/, { headers: ['Authorization', 'Bearer token'] }],

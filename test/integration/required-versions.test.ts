@@ -187,6 +187,7 @@ describe('nodes that are too old for some rows', () => {
     'post-function',
     'grpc-gateway',
     'forward-auth',
+    'mtls-auth',
     'openid-connect',
     'oidc',
   ])

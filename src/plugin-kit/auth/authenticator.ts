@@ -149,7 +149,7 @@ export function hasExpired({ expires_at }: Row, nowMs: number): boolean {
 }
 
 /** @param name  id or username; an id wins */
-function findConsumer(catalog: View, name: string): Row | null | Promise<Row | null> {
+export function findConsumer(catalog: View, name: string): Row | null | Promise<Row | null> {
   const byName = () => catalog.one(consumers, byUsername, name)
   return isUuid(name) ? andThen(catalog.one(consumers, byId, name), (found) => found ?? byName()) : byName()
 }

@@ -34,7 +34,7 @@ export const acl = definePlugin({
         ),
         always_use_authenticated_groups: described(
           flag(false),
-          'Uses the groups that an authentication plugin reports, even for a consumer. No shipped plugin reports any.',
+          'Uses the groups that an authentication plugin reports, even for a consumer.',
         ),
       }),
     },

@@ -7,7 +7,8 @@
 // The server name of a resumed session: in TLS 1.2, OpenSSL takes it from the session, where node:tls has not stored it.
 // Routes with `snis` would match only the first connection of each client.
 //
-// The server name before any handshake: stream routes decide by it whether TLS ends at the gateway at all.
+// The server name before any handshake: stream routes decide by it whether TLS ends at the gateway at all, and
+// listeners whether they ask for the client's certificate.
 import type { KeyObject } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
@@ -23,8 +24,15 @@ const peekedBytesMax = 4096
  * Makes the server start each handshake after a look at the first bytes. A client that sends none is reported as
  * `tlsClientError`, as node:tls does.
  * @param isNeeded  while it returns false, connections go straight to node:tls
+ * @param delegateFor  returns another server that makes the handshake for a server name, which is empty if it is unknown
  */
-export function peekAtHellos(server: Server, isNeeded: () => boolean, clock: Clock, timeoutMs: number): void {
+export function peekAtHellos(
+  server: Server,
+  isNeeded: () => boolean,
+  delegateFor: (serverName: string) => Server | undefined,
+  clock: Clock,
+  timeoutMs: number,
+): void {
   const [startHandshake] = server.listeners('connection') as [(socket: Socket) => void]
   server.removeListener('connection', startHandshake)
   server.on('secureConnection', (socket) => {
@@ -40,11 +48,13 @@ export function peekAtHellos(server: Server, isNeeded: () => boolean, clock: Clo
     }
     const start = (hello: Buffer) => {
       hellos.set(socket, hello)
-      startHandshake.call(server, socket)
+      const delegate = delegateFor(serverNameOf(hello) ?? '')
+      if (delegate) delegate.emit('connection', socket)
+      else startHandshake.call(server, socket)
     }
-    peek(socket, hasFirstRecord, clock, timeoutMs).then(start, (error) =>
-      server.emit('tlsClientError', error, socket),
-    )
+    peek(socket, hasFirstRecord, clock, timeoutMs)
+      .then(start)
+      .catch((error) => server.emit('tlsClientError', error, socket))
   })
 }
 

@@ -9,12 +9,15 @@ import {
   type TlsOptions as ServerOptions,
   type TLSSocket,
 } from 'node:tls'
+import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
-import type { KeyPair } from '../../plugin-api/plugin.ts'
+import { memoize } from '../../base/memoize.ts'
+import { andThen, type KeyPair } from '../../plugin-api/plugin.ts'
 import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
 
 /** A key pair in the form that handshakes need. */
 export interface ServerContext {
+  readonly pair: KeyPair
   readonly usual: SecureContext
   readonly alternative?: { readonly context: SecureContext; readonly key: KeyObject }
 }
@@ -26,6 +29,12 @@ export type ContextFor = (
   serverName: string,
 ) => ServerContext | undefined | Promise<ServerContext | undefined>
 
+/**
+ * Returns the authorities that the request for a client's certificate names, in PEM, or undefined if the client is not asked.
+ * @param serverName  empty if the client has named no server
+ */
+export type ClientAuthoritiesFor = (serverName: string) => readonly string[] | undefined
+
 /** The limits of a listener. They hold for every server name. */
 export type TlsPolicy = Pick<SecureContextOptions, 'minVersion' | 'ciphers'>
 
@@ -35,6 +44,8 @@ export interface TlsOptions {
   readonly policy?: TlsPolicy | undefined
   /** Default: `pair` for all names. Not called for clients without a server name. */
   readonly contextFor?: ContextFor
+  /** Called only while `needsHellos` returns true. Default: no client is asked for a certificate. */
+  readonly clientAuthoritiesFor?: ClientAuthoritiesFor
   /** True while the first bytes of clients have to be read (client-hello.ts). Default: never. */
   readonly needsHellos?: () => boolean
   /** 48 random bytes. Threads that share them resume each other's sessions. Default: the thread's own. */
@@ -49,17 +60,82 @@ export const defaultHandshakeTimeoutMs = 10_000
 
 /** The port is not open yet. */
 export function createTlsServer(http: https.ServerOptions, options: TlsOptions, clock: Clock): https.Server {
-  const { needsHellos, handshakeTimeoutMs = defaultHandshakeTimeoutMs, http2 = true } = options
+  const { needsHellos, handshakeTimeoutMs = defaultHandshakeTimeoutMs } = options
   const server = https.createServer({
     ...http,
     ...serverOptions(options),
-    // A client whose protocols include none of these is refused. Node's own list lacks HTTP/1.0.
-    ALPNProtocols: [...(http2 ? ['h2'] : []), 'http/1.1', 'http/1.0'],
+    ALPNProtocols: protocolsOf(options),
   })
   // The default listener answers a failed handshake as a bad request.
   server.removeAllListeners('tlsClientError')
-  if (needsHellos) peekAtHellos(server, needsHellos, clock, handshakeTimeoutMs)
+  const asking = new AskingServers(server, options)
+  askingServers.set(server, asking)
+  if (needsHellos)
+    peekAtHellos(server, needsHellos, (name) => asking.serverFor(name), clock, handshakeTimeoutMs)
   return server
+}
+
+/** A client whose protocols include none of these is refused. Node's own list lacks HTTP/1.0. */
+function protocolsOf({ http2 = true }: TlsOptions): string[] {
+  return [...(http2 ? ['h2'] : []), 'http/1.1', 'http/1.0']
+}
+
+const askingServers = new WeakMap<Server, AskingServers>()
+
+/** Each list of announced authorities needs a server, which takes some tens of kB. */
+const askingServersMax = 100
+
+/**
+ * Makes the handshakes in which a listener asks for the client's certificate. node:tls asks all clients of a server or no client,
+ * so these go to servers without a port, which hand their connections back.
+ */
+class AskingServers {
+  readonly #listener: Server
+  readonly #servers = new QuickLRU<string, Server>({ maxSize: askingServersMax })
+  #options: TlsOptions
+
+  constructor(listener: Server, options: TlsOptions) {
+    this.#listener = listener
+    this.#options = options
+  }
+
+  serverFor(serverName: string): Server | undefined {
+    const authorities = this.#options.clientAuthoritiesFor?.(serverName)
+    if (!authorities) return undefined
+    const key = authorities.join()
+    const server = this.#servers.get(key) ?? this.#create([...authorities])
+    this.#servers.set(key, server)
+    return server
+  }
+
+  present(pair: KeyPair): void {
+    this.#options = { ...this.#options, pair }
+    this.#servers.clear()
+  }
+
+  #create(ca: string[]): Server {
+    const options = ca.length === 0 ? this.#options : announcing(this.#options, ca)
+    return new Server({
+      ...serverOptions(options),
+      ALPNProtocols: protocolsOf(options),
+      ca,
+      requestCert: true,
+      // Plugins verify the certificate, since the authorities depend on the route.
+      rejectUnauthorized: false,
+      // No session is resumed: one of another name has no certificate, and tickets lack the intermediate ones.
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
+    })
+      .on('secureConnection', (socket) => this.#listener.emit('secureConnection', socket))
+      .on('tlsClientError', (error, socket) => this.#listener.emit('tlsClientError', error, socket))
+  }
+}
+
+/** The context of a server name replaces the server's list of authorities, so it needs them too. */
+function announcing(options: TlsOptions, ca: string[]): TlsOptions {
+  const withAuthorities = memoize(({ pair }: ServerContext) => contextOf(pair, ca))
+  const contextFor: ContextFor = (serverName) =>
+    andThen(options.contextFor?.(serverName), (context) => context && withAuthorities(context))
+  return { ...options, contextFor }
 }
 
 /** It agrees on no application protocol with clients, since only the service knows its own. */
@@ -81,14 +157,23 @@ function serverOptions(options: TlsOptions): ServerOptions {
 /** Applies from the next handshake on; sessions and connections continue. */
 export function setCertificate(server: Server, pair: KeyPair, policy: TlsPolicy | undefined): void {
   server.setSecureContext({ ...contextOptions(pair), ...policy })
+  askingServers.get(server)?.present(pair)
 }
 
-/** @throws {Error} if key and certificate don't match, or TLS refuses them */
-export function contextOf({ alternative, ...pair }: KeyPair): ServerContext {
-  const usual = createSecureContext(contextOptions(pair))
-  if (!alternative) return { usual }
-  const context = createSecureContext(contextOptions(alternative))
-  return { usual, alternative: { context, key: new X509Certificate(alternative.certificate).publicKey } }
+/**
+ * @param ca  the authorities to name to a client that is asked for its certificate
+ * @throws {Error} if key and certificate don't match, or TLS refuses them
+ */
+export function contextOf(pair: KeyPair, ca?: string[]): ServerContext {
+  const { alternative, ...first } = pair
+  const usual = createSecureContext({ ...contextOptions(first), ca })
+  if (!alternative) return { pair, usual }
+  const context = createSecureContext({ ...contextOptions(alternative), ca })
+  return {
+    pair,
+    usual,
+    alternative: { context, key: new X509Certificate(alternative.certificate).publicKey },
+  }
 }
 
 function contextOptions({ certificate, key, alternative }: KeyPair): SecureContextOptions {

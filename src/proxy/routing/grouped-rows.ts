@@ -22,6 +22,10 @@ export class GroupedRows {
     return this.#rows.get(id)
   }
 
+  all(): Iterable<Row> {
+    return this.#rows.values()
+  }
+
   list(group: string): readonly Row[] {
     return this.#lists.get(group) ?? none
   }

@@ -5,8 +5,34 @@ import { GroupedRows } from './grouped-rows.ts'
 
 /** Lists by the id of the route, else of the service, else ''. */
 export class PluginScopes extends GroupedRows {
+  readonly #countsByName = new Map<unknown, number>()
+
   constructor(mapMax: number) {
     super(scopeOf, mapMax)
+  }
+
+  hasName(name: string): boolean {
+    return Boolean(this.#countsByName.get(name))
+  }
+
+  /** Reads all rows. */
+  named(name: string): Row[] {
+    return [...this.all()].filter((row) => row.name === name)
+  }
+
+  override insert(row: Row): void {
+    super.insert(row)
+    this.#count(row, 1)
+  }
+
+  override remove(id: string): void {
+    const row = this.get(id)
+    if (row) this.#count(row, -1)
+    super.remove(id)
+  }
+
+  #count({ name }: Row, change: number): void {
+    this.#countsByName.set(name, (this.#countsByName.get(name) ?? 0) + change)
   }
 }
 

@@ -94,7 +94,12 @@ export class RouteTables {
   /** Returns the rows that `ca_certificates` of the service name, null for one that does not exist. */
   authoritiesOf(service: Row | null): readonly (Row | null)[] {
     const ids = (service?.ca_certificates ?? none) as readonly string[]
-    return ids.length === 0 ? none : ids.map((id) => this.#authorities.table.get(id) ?? null)
+    return ids.length === 0 ? none : ids.map((id) => this.authority(id))
+  }
+
+  /** Returns a row of `ca_certificates`. */
+  authority(id: string): Row | null {
+    return this.#authorities.table.get(id.toLowerCase()) ?? null
   }
 
   #follow<T extends Table>(makeTable: () => T): FollowedTable<T> {

@@ -18,7 +18,7 @@ import { readSchemaDocument } from '../../support/schema-document.ts'
 import { withShippedEntities } from '../../support/shipped-entities.ts'
 
 /** The plugins and entities that the free Kong lacks. */
-const ownNames = ['forward-auth', 'openid-connect', 'oidc']
+const ownNames = ['forward-auth', 'mtls-auth', 'mtls_auth_credentials', 'openid-connect', 'oidc']
 const isKongs = (name: string) => !ownNames.includes(name)
 
 describe('schema documents', () => {

@@ -1,0 +1,105 @@
+// Finds out who the client of a connection is, once for each connection and set of authorities.
+import { X509Certificate } from 'node:crypto'
+import type { TLSSocket } from 'node:tls'
+import { describeError } from '../../base/errors.ts'
+import type { Row } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
+import { type Chain, type Trust, verifyChain } from './chain.ts'
+import { partsOf } from './der.ts'
+import { extensionOf, nameTags } from './x509.ts'
+
+export interface Client {
+  readonly chain: Chain
+  /** The ids of the rows of `ca_certificates` in the chain. */
+  readonly authorities: readonly string[]
+  /** When the first certificate of the chain expires. */
+  readonly endMs: number
+  readonly fingerprint: string
+  /** As RFC 4514 writes it, e.g. `CN=alice,O=Shop`. */
+  readonly distinguishedName: string
+  readonly commonName: string | undefined
+  readonly alternativeNames: readonly string[]
+  /** The names by which its consumer is found. */
+  readonly subjectNames: readonly string[]
+}
+
+/** Bounds the signatures that a client can make a worker check. Usual chains have one to three certificates. */
+const presentedMax = 6
+
+/** Returns the certificates of the handshake, the client's own first. node:tls tells the further ones only once. */
+export const presentedOn = memoize((connection: object): readonly X509Certificate[] => {
+  const presented: X509Certificate[] = []
+  let next = (connection as Partial<TLSSocket>).getPeerX509Certificate?.()
+  for (; next && presented.length < presentedMax; next = next.issuerCertificate) presented.push(next)
+  return presented
+})
+
+const certificateOf = memoize((row: Row) => new X509Certificate(String(row.cert)))
+
+export class ClientVerifier {
+  readonly #rows: readonly Row[]
+  readonly #trust: Trust
+  readonly #verdicts = new WeakMap<readonly X509Certificate[], Client | string>()
+
+  /** @param rows  of `ca_certificates` */
+  constructor(rows: readonly Row[], allowsPartial: boolean) {
+    this.#rows = rows
+    this.#trust = { authorities: rows.map(certificateOf), allowsPartial }
+  }
+
+  isFor(rows: readonly Row[]): boolean {
+    return rows.length === this.#rows.length && rows.every((row, i) => row === this.#rows[i])
+  }
+
+  /**
+   * Returns the client, or the reason why its certificate is not accepted.
+   * @param presented  not empty
+   */
+  verify(presented: readonly X509Certificate[], nowMs: number): Client | string {
+    const known = this.#verdicts.get(presented)
+    if (typeof known === 'string' || (known && nowMs <= known.endMs)) return known
+    const verdict = this.#judge(presented, nowMs)
+    this.#verdicts.set(presented, verdict)
+    return verdict
+  }
+
+  #judge([own, ...others]: readonly X509Certificate[], nowMs: number): Client | string {
+    try {
+      const chain = verifyChain(own as X509Certificate, others, this.#trust, nowMs)
+      const rows = this.#rows.filter((row) => chain.includes(certificateOf(row)))
+      return {
+        chain,
+        authorities: rows.map(({ id }) => String(id)),
+        endMs: Math.min(...chain.map(({ validToDate }) => validToDate.getTime())),
+        fingerprint: chain[0].fingerprint256,
+        ...namesOf(chain[0]),
+      }
+    } catch (error) {
+      return describeError(error)
+    }
+  }
+}
+
+const textTags: readonly number[] = Object.values(nameTags)
+
+function namesOf(certificate: X509Certificate) {
+  const extension = extensionOf(certificate, 'alternativeNames')
+  const alternativeNames = partsOf(extension)
+    .filter(({ tag }) => textTags.includes(tag))
+    .map(({ content }) => content.toString())
+  // A certificate that has only alternative names has no subject.
+  const commonName = [certificate.toLegacyObject().subject?.CN].flat().at(-1)
+  const names = extension ? alternativeNames : [commonName ?? '']
+  return {
+    distinguishedName: distinguishedNameOf(certificate),
+    commonName,
+    alternativeNames,
+    // Postgres refuses to look up a text with NUL.
+    subjectNames: names.filter((name) => name !== '' && !name.includes('\0')),
+  }
+}
+
+/** node:crypto has escaped the values already. */
+export function distinguishedNameOf({ subject = '' }: X509Certificate): string {
+  return subject.split('\n').reverse().join(',').replaceAll(' + ', '+')
+}

@@ -1,0 +1,25 @@
+// Authenticates clients by their TLS certificates.
+import { notForConsumers, record } from '../../model/fields.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import { forHttp } from '../../plugin-kit/schema-fields.ts'
+import { CertificateAuthenticator } from './certificate-authenticator.ts'
+import { mtlsAuthCredentials } from './mtls-auth-credentials.ts'
+import { mtlsFields } from './mtls-fields.ts'
+
+export const mtlsAuth = definePlugin({
+  name: 'mtls-auth',
+  priority: 1600,
+  foresees: true,
+  authenticates: 'certificate',
+  example: { ca_certificates: ['322dce96-d434-4e0d-9038-311b3520f0a3'] },
+  gatewayEntities: [mtlsAuthCredentials],
+  asksForCertificate: ({ send_ca_dn, ca_certificates }) => (send_ca_dn ? (ca_certificates as string[]) : []),
+  schema: { fields: { ...forHttp, ...notForConsumers, config: record(mtlsFields) } },
+  open(host) {
+    const authenticator = new CertificateAuthenticator(host)
+    return {
+      access: (request, config, tools) => authenticator.authenticate(request, config, tools),
+      stop: () => authenticator.stop(),
+    }
+  },
+})

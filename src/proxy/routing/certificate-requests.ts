@@ -1,0 +1,85 @@
+// Decides by the server name whether a TLS client is asked for its certificate. That is only a courtesy to the clients of other
+// names, whose browsers would show a dialog: plugins check each request, whichever name its connection has.
+import { isIP } from 'node:net'
+import { comparedName } from '../../base/host-name.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
+import { isForRequests, type Route } from './route.ts'
+import type { RouteTables } from './route-tables.ts'
+
+/** The names for which one configuration asks. */
+interface Demand {
+  readonly names: readonly NamePattern[]
+  /** The ids of the authorities that clients are told of. */
+  readonly announced: readonly string[]
+}
+
+const anyName: NamePattern = { kind: 'ending', text: '', port: undefined }
+/** Clients name no server when they connect to an address (RFC 6066, 3). */
+const noName: NamePattern = { kind: 'exact', text: '', port: undefined }
+
+export class CertificateRequests {
+  readonly #tables: RouteTables
+  readonly #plugins: readonly Plugin[]
+  #known: { readonly revision: number; readonly demands: readonly Demand[] } | undefined
+
+  constructor(tables: RouteTables, plugins: readonly Plugin[]) {
+    this.#tables = tables
+    this.#plugins = plugins.filter(({ asksForCertificate }) => asksForCertificate)
+  }
+
+  get isUsed(): boolean {
+    return this.#plugins.some(({ name }) => this.#tables.plugins.hasName(name))
+  }
+
+  /**
+   * Returns the authorities to name to the client, in PEM, or undefined if the client is not asked.
+   * @param serverName  empty if the client has named no server
+   */
+  authoritiesFor(serverName: string): readonly string[] | undefined {
+    if (!this.isUsed) return undefined
+    const name = comparedName(serverName)
+    const demands = this.#demands().filter(({ names }) => names.some((one) => isNameMatch(one, name)))
+    if (demands.length === 0) return undefined
+    const ids = new Set(demands.flatMap(({ announced }) => announced))
+    return [...ids].flatMap((id) => (this.#tables.authority(id)?.cert as string | undefined) ?? [])
+  }
+
+  #demands(): readonly Demand[] {
+    const { revision } = this.#tables
+    if (this.#known?.revision !== revision) this.#known = { revision, demands: this.#findDemands() }
+    return this.#known.demands
+  }
+
+  #findDemands(): Demand[] {
+    const { plugins, routes } = this.#tables
+    let byService: Map<unknown, Route[]> | undefined
+    const namesFor = ({ route, service }: Row): NamePattern[] => {
+      if (route != null) return namesOf(routes.get(route as string))
+      if (service == null) return [anyName]
+      byService ??= Map.groupBy(routes.all(), (one) => one.service)
+      return (byService.get(service) ?? []).flatMap(namesOf)
+    }
+    return this.#plugins.flatMap(({ name, asksForCertificate }) =>
+      plugins
+        .named(name)
+        .filter(({ enabled }) => enabled !== false)
+        .map((row) => ({
+          names: namesFor(row),
+          announced: asksForCertificate?.(row.config as JsonObject) ?? [],
+        })),
+    )
+  }
+}
+
+function namesOf(route: Route | undefined): NamePattern[] {
+  if (!route || !isForRequests(route)) return []
+  const names = route.snis?.length ? route.snis : route.hosts
+  if (!names?.length) return [anyName]
+  return names.map(parseNamePattern).map((name) => (isAddress(name.text) ? noName : name))
+}
+
+function isAddress(host: string): boolean {
+  return host.startsWith('[') || isIP(host) !== 0
+}
