@@ -147,6 +147,16 @@ describe('explain', () => {
     ])
   })
 
+  it('says that mtls-auth misses a certificate, unless a consumer stands in for it', async () => {
+    const route = addRoute('orders', {}).id as string
+    gateway.add('plugins', { name: 'mtls-auth', route, enabled: true, config: { anonymous: null } })
+    const refused = await explain('https://shop.test/')
+    expect(refused).include({ status: 401, message: 'No required TLS certificate was sent' })
+    expect(refused.plugins[0]?.reason).include('--consumer stands in')
+    const consumers = { service: { id: 'c2', username: 'bob' } }
+    expect(await explain('https://shop.test/', { consumers })).include({ outcome: 'served' })
+  })
+
   it('shows which headers a plugin sets, and not their values', async () => {
     const route = addRoute('orders', {}).id as string
     const config = { add: { headers: ['Authorization:Basic c2VjcmV0'] }, remove: { headers: ['x-a'] } }
