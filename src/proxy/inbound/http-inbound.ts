@@ -223,7 +223,7 @@ export class HttpInbound implements Inbound {
   }
 
   #onHandshake(socket: TLSSocket): void {
-    if (socket.alpnProtocol === 'h2') this.#http2Connections.add(socket)
+    if (socket.alpnProtocol === 'h2' && hasAddress(socket)) this.#http2Connections.add(socket)
     else this.#serveConnection(socket)
   }
 
@@ -235,7 +235,7 @@ export class HttpInbound implements Inbound {
       this.#counters.add('active', -1)
       this.#counters.add(connection.state, -1)
     })
-    if (this.#isDraining) socket.destroy()
+    if (this.#isDraining || !hasAddress(socket)) socket.destroy()
     else if (this.#fastLane) new FastLane(this.#fastLane, connection)
     else this.#nodeHttp.add(socket)
   }
@@ -537,4 +537,12 @@ function incomingOf(
     upgrade,
     receivedAt,
   }
+}
+
+/**
+ * A connection that its client has reset has no address, but its request can still be read. That request would get past the
+ * routes and plugins that go by the address. A socket keeps an address that it has told once.
+ */
+function hasAddress(socket: Socket): boolean {
+  return socket.remoteAddress !== undefined
 }
