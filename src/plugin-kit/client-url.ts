@@ -6,7 +6,7 @@ import type { PluginRequest } from '../plugin-api/plugin.ts'
 export interface ClientUrl {
   /** Of the client's connection to the gateway, or to a trusted proxy before it. */
   readonly scheme: Scheme
-  /** With the port, if the client has named one. */
+  /** In lower case and without a final dot. It has the port, if the client has named one. */
   readonly host: string
   /** Without `..`, `//` and needless escapes, so another service cannot read it as the path of another route. */
   readonly path: string
@@ -14,13 +14,16 @@ export interface ClientUrl {
   readonly search: string
 }
 
+/** Routes take `shop.example.` for `shop.example`, and the rules of another service may not. */
+const rootDot = /\.(?=(?::\d*)?$)/
+
 /** `X-Forwarded-Host` does not count: routes ignore it, and many load balancers pass on the client's own. */
 export function clientUrl({ incoming, headers, matchedPath }: PluginRequest): ClientUrl {
   const [, authority, path = '', search = ''] =
     /^(?:\w+:\/\/([^/?]*))?([^?]*)(.*)/s.exec(incoming.target) ?? []
   return {
     scheme: forwardedScheme(headers) ?? (incoming.encrypted ? 'https' : 'http'),
-    host: (authority ?? incoming.headers.get('host') ?? '').toLowerCase(),
+    host: (authority ?? incoming.headers.get('host') ?? '').toLowerCase().replace(rootDot, ''),
     path: matchedPath === undefined ? path : encodePath(matchedPath),
     search,
   }

@@ -31,6 +31,9 @@ type ClientHost = Pick<PluginHost, 'clock' | 'authorities'>
 
 const bodyBytesMax = 1024 * 1024
 
+/** Tokens and the cookies of a session can exceed the 16 KiB that node:http allows. */
+const headBytesMax = 64 * 1024
+
 /** Below the 5 seconds after which many servers close an idle connection. */
 const idleMs = 4000
 
@@ -72,8 +75,9 @@ export class HttpClient {
   async #responseTo(call: HttpCall, signal: AbortSignal): Promise<IncomingMessage> {
     const { url, method = 'GET', headers, body } = call
     const { request: open } = url.protocol === 'https:' ? https : http
+    const options = { method, headers, signal, agent: this.#agentFor(call), maxHeaderSize: headBytesMax }
     for (;;) {
-      const request = open(url, { method, headers, signal, agent: this.#agentFor(call) }).end(body)
+      const request = open(url, options).end(body)
       try {
         return await headOf(request)
       } catch (error) {

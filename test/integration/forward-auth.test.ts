@@ -7,6 +7,7 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { freeAddress } from '../support/free-port.ts'
+import { ask } from '../support/raw-http.ts'
 import { RoutePlugin } from '../support/route-plugin.ts'
 
 describe('forward-auth', () => {
@@ -79,6 +80,23 @@ describe('forward-auth', () => {
     ])
   })
 
+  it('names the host without its final dot', async () => {
+    for (const host of ['Test.', 'test.:8000'])
+      await ask(plugin.gateway.port, '/', { headers: ['Host', host] })
+    expect(questions.map(({ headers }) => headers['x-forwarded-host'])).deep.equal(['test', 'test:8000'])
+  })
+
+  it('refuses a path that only some servers read as leaving its folder', async () => {
+    for (const rest of ['..%2fadmin', '%2e%2e%5Cadmin', '..\\admin', '..;/admin', 'a%2F..%2F..'])
+      expect((await plugin.send(`/public/${rest}`)).status, rest).equal(400)
+    expect((await plugin.send('/public/a%2Fb/1..2/..a')).status).equal(200)
+  })
+
+  it('takes an approval with large tokens', async () => {
+    decide(200, { 'X-Token': 'a'.repeat(20_000) })
+    expect((await plugin.send('/')).status).equal(200)
+  })
+
   it("gives the service the approval's headers, and never the client's copies", async () => {
     await configure({ upstream_headers: ['Remote-User', 'Remote-Groups'] })
     decide(204, { 'Remote-User': 'ada', 'X-Secret': 's', 'Set-Cookie': ['a=1', 'b=2'] })
@@ -143,6 +161,22 @@ describe('forward-auth', () => {
     }
   })
 
+  it('keeps the cached responses of different approvals apart', async () => {
+    await configure({ upstream_headers: ['Remote-Groups'] })
+    const cache = await plugin.setup.add('proxy-cache', { strategy: 'memory', content_type: ['text/plain'] })
+    plugin.upstream.answer = ({ headers }, response) =>
+      response.setHeader('Content-Type', 'text/plain').end(headers['remote-groups'])
+    try {
+      for (const group of ['admins', 'guests']) {
+        decide(200, { 'Remote-Groups': group })
+        expect((await plugin.send('/groups')).body).equal(group)
+      }
+    } finally {
+      plugin.upstream.answer = undefined
+      plugin.setup.remove('plugins', cache)
+    }
+  })
+
   it('asks again if the service closes an idle connection', async () => {
     await plugin.send('/')
     respond = (response) => {
@@ -159,6 +193,8 @@ describe('forward-auth', () => {
 
   it('refuses the request if the service fails, or says too much', async () => {
     decide(500)
+    await expectUnavailable()
+    respond = ({ socket }) => socket?.end('HTTP/1.1 101 Switching Protocols\r\n\r\n')
     await expectUnavailable()
     decide(200, {}, 'a'.repeat(2 ** 20 + 1))
     await expectUnavailable()

@@ -61,7 +61,7 @@ export const forwardAuth = definePlugin({
     async function ask(call: HttpCall): Promise<HttpResult> {
       try {
         const result = await client.send(call)
-        if (result.status < 500) return result
+        if (result.status >= 200 && result.status < 500) return result
         throw new Error(`status ${result.status}`)
       } catch (cause) {
         // The path can contain a token, which must not be logged.
@@ -84,6 +84,7 @@ export const forwardAuth = definePlugin({
         request.callerToken = JSON.stringify([
           request.callerToken,
           config.request_headers.map((name) => headers[name.toLowerCase()]),
+          fieldsOf(decision, config.upstream_headers),
         ])
         return undefined
       },
@@ -118,9 +119,13 @@ function askOnce(
   return decision
 }
 
-/** The gateway's statements come last, so they win over a client's. */
+/** The deciding service may take `/public/..%2Fadmin` for a public path, and the route's service for `/admin`. */
+const hiddenParent = /(?:\/|%2F|%5C)\.\.(?:$|[/;]|%2F|%5C|%3B)/
+
+/** The gateway's statements come last, so they win over a client's. @throws {Refusal} */
 function questionOf(request: PluginRequest, copied: readonly string[]): Record<string, string | string[]> {
   const { scheme, host, path, search } = clientUrl(request)
+  if (hiddenParent.test(path)) throw new Refusal(400, 'The path is ambiguous: it has a hidden .. segment')
   const own = copied.map((name) => [name.toLowerCase(), request.headers.all(name)] as const)
   return {
     ...Object.fromEntries(own.filter(([, values]) => values.length > 0)),
