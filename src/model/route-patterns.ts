@@ -3,6 +3,7 @@
 import type { Row } from '../base/json.ts'
 import { faultOfExpression } from './expression/checks.ts'
 import { HeaderRegex } from './header-regex.ts'
+import { warnOfEscapes } from './path-escapes.ts'
 import { PathRegex } from './path-regex.ts'
 
 export interface PatternFault {
@@ -37,11 +38,5 @@ function patternFault(field: PatternFault['field'], pattern: string, reason: str
 export function warnOfPath(path: string): string | undefined {
   if (!path.startsWith(PathRegex.mark))
     return /[?#]/.test(path) ? `${path} never matches: a path ends before ? and #` : undefined
-  const dead = path.match(/%[\da-f]{2}/gi)?.find((one) => !keptEscapes.test(one))
-  if (dead === undefined) return undefined
-  const remedy = keptEscapes.test(dead.toUpperCase()) ? dead.toUpperCase() : 'the character itself'
-  return `${dead} never matches, as paths are compared in decoded form: write ${remedy}`
+  return warnOfEscapes(path)
 }
-
-/** Reserved characters stay escaped in the paths of requests, in upper case (RFC 3986, 2.2). */
-const keptEscapes = /^%(?:2[13-9A-CF]|3[ABDF]|40|5[BD])$/

@@ -1,4 +1,5 @@
 // What a write says about an expression.
+import { warnOfEscapes } from '../path-escapes.ts'
 import { faultOfLinearRegex } from '../regex.ts'
 import { comparisonsOf, type Expression } from './expression.ts'
 import { parseExpression } from './parser.ts'
@@ -14,10 +15,16 @@ export function faultOfExpression(text: string): string | undefined {
   return undefined
 }
 
-/** Most languages read `a && b || c` as `(a && b) || c`, and Kong does not. */
 export function warnOfExpression(text: string): string | undefined {
   const expression = parseExpression(text)
-  const choice = expression instanceof SyntaxError ? undefined : findBareChoice(expression)
+  if (expression instanceof SyntaxError) return undefined
+  const ofPath = comparisonsOf(expression).filter(({ subject }) => subject.name.startsWith('http.path'))
+  return warnOfOrder(expression) ?? warnOfEscapes(ofPath.map(({ source }) => source).join(' '))
+}
+
+/** Most languages read `a && b || c` as `(a && b) || c`, and Kong does not. */
+function warnOfOrder(expression: Expression): string | undefined {
+  const choice = findBareChoice(expression)
   return (
     choice && `|| binds tighter than &&, as in Kong, so this is read as (${choice.source}): add parentheses`
   )

@@ -45,6 +45,12 @@ describe('the expression of a route', () => {
       expect(warnOfExpression(clear), clear).to.equal(undefined)
   })
 
+  it('gets a warning for an escape that no decoded path has', () => {
+    for (const dead of ['http.path ^= "/my%20files"', 'http.path.segments.0 ~ "%20"'])
+      expect(warnOfExpression(dead), dead).to.include('%20 never matches')
+    expect(warnOfExpression('http.path == "/a%2Fb" && http.headers.a == "%20"')).to.equal(undefined)
+  })
+
   describe('beside other fields', () => {
     const model = new GatewayModel({ plugins: [], clock: systemClock, random: systemRandom })
     const expression = 'http.path == "/a"'
