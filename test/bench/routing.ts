@@ -133,6 +133,7 @@ function requestOf(table: Table, i: number): RequestAttributes {
     method: own(method),
     hostName: own(host),
     port: 80,
+    publicPort: 80,
     path: own(path),
     headers,
     serverName: undefined,

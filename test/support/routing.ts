@@ -25,9 +25,11 @@ export function requestOf(request: RequestText = {}): RequestAttributes {
   const fields = Object.entries(headers).flatMap(([name, values]) =>
     [values].flat().flatMap((value) => [name, value]),
   )
+  const publicPort = serverName === undefined ? 80 : 443
   return {
     ...{ method, headers: Headers.from(fields), serverName },
-    ...hostAttributes(host ?? undefined, serverName === undefined ? 80 : 443),
+    ...hostAttributes(host ?? undefined, publicPort),
+    publicPort,
     path: normalizePath(uri.replace(/\?.*/, '')) ?? '',
     query: /\?(.*)/.exec(uri)?.[1],
     peer: {

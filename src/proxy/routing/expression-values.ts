@@ -43,7 +43,7 @@ export function valuesOf(subject: Subject, request: RequestAttributes): Value | 
     case 'net.dst.ip':
       return addressBits(plainAddress(socketOf(request).localAddress ?? ''))
     case 'net.dst.port':
-      return request.port
+      return request.publicPort
   }
 }
 

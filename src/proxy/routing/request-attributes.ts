@@ -10,6 +10,8 @@ export interface RequestAttributes {
   readonly hostName: string | undefined
   /** The port in `Host`, else that of the listener. */
   readonly port: number
+  /** The port of the listener, or the one that `port_maps` gives it. A client cannot choose it by `Host`. */
+  readonly publicPort: number
   /** As `normalizePath` returns it. */
   readonly path: string
   readonly headers: Headers

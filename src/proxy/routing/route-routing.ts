@@ -125,6 +125,7 @@ export class RouteRouting implements Routing {
       method,
       hostName,
       port,
+      publicPort: this.#options.headers.publicPorts.get(localPort) ?? localPort,
       path,
       headers,
       serverName: serverNameOf(peer),

@@ -59,7 +59,7 @@ describe('routes with an expression', () => {
     ['net.protocol == "https" && tls.sni == "a.test"', true, { serverName: 'a.test' }],
     ['tls.sni != "a.test"', false, { serverName: '' }],
     ['net.dst.port == 0x50 && net.port == 0120 && net.dst.port > -1', true],
-    ['net.dst.port >= 81 && net.dst.port <= 81', true, { host: 's.test:81' }],
+    ['net.dst.port >= 80 && net.dst.port <= 80', true, { host: 's.test:81' }],
     ['net.dst.port < 80 || net.dst.port > 80', false],
     ['net.src.port == 50000 && net.dst.ip == 10.0.0.1', true],
     ['net.src.ip in 10.0.0.4/30 && net.src.ip not in 10.0.0.0/30', true],

@@ -36,6 +36,17 @@ describe('RouteRouting', () => {
     )
   })
 
+  it('compares net.dst.port with the public port of the listener, whatever Host says', () => {
+    const { tables, routing } = routingOfBoth(false, ['80:8000'])
+    for (const port of ['80', '8000', '9000'])
+      tables.projections.gateway_routes?.patch(null, {
+        id: routeId(port),
+        expression: `net.dst.port == ${port}`,
+      })
+    for (const host of ['a.test', 'a.test:9000'])
+      expect(routing.match(requestOf(host, '/'))?.subject.id).equal(routeId('80'))
+  })
+
   it('refuses paths that common servers read as those of another route', () => {
     const anyRoute = fc.constantFrom('/', '/a', '/a/b', '/ab', '~/a/.*b')
     const pieces = ['a', 'b', '/', '/..', '/.', '%2F', '\\', '%5C', '%61', '%2e%2E', '%25', '%252F']
@@ -124,14 +135,14 @@ describe('RouteRouting', () => {
   })
 })
 
-function routingOfBoth(expectsRoutes = false) {
+function routingOfBoth(expectsRoutes = false, portMaps: readonly string[] = []) {
   const [router, tables] = [new Router(), new RouteTables()]
   const chains = new PluginChains([], undefined as never)
   const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
     clientAddress: clientAddressRule([]),
     ...{ tables, kong08, chains, peerTrust: undefined, random: systemRandom },
-    headers: gatewayHeaders('troop/1'),
+    headers: gatewayHeaders('troop/1', { portMaps }),
     expectsRoutes,
   })
   return { router, tables, routing }
