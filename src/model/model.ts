@@ -117,7 +117,8 @@ export class GatewayModel {
       (await entity.checkOthers?.(given, references, old ?? replaced))
     if (broken) return { kind: 'invalid', faults: broken }
     const stored = { ...row, ...(old && { id: old.id ?? null }), ...this.#updatedAt(shape) }
-    const warnings = findWarnings(shape.fields, row, nowMs)
+    const ofOthers = (await entity.warnOfOthers?.(row, references)) ?? []
+    const warnings = [...findWarnings(shape.fields, row, nowMs), ...ofOthers]
     return { kind: 'valid', row: entity.normalize?.(stored) ?? stored, warnings }
   }
 

@@ -199,6 +199,11 @@ export interface Entity extends Shape {
     references: References | undefined,
     stored: Row | undefined,
   ) => Promise<RecordFaults | undefined>
+  /** Finds the doubts about a valid row that no single field can tell. */
+  readonly warnOfOthers?: (
+    row: Row,
+    references: References | undefined,
+  ) => Promise<readonly { readonly path: readonly string[]; readonly message: string }[]>
   /** Brings the values of a valid row into the form that is stored. */
   readonly normalize?: (row: Row) => Row
 }

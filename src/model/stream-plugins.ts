@@ -31,6 +31,15 @@ export function concernsStreams(
   return isListed || (role !== 'logs' && (route ?? service) != null)
 }
 
+/** Only a logger stays away from requests because of its `protocols`. Any other plugin may be their guard. */
+export function concernsRequests(row: Row, role: StreamRole): boolean {
+  return role !== 'logs' || row.route != null || !listsOnlyStreams(row)
+}
+
+export function listsOnlyStreams({ protocols }: Row): boolean {
+  return Array.isArray(protocols) && protocols.length > 0 && protocols.every(isStreamProtocol)
+}
+
 export function runsOnStreams(role: StreamRole): boolean {
   return role === 'guards' || role === 'logs'
 }
@@ -46,12 +55,20 @@ export function findStreamFault(
   role: StreamRole,
   streamRoutes: readonly Row[],
 ): StreamFault | undefined {
-  if (runsOnStreams(role) || !concernsStreams(row, role)) return undefined
-  const route = streamRoutes.find((route) => isOnRoute(row, route))
-  if (!route) return undefined
+  const route = failsOnStreams(row, role) && streamRoutes.find((route) => isOnRoute(row, route))
+  return route ? streamFault(row, `route ${route.name ?? route.id}`) : undefined
+}
+
+/** True for a configuration that concerns connections and can't run on them. */
+export function failsOnStreams(row: Row, role: StreamRole): boolean {
+  return !runsOnStreams(role) && concernsStreams(row, role)
+}
+
+/** @param route  names the route on which the configuration fails */
+export function streamFault(row: Row, route: string): StreamFault {
   const closes = closesStreams(row)
   const effect = closes ? 'closes them' : 'runs without it'
-  return { reason: `${cannotRunOnStreams}, so route ${route.name ?? route.id} ${effect}`, closes }
+  return { reason: `${cannotRunOnStreams}, so ${route} ${effect}`, closes }
 }
 
 function isOnRoute({ route, service }: Row, { id, service: ofRoute }: Row): boolean {

@@ -21,7 +21,7 @@ import type { RequestHandler } from '../proxy/inbound/inbound.ts'
 import type { ClientLimits } from '../proxy/inbound/limits.ts'
 import type { TlsOptions } from '../proxy/inbound/tls-server.ts'
 import { HttpOutbound, type HttpOutboundOptions } from '../proxy/outbound/http-outbound.ts'
-import { createProxy, type Gateway } from '../proxy/proxy.ts'
+import { createProxy, type Gateway, type ProxyOptions } from '../proxy/proxy.ts'
 import type { HeaderOptions } from '../proxy/routing/gateway-headers.ts'
 import { RouteTables } from '../proxy/routing/route-tables.ts'
 import { counterCount } from '../proxy/stats/proxy-counters.ts'
@@ -44,6 +44,7 @@ export interface DataPlaneOptions {
   readonly heldBytesMax?: number | undefined
   readonly bodyBytesMax?: number | undefined
   readonly headers?: HeaderOptions | undefined
+  readonly freshness?: ProxyOptions['freshness']
   readonly outbound?: Omit<HttpOutboundOptions, 'clock'> | undefined
   readonly limits?: Partial<ClientLimits> | undefined
   readonly graceMs?: number | undefined
@@ -125,6 +126,7 @@ export class DataPlane {
       heldBytesMax,
       bodyBytesMax: options.bodyBytesMax,
       headers: options.headers,
+      freshness: options.freshness,
       version,
       counters: this.counters,
       accessLog,

@@ -5,11 +5,11 @@ import { Duplex } from 'node:stream'
 import tls from 'node:tls'
 import { expect } from 'chai'
 import { Balancer } from '../../src/balancing/balancer.ts'
+import { Deadline, deadlineBuffer } from '../../src/base/deadline.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { StreamInbound, type StreamInboundOptions } from '../../src/proxy/inbound/stream-inbound.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
-import { Upstream } from '../../src/testing/upstream.ts'
 import { seededRandom } from '../simulation/chance.ts'
 import { passiveChecks, SharedUpstream } from '../support/balanced.ts'
 import { certificate, certificateKey, sitesCertificate, sitesCertificateKey } from '../support/certificate.ts'
@@ -424,13 +424,16 @@ describe('a stream route', () => {
       expect([await say('x'), await statusOf(1)]).to.deep.equal(['', 503])
     })
 
-    it('does not apply a global configuration for connections to requests', async () => {
-      const upstream = await new Upstream().start()
-      const service = gateway.add('services', { host, port: Number(new URL(upstream.url).port) })
-      gateway.add('routes', { paths: ['/'], service: service.id as string })
-      addPlugin('ip-restriction', { protocols: ['tcp'] }, { deny: [host] })
-      expect((await ask(gateway.port, '/').finally(() => upstream.stop())).status).to.equal(200)
-      expect(await say('x')).to.equal('')
+    it('shares with requests a guard that lists only its protocols, but no such logger', async () => {
+      const service = gateway.add('services', { host, port: await serve() }).id as string
+      gateway.add('routes', { paths: ['/'], service })
+      for (const scope of [{ service }, {}] as Row[]) {
+        const { id } = addPlugin('ip-restriction', { ...scope, protocols: ['tcp'] }, { deny: [host] })
+        expect((await ask(gateway.port, '/')).status).to.equal(403)
+        gateway.catalog.remove('gateway_plugins', (plugin) => plugin.id === id)
+      }
+      await say('x')
+      expect(await gateway.record(1)).to.have.property('session')
     })
 
     it("gives loggers Kong's record of a session", async () => {
@@ -493,6 +496,18 @@ describe('a stream route', () => {
     await inbound.start({ host, port: mapped })
     addRoute({ port: await serve() }, { destinations: [{ port: 5432 }] })
     expect(await say('x', mapped)).to.equal('got x')
+  })
+
+  it('closes new connections while the node may be missing changes', async () => {
+    const freshness = new Deadline(deadlineBuffer(), clock)
+    freshness.set({ monotonic: clock.monotonic() + 1000, wall: clock.now() + 1000 })
+    await start({ freshness })
+    clock.advance(1001)
+    addRoute({ port: await serve() })
+    expect([await say('x'), accepted.length]).to.deep.equal(['', 0])
+    expect(sentences()).to.include('connections closed: this node may be missing changes')
+    freshness.set({ monotonic: Number.POSITIVE_INFINITY, wall: Number.POSITIVE_INFINITY })
+    expect(await say('x')).to.equal('got x')
   })
 
   it('refuses connections beyond the limit of the worker', async () => {

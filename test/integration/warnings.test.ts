@@ -8,7 +8,10 @@ import { GatewayModel } from '../../src/model/model.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 
 const word = text({ warn: (value: string) => (value.includes('!') ? `${value} is loud` : undefined) })
-const plugins = [{ name: 'words', fields: { config: record({ words: list(word) }) } }]
+const plugins = [
+  { name: 'words', fields: { config: record({ words: list(word) }) } },
+  { name: 'mute', fields: { config: record({}) } },
+]
 
 describe('a doubtful value', () => {
   let admin: GatewayAdmin
@@ -41,6 +44,24 @@ describe('a doubtful value', () => {
       false,
     )
     expect((await post('paths=/a')).headers.has('x-troop-warning')).to.equal(false)
+  })
+
+  it('can be a plugin that closes stream routes, or that runs on requests against its protocols', async () => {
+    const post = async (path: string, fields: string) => {
+      const response = await fetch(admin.origin + path, { method: 'POST', body: new URLSearchParams(fields) })
+      expect(response.status, await response.text()).to.equal(201)
+      return response.headers.get('x-troop-warning')
+    }
+    for (const name of ['db', 'web']) await post('/services', `name=${name}&host=h`)
+    await post('/services/db/routes', 'name=db&protocols=tcp&destinations[1].port=9002')
+    await post('/services/web/routes', 'name=web&paths=/web')
+    expect(await post('/routes/db/plugins', 'name=words')).to.include('so its route closes them')
+    expect(await post('/services/db/plugins', 'name=words')).to.include('route of its service closes them')
+    for (const owner of ['routes', 'services'])
+      expect(await post(`/${owner}/web/plugins`, 'name=words')).to.equal(null)
+    expect(await post('/plugins', 'name=mute&protocols=tcp'))
+      .to.include('runs on HTTP requests too')
+      .and.include('so each stream route closes them')
   })
 
   it('is escaped and bounded in the header', async () => {

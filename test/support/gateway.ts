@@ -13,7 +13,8 @@ import { certificate, certificateKey } from './certificate.ts'
 import { fairClock } from './fair-clock.ts'
 import type { Lane } from './lanes.ts'
 
-export interface TestGatewayOptions extends Pick<DataPlaneOptions, 'bodyBytesMax' | 'headers' | 'lua'> {
+export interface TestGatewayOptions
+  extends Pick<DataPlaneOptions, 'bodyBytesMax' | 'freshness' | 'headers' | 'lua'> {
   readonly plugins?: readonly Plugin[]
   /** Default: `fairClock`. */
   readonly clock?: Clock

@@ -1,10 +1,17 @@
-import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
 import { Fault, RecordFaults } from '../fault.ts'
 import { described, flag, httpProtocols, identity, protocols, required, set, text, to } from '../fields.ts'
 import { name } from '../formats.ts'
 import type { References } from '../references.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
-import type { StreamRole } from '../stream-plugins.ts'
+import {
+  concernsRequests,
+  failsOnStreams,
+  isStreamRoute,
+  listsOnlyStreams,
+  type StreamRole,
+  streamFault,
+} from '../stream-plugins.ts'
 
 /** A plugin as its own schema document describes it: `config`, and what it changes of the fields of all plugins. */
 export interface PluginType extends Shape {
@@ -73,6 +80,11 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
     },
     checkOthers: async (given, references) =>
       (await checkProtocols(given, references)) ?? (await checkFiles(given)),
+    async warnOfOthers(row, references) {
+      const role = types.find(({ name }) => name === row.name)?.streams
+      const messages = [warnOfRequests(row, role), references && (await warnOfStreams(row, role, references))]
+      return messages.flatMap((message) => (message ? { path: ['protocols'], message } : []))
+    },
     normalize(row) {
       const normalize = normalizers.get(row.name)
       return normalize ? { ...row, config: normalize(row.config as JsonObject) } : row
@@ -104,4 +116,28 @@ async function checkProtocols(
   const ofRoutes = await references.protocolsOfService(service.id as string)
   const isServed = ofRoutes.length === 0 || ofRoutes.some(isShared)
   return isServed ? undefined : RecordFaults.of({ protocols: new Fault('service-protocols') })
+}
+
+function warnOfRequests(row: Row, role: StreamRole): string | undefined {
+  const isGlobal = (row.route ?? row.service) == null
+  if (!isGlobal || !listsOnlyStreams(row) || !concernsRequests(row, role)) return undefined
+  return 'the plugin runs on HTTP requests too: for connections alone, put it on their routes or services'
+}
+
+/** Files have no references, and compare their own routes (closed-streams.ts). */
+async function warnOfStreams(
+  row: Row,
+  role: StreamRole,
+  references: References,
+): Promise<string | undefined> {
+  if (!failsOnStreams(row, role)) return undefined
+  const { route, service } = row
+  if (isObject(route)) {
+    const protocols = (await references.protocolsOfRoute(route.id as string)) ?? []
+    return isStreamRoute({ protocols }) ? streamFault(row, 'its route').reason : undefined
+  }
+  if (!isObject(service)) return streamFault(row, 'each stream route').reason
+  const ofRoutes = await references.protocolsOfService(service.id as string)
+  const hasStreams = ofRoutes.some((protocols) => isStreamRoute({ protocols }))
+  return hasStreams ? streamFault(row, 'each stream route of its service').reason : undefined
 }

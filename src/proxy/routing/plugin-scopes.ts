@@ -1,6 +1,5 @@
 // The plugins without a consumer, by what they are for, and Kong's choice among the configurations of one plugin.
 import type { Row } from '../../base/json.ts'
-import { isStreamProtocol } from '../../model/fields.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
 /** Lists by the id of the route, else of the service, else ''. */
@@ -41,26 +40,11 @@ function scopeOf({ route, service }: Row): string {
 }
 
 /**
- * Returns the configuration of each plugin that applies to requests.
- * @param rows  for this consumer or none
+ * Returns for each plugin the most specific configuration that is enabled.
+ * @param rows  for one consumer, or without a consumer
  */
 export function selectPlugins(rows: readonly Row[], route: Row | null, service: Row | null): readonly Row[] {
-  return rows.length === 0 ? [] : mostSpecificPlugins(rows.filter(concernsRequests), route, service)
-}
-
-/** A configuration on a route applies in any case, so that a route keeps its guards when its protocols change. */
-function concernsRequests({ route, protocols }: Row): boolean {
-  return (
-    route != null || !Array.isArray(protocols) || protocols.length === 0 || !protocols.every(isStreamProtocol)
-  )
-}
-
-/** Returns for each plugin the most specific configuration that is enabled. */
-export function mostSpecificPlugins(
-  rows: readonly Row[],
-  route: Row | null,
-  service: Row | null,
-): readonly Row[] {
+  if (rows.length === 0) return []
   const chosen = new Map<string, Row>()
   for (const row of rows) {
     if (row.enabled === false || !isFor(row.route, route) || !isFor(row.service, service)) continue

@@ -4,6 +4,7 @@ import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
 import { findPatternFault } from '../../model/route-patterns.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import { concernsRequests } from '../../model/stream-plugins.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
@@ -68,11 +69,16 @@ export class RoutePlans {
     this.#consumerChains.set(rows, chains)
     let chain = chains.get(plan)
     if (!chain) {
-      const selected = selectPlugins([...plan.plugins, ...rows], plan.route, plan.service)
-      chain = this.#chains.makeChain(selected, this.#tables.vaults)
+      chain = this.#chainOf([...plan.plugins, ...rows], plan.route, plan.service)
       chains.set(plan, chain)
     }
     return chain
+  }
+
+  #chainOf(plugins: readonly Row[], route: Row | null, service: Row | null): Chain {
+    const roleOf = ({ name }: Row) => this.#chains.pluginNamed(name as string)?.streams
+    const rows = plugins.filter((row) => concernsRequests(row, roleOf(row)))
+    return this.#chains.makeChain(selectPlugins(rows, route, service), this.#tables.vaults)
   }
 
   #sourcesOf(route: Route | null): Sources {
@@ -94,7 +100,7 @@ export class RoutePlans {
     const [service, certificate, , shared, ofService, ofRoute, ...authorities] = sources
     const upstream = service ? serviceUpstream(service, certificate, authorities) : undefined
     const plugins = [...shared, ...(ofService ?? []), ...(ofRoute ?? [])]
-    const chain = this.#chains.makeChain(selectPlugins(plugins, route, service), this.#tables.vaults)
+    const chain = this.#chainOf(plugins, route, service)
     const unusable = candidate && findUnusable(candidate)
     return {
       maker: this,

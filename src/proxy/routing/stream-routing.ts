@@ -12,7 +12,7 @@ import type { Upstream } from '../http/upstream.ts'
 import type { IncomingStream } from '../inbound/stream-inbound.ts'
 import type { StreamMatch } from '../pipeline/active-stream.ts'
 import type { Chain, PluginChains } from '../pipeline/plugin-chains.ts'
-import { mostSpecificPlugins } from './plugin-scopes.ts'
+import { selectPlugins } from './plugin-scopes.ts'
 import type { Route } from './route.ts'
 import type { RouteTables } from './route-tables.ts'
 import { serviceUpstream } from './service-upstream.ts'
@@ -87,7 +87,7 @@ export class StreamRouting {
     const rows = scopes
       .flatMap((id) => tables.plugins.list(id))
       .filter((row) => concernsStreams(row, roleOf(row)))
-    const selected = mostSpecificPlugins(rows, route as Row | null, service)
+    const selected = selectPlugins(rows, route as Row | null, service)
     const runnable = selected.filter((row) => runsOnStreams(roleOf(row)))
     const chain = chains.makeChain(runnable, tables.vaults)
     const closing =
