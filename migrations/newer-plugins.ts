@@ -10,6 +10,8 @@ const names = [
   'mtls-auth',
   'openid-connect',
   'oidc',
+  'opentelemetry',
+  'zipkin',
 ]
 
 const plugins: readonly NewerRows[] = names.map((name) => ({

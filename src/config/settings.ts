@@ -356,7 +356,16 @@ export const settings = {
     type: 'boolean',
     default: false,
     reload: true,
-    help: 'Verifies certificate and name of the receivers of http-log and tcp-log. With `false`, anyone on the network path can read the records.',
+    help: 'Verifies certificate and name of the receivers of http-log, tcp-log, opentelemetry and zipkin. With `false`, anyone on the network path can read the records.',
+  },
+  'proxy.trace_sampling_rate': {
+    type: 'number',
+    default: 1,
+    minimum: 0,
+    maximum: 1,
+    fractional: true,
+    reload: true,
+    help: 'The share of traces whose spans the plugin opentelemetry sends, unless it has a `sampling_rate`. A higher share costs more time on the node and more room in the receiver.',
   },
   'proxy.upstream_spares': {
     type: 'ignored',

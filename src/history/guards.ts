@@ -12,6 +12,7 @@ export const harmlessPlugins: ReadonlySet<Json | undefined> = new Set([
   'grpc-web',
   'http-log',
   'loggly',
+  'opentelemetry',
   'prometheus',
   'proxy-cache',
   'redirect',
@@ -21,6 +22,7 @@ export const harmlessPlugins: ReadonlySet<Json | undefined> = new Set([
   'syslog',
   'tcp-log',
   'udp-log',
+  'zipkin',
 ])
 
 export function isGuard(plugin: Row): boolean {

@@ -102,6 +102,8 @@ export interface PluginHost {
   readonly caCertificate?: (id: string) => Row | null
   /** The setting `proxy.log_receiver_verify`. */
   readonly verifiesLogReceivers?: boolean
+  /** The setting `proxy.trace_sampling_rate`. */
+  readonly traceSamplingRate?: number
   /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */
   readonly writeLines?: WriteLines
   /** True if an upstream of Kong 3's model has this name; undefined outside of a node. */
@@ -268,6 +270,8 @@ export interface PluginRequest {
   serviceChanges?: Row | undefined
   /** Change the request's log record before the first plugin gets it. */
   recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
+  /** Set by a tracing plugin. The access log, the log record and the node's log lines about the request then have its id. */
+  trace?: RequestTrace | undefined
   /** Run when the request has ended, after `log`. They must not throw. */
   cleanups?: readonly (() => void)[] | undefined
   /** Limit of the body; plugins may only lower it. */
@@ -298,6 +302,23 @@ export interface PluginRequest {
   pipeBody(pipe: BodyPipe): void
   /** Shows the upstream's response to `observer`, as it was before plugins change it. */
   observeResponse(observer: ResponseObserver): void
+}
+
+export interface RequestTrace {
+  /** In hex. */
+  readonly id: string
+  /** Returns `trace_id` of the log record, such as `{ w3c: '0af7…' }`. */
+  idsByFormat(): JsonObject
+}
+
+/** Readings of `clock.monotonic()`, which are finer than the whole milliseconds of a log record. */
+export interface RequestTimes {
+  readonly startedAt: number
+  /** Undefined if the request did not go upstream. */
+  readonly sentAt: number | undefined
+  /** Undefined if the upstream did not respond. */
+  readonly headAt: number | undefined
+  readonly endedAt: number
 }
 
 /** A connection of a route for `tcp`, `tls` or `tls_passthrough`. */
@@ -449,10 +470,10 @@ export interface Phases<Config = JsonObject> {
     tools: AccessTools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer>
   headers?(response: PluginResponse, config: Config, request: PluginRequest): void
-  /** @param request  undefined for the record of a connection */
-  log?(record: LogRecord, config: Config, request?: PluginRequest): void | Promise<void>
-  /** False if `log` has nothing to do with this configuration, which can save the making of the record. */
-  logs?(config: Config): boolean
+  /** The record of a connection comes without `request` and `times`. */
+  log?(record: LogRecord, config: Config, request?: PluginRequest, times?: RequestTimes): void | Promise<void>
+  /** False if `log` has nothing to do with this configuration or request, which can save the making of the record. */
+  logs?(config: Config, request?: PluginRequest): boolean
   /**
    * Chooses the certificate for a TLS client that names the API's host: the first configuration that returns one wins.
    * Return the same object for the same pair, as its TLS context is cached by it. An error ends the handshake.

@@ -23,6 +23,7 @@ import { mtlsAuth } from './mtls-auth/mtls-auth.ts'
 import { oauth2 } from './oauth2/oauth2.ts'
 import { oidc } from './openid-connect/oidc.ts'
 import { openidConnect } from './openid-connect/openid-connect.ts'
+import { opentelemetry } from './opentelemetry/opentelemetry.ts'
 import { postFunction } from './post-function/post-function.ts'
 import { preFunction } from './pre-function/pre-function.ts'
 import { prometheus } from './prometheus/prometheus.ts'
@@ -40,6 +41,7 @@ import { statsd } from './statsd/statsd.ts'
 import { syslog } from './syslog/syslog.ts'
 import { tcpLog } from './tcp-log/tcp-log.ts'
 import { udpLog } from './udp-log/udp-log.ts'
+import { zipkin } from './zipkin/zipkin.ts'
 
 /** For routes and services, with Kong 3's behaviour. The order decides between equal priorities. */
 export const gatewayPlugins: readonly Plugin[] = [
@@ -64,6 +66,8 @@ export const gatewayPlugins: readonly Plugin[] = [
   requestSizeLimiting,
   requestTransformer,
   responseTransformer,
+  zipkin,
+  opentelemetry,
   prometheus,
   httpLog,
   statsd,

@@ -235,6 +235,10 @@ const cases: Readonly<Record<string, Case>> = {
     passes: [200, /"body":"a"/, post('a')],
     refused: [403, /no$/, post('b')],
   },
+  opentelemetry: observer(
+    ({ http }) => ({ traces_endpoint: `${http}/v1/traces`, queue: { max_batch_size: 1 } }),
+    [/http\.request\.method/],
+  ),
   'post-function': {
     ...{ config: { body_filter: ['ngx.arg[1] = ngx.arg[1]:upper()'] }, isBehindKey: true },
     passes: [200, /"METHOD":"GET"/, withKey],
@@ -252,6 +256,10 @@ const cases: Readonly<Record<string, Case>> = {
   syslog: observer({}, records('syslog')),
   'tcp-log': observer(({ tcp }) => tcp, records('tcp-log')),
   'udp-log': observer(({ udp }) => udp, records('udp-log')),
+  zipkin: observer(
+    ({ http }) => ({ http_endpoint: http, sample_ratio: 1 }),
+    [200, 401].map((status) => new RegExp(`"http.host":"zipkin".*"http.status_code":"${status}"`)),
+  ),
 }
 
 function signedWebhook(body: string): string[] {

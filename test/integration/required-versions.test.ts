@@ -190,6 +190,8 @@ describe('nodes that are too old for some rows', () => {
     'mtls-auth',
     'openid-connect',
     'oidc',
+    'opentelemetry',
+    'zipkin',
   ])
     it(`prevent the plugin ${plugin}, and may return when its last row is gone`, async () => {
       const addPlugin = (name: string) =>

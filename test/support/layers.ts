@@ -129,7 +129,7 @@ const loose = '.'
 const subfolders: Readonly<Record<string, readonly string[]>> = {
   base: [loose, 'os'],
   database: [loose, 'embedded'],
-  'plugin-kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging'],
+  'plugin-kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging', 'tracing'],
   proxy: ['http', 'access-log', 'stats', 'inbound', 'outbound', 'pipeline', 'routing', loose],
   admin: ['server', 'kong3'],
   node: ['host', 'counters', 'agent', 'workers', 'problems', 'metrics', 'admin', 'declarative', loose],

@@ -45,6 +45,7 @@ describe('examples of the manual', () => {
   const resources = new CleanupStack()
   let dir: string
   let node: NodeProcess
+  let spans: Upstream
   let logs: Upstream
   let datagrams: UdpSink
   /** By the ports that the pages have. */
@@ -69,6 +70,7 @@ describe('examples of the manual', () => {
     const upstream = resources.use('upstream', await new Upstream().start())
     logs = resources.use('log server', await new Upstream().start())
     datagrams = resources.use('datagrams', await new UdpSink().start())
+    spans = resources.use('receiver of spans', await new Upstream().start())
     const judge = resources.use('service of forward-auth', await new Upstream().start())
     judge.answer = ({ headers }, response) => response.writeHead(headers.cookie ? 200 : 302).end()
     const issuer = resources.use('OpenID issuer', await new ScriptedIssuer().start())
@@ -79,6 +81,7 @@ describe('examples of the manual', () => {
       ...{ 8009: upstream.port, 50051: upstream.port, 9001: logs.port, 8125: datagrams.port },
       9091: judge.port,
       8180: issuer.port,
+      ...{ 4318: spans.port, 9411: spans.port },
       ...(directory && { 389: directory.port }),
     }
     const listeners = { 8000: portOf(node.proxy), 8002: portOf(node.gatewayAdmin), 8443: node.tlsPort }
@@ -116,12 +119,14 @@ describe('examples of the manual', () => {
       if (file.includes('389')) requireProgram(this, 'slapd')
       await apply(file === base ? [base] : [base, file])
       const before = records()
+      const batches = spans.requests
       const output = await run(commands)
       const statuses = (pattern: RegExp, from: string) =>
         [...from.matchAll(pattern)].map(([, status]) => status)
       expect(statuses(/^status (\d+)$/gm, output), output).to.deep.equal(statuses(/ # (\d{3})$/gm, commands))
       for (const [, line] of commands.matchAll(/^# (.*)$/gm)) expect(output).to.include(line)
       if (/9001|8125|stdout/.test(file)) await until(() => records() > before)
+      if (/4318|9411/.test(file)) await until(() => spans.requests > batches)
     })
   }
 

@@ -14,7 +14,7 @@ const sections = [
   ...['key-auth', 'basic-auth', 'hmac-auth', 'jwt', 'ldap-auth', 'oauth2', 'session', 'acl', 'cors'],
   ...['rate-limiting', 'response-ratelimiting', 'request-size-limiting', 'ip-restriction', 'bot-detection'],
   ...['request-transformer', 'response-transformer', 'request-termination', 'redirect', 'correlation-id'],
-  ...['grpc-web', 'proxy-cache', 'standard-webhooks', 'prometheus', 'logs', 'combined'],
+  ...['grpc-web', 'proxy-cache', 'standard-webhooks', 'prometheus', 'trace headers', 'logs', 'combined'],
 ]
 
 /** The records to which Troop responds differently, by the reason. docs/kong-differences.md tells users of them. */
@@ -77,6 +77,14 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'proxy-cache: control: only-if-cached',
   ],
   'A timestamp far in the future is refused, as the standard says': ['standard-webhooks: in the future'],
+  'A tracestate does not break the trace': [
+    'trace headers: otel, w3c',
+    'trace headers: zipkin, w3c with tracestate',
+  ],
+  "The parent in B3's headers is the gateway's span of the request": ['trace headers: otel, b3'],
+  'The default format counts without the other fields of propagation': [
+    'trace headers: default_format jaeger, none in',
+  ],
   'A request without an upstream has no upstream latency of -1': ['logs: datadog, refused'],
   'The parser of Lua has other texts': ['logs: bad lua'],
   'There is no nginx whose timers could be counted': ['prometheus: series'],
@@ -95,7 +103,8 @@ describe("plugins for routes, compared with Kong's recorded responses", () => {
 
   it('give the same responses, except for the listed differences', async function () {
     const folder = requireContract(this, 'v3/recordings')
-    const node = await group.start({ proxy_listen_ssl: await freeAddress() })
+    // The recorded Kong had no `tracing_instrumentations`, and so sampled nothing.
+    const node = await group.start({ proxy_listen_ssl: await freeAddress(), 'proxy.trace_sampling_rate': 0 })
     const [program, recorded, ours] = ['program.mjs', 'recorded.jsonl', 'ours.jsonl'].map((name) =>
       join(node.dir, name),
     ) as [string, string, string]
@@ -104,9 +113,8 @@ describe("plugins for routes, compared with Kong's recorded responses", () => {
     await runProgram(process.execPath, program, ...ports, ours)
     const records = (await readFile(join(folder, 'plugins.jsonl'), 'utf8')).split('\n')
     const compared = records.filter((record) => {
-      const [, section = '', request = ''] = /^\{"name":"([^:]+): ([^"]*)/.exec(record) ?? []
-      // Troop does not have this plugin.
-      return sections.includes(section) && !request.startsWith('zipkin')
+      const [, section = ''] = /^\{"name":"([^:]+): /.exec(record) ?? []
+      return sections.includes(section)
     })
     await writeFile(recorded, comparable(compared.join('\n')))
     await writeFile(ours, comparable(await readFile(ours, 'utf8')))

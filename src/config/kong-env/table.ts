@@ -24,6 +24,7 @@ import {
   wordsOf,
 } from './row.ts'
 import { intermediateCiphers, tlsRows } from './tls-rows.ts'
+import { tracingRows } from './tracing-rows.ts'
 
 const listenerRows: Record<string, Row> = {
   PROXY_LISTEN: listeners('proxy_listen', 'proxy_listen_ssl', ''),
@@ -95,10 +96,7 @@ const nodeRows: Record<string, Row> = {
     'ALLOW_DEBUG_HEADER REQUEST_DEBUG REQUEST_DEBUG_TOKEN',
     unneeded('Troop sends no debugging headers; `troop explain` shows the way of a request'),
   ),
-  ...each(
-    'TRACING_INSTRUMENTATIONS TRACING_SAMPLING_RATE OPENTELEMETRY_TRACING OPENTELEMETRY_TRACING_SAMPLING_RATE',
-    unlessOff(unneeded('Troop records no traces')),
-  ),
+  ...tracingRows,
   ANONYMOUS_REPORTS: unlessOff(unneeded('Troop sends no reports')),
   ...each('KIC NODE_ID HOST_PORTS', unneeded('it only concerns the bookkeeping of Kong')),
   ...each(

@@ -1,9 +1,9 @@
 // http-log as in Kong 0.8: one record per request, which is not repeated if the receiver refuses it.
 import type { Json } from '../../base/json.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
+import { HttpSender } from '../../plugin-kit/logging/http-sender.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
 import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { HttpSender } from '../../plugins/http-log/http-sender.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 import { mask } from '../../tables/masks.ts'
 import { connectionFields } from './receiver-fields.ts'

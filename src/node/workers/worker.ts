@@ -243,6 +243,7 @@ class ProxyWorker implements WorkerMethods {
         authorities: upstreamTls.authorities,
         caCertificate: (id) => this.#routes.authority(id),
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
+        traceSamplingRate: config['proxy.trace_sampling_rate'],
         responseCache: new SharedCache(this.#setup.responseCache),
         hasUpstream: (name) => this.#balancing.find(name) !== undefined,
         lua: {

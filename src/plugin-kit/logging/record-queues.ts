@@ -3,7 +3,7 @@ import { parseHost } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { LogRecord, Phases, PluginHost, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { LogRecord, Phases, PluginHost, PluginRequest, RequestTimes } from '../../plugin-api/plugin.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 
 export const defaultTimeoutMs = 10_000
@@ -49,6 +49,7 @@ export function sendRecords<Config extends object, Options extends object>(
     record: LogRecord,
     config: NoInfer<Config>,
     request?: PluginRequest,
+    times?: RequestTimes,
   ) => string | readonly string[] = (record) => JSON.stringify(record),
 ): Phases<Config> {
   const queues = new Map<string, RecordQueue>()
@@ -64,9 +65,9 @@ export function sendRecords<Config extends object, Options extends object>(
     return queue
   }
   return {
-    log(record, config, request) {
+    log(record, config, request, times) {
       const queue = queues.get(keyOf(config)) ?? openFor(config)
-      const texts = textsOf(record, config, request)
+      const texts = textsOf(record, config, request, times)
       if (typeof texts === 'string') queue.append(texts)
       else queue.append(...texts)
     },

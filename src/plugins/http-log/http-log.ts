@@ -7,12 +7,12 @@ import { LuaPattern } from '../../model/lua-pattern.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import { isFieldValue } from '../../plugin-kit/header-field.ts'
+import { HttpSender } from '../../plugin-kit/logging/http-sender.ts'
 import { queueFields, queueOptions } from '../../plugin-kit/logging/queue-fields.ts'
 import { connectionTimeFields } from '../../plugin-kit/logging/receiver-fields.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
 import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { fieldName, forAllProtocols, httpUrl } from '../../plugin-kit/schema-fields.ts'
-import { HttpSender } from './http-sender.ts'
 
 const types = ['application/json', 'application/json; charset=utf-8'] as const
 

@@ -24,6 +24,7 @@ export interface AccessEntry {
   /** Until the head of the upstream's response. */
   readonly upstreamMs?: number | undefined
   readonly requestId?: string | undefined
+  readonly traceId?: string | undefined
   /** Names, or else ids. */
   readonly route?: string | undefined
   readonly service?: string | undefined
@@ -76,6 +77,7 @@ function json(): LineFormat {
       text(',"api":"', entry.api) +
       text(',"user":"', entry.user) +
       text(',"request_id":"', entry.requestId) +
+      text(',"trace_id":"', entry.traceId) +
       text(',"referer":"', referer, readableText) +
       text(',"user_agent":"', entry.userAgent, readableText) +
       '}'

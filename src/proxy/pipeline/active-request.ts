@@ -559,6 +559,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       upstreamStatus: this.#upstreamStatus,
       upstreamMs: this.#headAt === undefined ? undefined : this.#headAt - (this.#sentAt as number),
       requestId: request?.id,
+      traceId: request?.trace?.id,
       route: nameOf(request?.route),
       service: nameOf(request?.service),
       api: request?.route ? undefined : nameOf(subject),
@@ -574,9 +575,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
 
   #runLogPhase(endedAt: number): void {
     const request = this.#request
-    const steps = this.#steps.filter(hasLogPhase)
-    if (!request || steps.every(({ plugin }) => plugin.addsToRecord)) return
-    const record = this.#dialect.logRecord({
+    if (!request) return
+    const steps = this.#steps.filter((step) => hasLogPhase(step, request))
+    if (steps.every(({ plugin }) => plugin.addsToRecord)) return
+    const completed = {
       request,
       bodyBytes: request.bodyBytes(this.#exchange?.bodyBytes ?? 0),
       exchange: this.#exchange,
@@ -588,12 +590,13 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       sentAt: this.#sentAt,
       headAt: this.#headAt,
       endedAt,
-    })
+    }
+    const record = this.#dialect.logRecord(completed)
     for (const edit of request.recordEdits ?? []) edit(record)
     for (const { plugin, phases, config } of steps) {
       const sentence = 'a plugin failed to log'
       try {
-        this.#logRejection(phases.log?.(record, config, request), sentence, plugin.name)
+        this.#logRejection(phases.log?.(record, config, request, completed), sentence, plugin.name)
       } catch (error) {
         this.#log('warn', sentence, { error, plugin: plugin.name })
       }
@@ -613,8 +616,14 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   #log(level: 'warn' | 'error', sentence: string, fields: LogFields = {}): void {
     const { logThrottle, logger } = this.#deps
     const subject = this.#match?.subject.id
+    const trace = this.#request?.trace
     logThrottle.log(`${sentence} ${subject} ${fields.plugin}`, (keptBack) =>
-      logger[level](sentence, { ...fields, [this.#dialect.subject]: subject, keptBack }),
+      logger[level](sentence, {
+        ...fields,
+        [this.#dialect.subject]: subject,
+        ...(trace && { traceId: trace.id }),
+        keptBack,
+      }),
     )
   }
 
@@ -639,8 +648,8 @@ function nameOf(row: Row | null | undefined, field = 'name'): string | undefined
   return (row?.[field] ?? row?.id) as string | undefined
 }
 
-function hasLogPhase({ phases, config }: PluginStep): boolean {
-  return phases.log !== undefined && phases.logs?.(config) !== false
+function hasLogPhase({ phases, config }: PluginStep, request: ProxyRequest): boolean {
+  return phases.log !== undefined && phases.logs?.(config, request) !== false
 }
 
 /** @throws {TypeError} if a plugin has set a host that cannot stand in a header */

@@ -2,6 +2,7 @@
 import type { TLSSocket } from 'node:tls'
 import type { JsonObject } from '../../base/json.ts'
 import { parseQuery } from '../../base/query.ts'
+import type { RequestTimes } from '../../plugin-api/plugin.ts'
 import { statusOf } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import { readableText } from '../http/readable-text.ts'
@@ -9,8 +10,8 @@ import type { AttemptRecord } from '../http/upstream.ts'
 import type { Exchange } from '../outbound/outbound.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
-/** The state of a request after its last byte. Times are in ms on one monotonic clock. */
-export interface CompletedRequest {
+/** The state of a request after its last byte. */
+export interface CompletedRequest extends RequestTimes {
   readonly request: ProxyRequest
   /** Bytes read of the request's body. */
   readonly bodyBytes: number
@@ -22,12 +23,6 @@ export interface CompletedRequest {
   readonly bytesSent: number
   /** Undefined if the upstream did not respond. */
   readonly upstreamStatus: number | undefined
-  readonly startedAt: number
-  /** Undefined if the request did not go upstream. */
-  readonly sentAt: number | undefined
-  /** Undefined if the upstream did not respond. */
-  readonly headAt: number | undefined
-  readonly endedAt: number
 }
 
 /**

@@ -88,10 +88,10 @@ export class PluginActivityTracker {
         }),
       log:
         log &&
-        ((record, config, request) => {
+        ((record, config, request, times) => {
           this.#enter(plugin, 'log', ofRecord(record))
           try {
-            return log.call(given, record, config, request)
+            return log.call(given, record, config, request, times)
           } finally {
             this.#leave()
           }

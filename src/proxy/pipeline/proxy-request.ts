@@ -53,6 +53,7 @@ export class ProxyRequest implements PluginRequest {
   query: string | undefined
   serviceChanges: Row | undefined = undefined
   recordEdits: PluginRequest['recordEdits'] = undefined
+  trace: PluginRequest['trace'] = undefined
   cleanups: PluginRequest['cleanups'] = undefined
   /** Undefined: the body may have any length. */
   bodyLimit: BodyLimit | undefined = undefined

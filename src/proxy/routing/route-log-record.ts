@@ -44,6 +44,7 @@ export function routeLogRecord(completed: CompletedRequest): JsonObject {
   if (service) record.service = { ...subjectOf(service) }
   if (consumer) record.consumer = { ...rowOf(consumer) }
   if (credential) record.authenticated_entity = { id: credential.id ?? null }
+  if (completed.request.trace) record.trace_id = completed.request.trace.idsByFormat()
   record.client_ip = clientAddress
   record.started_at = incoming.receivedAt
   record.source = upstreamStatus === undefined ? 'kong' : 'upstream'

@@ -176,6 +176,18 @@ function logging({ upstreamUrl, receivers: { tcp, udp }, logPath }: Surroundings
     { name: 'tcp-log', config: tcp },
     { name: 'udp-log', config: udp },
     { name: 'http-log', config: { http_endpoint: `${upstreamUrl}/log` } },
+    {
+      name: 'opentelemetry, not sampled',
+      plugin: 'opentelemetry',
+      config: { traces_endpoint: `${upstreamUrl}/v1/traces`, sampling_rate: 0 },
+    },
+    {
+      name: 'opentelemetry, sampled',
+      plugin: 'opentelemetry',
+      config: { traces_endpoint: `${upstreamUrl}/v1/traces` },
+      gathers: true,
+    },
+    { name: 'zipkin', config: { http_endpoint: `${upstreamUrl}/api/v2/spans` } },
     { name: 'loggly', config: { ...udp, key: '01234567-89ab-cdef-0123-456789abcdef' } },
     { name: 'statsd', config: udp },
     { name: 'datadog', config: udp },

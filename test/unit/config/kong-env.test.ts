@@ -58,6 +58,17 @@ describe("Kong's variables", () => {
     expect(await faultsOf({ KONG_UNTRUSTED_LUA: 'false' })).to.match(/write on, off or sandbox/)
   })
 
+  it("give the rate of traces, which is Kong's default once tracing is mentioned", async () => {
+    const rateOf = async (env: Variables) => (await load(env)).config['proxy.trace_sampling_rate']
+    expect(await rateOf({})).to.equal(1)
+    expect(await rateOf({ KONG_TRACING_INSTRUMENTATIONS: 'all' })).to.equal(0.01)
+    expect(await rateOf({ KONG_TRACING_INSTRUMENTATIONS: 'off' })).to.equal(0)
+    expect(
+      await rateOf({ KONG_TRACING_INSTRUMENTATIONS: 'all', KONG_TRACING_SAMPLING_RATE: '1.0' }),
+    ).to.equal(1)
+    expect(await rateOf({ KONG_OPENTELEMETRY_TRACING_SAMPLING_RATE: '0.25' })).to.equal(0.25)
+  })
+
   it('find the folders of the plugins in KONG_PLUGINS, except for those of Kong itself', async () => {
     const folders = [
       'a/kong/plugins/own',

@@ -47,6 +47,16 @@ describe('PluginActivityTracker', () => {
     ])
   })
 
+  it('passes the times of a request on to `log`', () => {
+    const times = { startedAt: 1, sentAt: 2, headAt: 3, endedAt: 4 }
+    let given: unknown[] = []
+    const log = (...all: unknown[]) => {
+      given = all
+    }
+    follow('tracing', { log }).log?.({ api, request: { method: 'GET', uri: '/' } }, {}, request('/'), times)
+    expect(given.at(-1)).to.equal(times)
+  })
+
   it('keeps the last plugin once it has returned or thrown', () => {
     const phases = follow('odd', {
       access: () => {

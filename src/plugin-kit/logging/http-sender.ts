@@ -7,9 +7,9 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
-import type { QueueOptions } from '../../plugin-kit/logging/queue-fields.ts'
-import { NotSent, type RecordSender, Rejected } from '../../plugin-kit/logging/record-queue.ts'
-import type { ConnectionTimes } from '../../plugin-kit/logging/record-queues.ts'
+import type { QueueOptions } from './queue-fields.ts'
+import { NotSent, type RecordSender, Rejected } from './record-queue.ts'
+import type { ConnectionTimes } from './record-queues.ts'
 
 export interface HttpSenderOptions extends ConnectionTimes {
   readonly endpoint: string
@@ -24,6 +24,13 @@ export interface HttpSenderOptions extends ConnectionTimes {
 /** Higher values help with distant receivers; each is a connection from every worker of every node. */
 const requestsMax = 32
 
+/** Makes the body of one request. */
+export type BodyOf = (records: readonly string[]) => Buffer
+
+export const jsonList: BodyOf = (records) => Buffer.from(`[${records.join(',')}]`)
+
+const singleRecord: BodyOf = ([record = '']) => Buffer.from(record)
+
 export class HttpSender implements RecordSender {
   readonly receiver: { readonly receiver: string }
   readonly concurrency: number
@@ -35,11 +42,15 @@ export class HttpSender implements RecordSender {
   readonly #endpoint: URL
   readonly #agent: Agent
   readonly #tls: () => ConnectionOptions
+  readonly #bodyOf: BodyOf
   readonly #requests = new Set<ClientRequest>()
   #closed = false
 
-  /** @param tls  is only called for an encrypted endpoint */
-  constructor(options: HttpSenderOptions, tls: () => ConnectionOptions) {
+  /**
+   * @param tls     is only called for an encrypted endpoint
+   * @param bodyOf  default: the record itself; with batches a JSON list, also of one record
+   */
+  constructor(options: HttpSenderOptions, tls: () => ConnectionOptions, bodyOf?: BodyOf) {
     const { endpoint, keepaliveMs, queue } = options
     this.#options = options
     this.#tls = tls
@@ -47,6 +58,7 @@ export class HttpSender implements RecordSender {
     this.charsKept = queue?.bytesMax
     this.concurrency = !queue || queue.isConcurrent ? requestsMax : 1
     this.recordsPerSend = queue?.batch ?? 1
+    this.#bodyOf = bodyOf ?? (this.recordsPerSend === 1 ? singleRecord : jsonList)
     this.#endpoint = new URL(endpoint)
     // The path can contain a token, which must not be logged.
     this.receiver = { receiver: this.#endpoint.origin }
@@ -55,9 +67,7 @@ export class HttpSender implements RecordSender {
   }
 
   async send(records: readonly string[]): Promise<void> {
-    const text = records.join(',')
-    // Receivers of batches expect a list, also of one record.
-    const body = Buffer.from(this.recordsPerSend === 1 ? text : `[${text}]`)
+    const body = this.#bodyOf(records)
     const first = this.#open(body.length, this.#agent)
     try {
       await this.#send(first, body)

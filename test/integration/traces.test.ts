@@ -1,0 +1,249 @@
+import { expect } from 'chai'
+import type { JsonObject, Row } from '../../src/base/json.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { TestGateway } from '../support/gateway.ts'
+import { until } from '../support/log.ts'
+import { route } from '../support/models.ts'
+import { OtlpReceiver, type ReceivedSpan } from '../support/otlp-receiver.ts'
+import { ask, type RawRequest } from '../support/raw-http.ts'
+
+const traceId = '0af7651916cd43dd8448eb211c80319c'
+const callerId = 'b7ad6b7169203331'
+const sampled = ['traceparent', `00-${traceId}-${callerId}-01`]
+
+describe('traces', () => {
+  let gateway: TestGateway
+  let upstream: Upstream
+  let otlp: OtlpReceiver
+  /** Gets the JSON of zipkin and of http-log. */
+  let collector: Upstream
+  let accessLines: string[]
+  let routeRow: Row
+
+  beforeEach(async () => {
+    accessLines = []
+    upstream = await new Upstream().start()
+    collector = await new Upstream().start()
+    otlp = await new OtlpReceiver().start()
+    const lines = { append: (line: string) => void accessLines.push(line), flush() {} }
+    gateway = await new TestGateway({ accessLog: { format: 'json', lines } }).start()
+    const service = gateway.add('services', {
+      name: 'shop',
+      host: '127.0.0.1',
+      port: upstream.port,
+      retries: 1,
+    })
+    const paths = ['/carts', '/orders']
+    routeRow = gateway.add('routes', {
+      name: 'orders',
+      paths,
+      strip_path: false,
+      service: service.id as string,
+    })
+  })
+  afterEach(async () => {
+    await gateway.stop()
+    await Promise.all([upstream, collector, otlp].map((server) => server.stop()))
+  })
+
+  async function add(name: string, config: JsonObject = {}): Promise<void> {
+    gateway.add('plugins', { name, enabled: true, config: await route.complete(name, config) })
+  }
+
+  const patient = { http_response_header_for_traceid: 'X-Trace', read_timeout: 600_000 }
+
+  const addOtel = (config: JsonObject = {}) =>
+    add('opentelemetry', {
+      ...patient,
+      traces_endpoint: otlp.endpoint,
+      queue: { max_batch_size: 200, max_coalescing_delay: 0 },
+      ...config,
+    })
+
+  const addZipkin = (config: JsonObject = {}) =>
+    add('zipkin', { ...patient, http_endpoint: `${collector.url}/api/v2/spans`, sample_ratio: 1, ...config })
+
+  async function send(target: string, headers: readonly string[] = [], request: RawRequest = {}) {
+    const response = await ask(gateway.port, target, { ...request, headers: ['Host', 'test:80', ...headers] })
+    return { status: response.status, id: String(response.headers['x-trace']) }
+  }
+
+  const passed = () => upstream.seen.at(-1)?.headers ?? {}
+
+  /** The first attempt fails, on a new connection. */
+  function failOnce(): void {
+    upstream.answer = (request) => {
+      upstream.answer = undefined
+      request.socket.destroy()
+    }
+  }
+
+  describe('of opentelemetry', () => {
+    const spansOf = async (id: string, count: number) =>
+      (await otlp.waitFor(id, count)) as [ReceivedSpan, ReceivedSpan, ReceivedSpan]
+
+    it("lead from the client's span through the request and its attempt to the service", async () => {
+      await addOtel({ resource_attributes: { 'service.name': 'tür' }, headers: { 'X-Token': 't' } })
+      await send('/orders/7?apikey=secret', [
+        ...sampled,
+        'tracestate',
+        'a=1',
+        'User-Agent',
+        '\xff'.repeat(200),
+      ])
+      const [server, client] = await spansOf(traceId, 2)
+      expect(server).include({
+        name: 'GET /orders',
+        kind: 2,
+        parentId: callerId,
+        traceState: 'a=1',
+        isError: false,
+      })
+      expect(server.attributes).include({
+        'http.request.method': 'GET',
+        'http.response.status_code': 200,
+        'url.path': '/orders/7',
+        'server.address': 'test',
+        'server.port': 80,
+        'kong.route': 'orders',
+      })
+      expect(client).include({ name: 'GET', kind: 3, parentId: server.id })
+      expect(client.attributes).include({
+        'url.full': `${upstream.url}/orders/7`,
+        'http.response.status_code': 200,
+      })
+      expect(passed()).include({ traceparent: `00-${traceId}-${client.id}-01`, tracestate: 'a=1' })
+      expect(server.startNs <= client.startNs && client.startNs < client.endNs).equal(true)
+      expect(client.endNs).equal(server.endNs)
+      expect(server.resource).include({ 'service.name': 'tür' })
+      expect(otlp.batches[0]?.headers).include({ 'x-token': 't', 'content-type': 'application/x-protobuf' })
+      expect(String(otlp.batches[0]?.body)).not.include('secret')
+    })
+
+    it('have a span for each attempt, and the last one is the parent of the service', async () => {
+      await addOtel()
+      failOnce()
+      const [server, first, second] = await spansOf((await send('/orders')).id, 3)
+      expect([server, first, second].map(({ isError }) => isError)).deep.equal([false, true, false])
+      expect(first.attributes).include({ 'error.type': 'connection_failed' })
+      expect(first.attributes).not.have.property('http.response.status_code')
+      expect(second.attributes).include({ 'http.request.resend_count': 1 })
+      expect(first.endNs).equal(second.startNs)
+      expect(passed().traceparent).include(second.id).and.not.include(first.id)
+    })
+
+    it('cover requests that an earlier plugin refuses, and requests without a route', async () => {
+      await addOtel()
+      await add('key-auth')
+      const refused = await spansOf((await send('/orders', sampled)).id, 1)
+      expect(refused).length(1)
+      expect(refused[0]).include({ traceId, isError: false })
+      expect(refused[0].attributes).include({ 'http.response.status_code': 401 })
+      const [unrouted] = await spansOf((await send('/nowhere', [], { method: 'PURGE' })).id, 1)
+      expect(unrouted).include({ name: 'HTTP', parentId: '' })
+      expect(unrouted.attributes).include({ 'http.request.method': '_OTHER' })
+    })
+
+    it('are sampled by their id, unless the client does not sample', async () => {
+      await addOtel({ sampling_rate: 0.5 })
+      const [unwanted, high, low] = ['1', 'e', '2'].map((digit) => digit.repeat(32)) as [
+        string,
+        string,
+        string,
+      ]
+      for (const [id, flags] of [
+        [unwanted, '00'],
+        [high, '01'],
+        [low, '01'],
+      ])
+        await send('/orders', ['traceparent', `00-${id}-${callerId}-${flags}`])
+      expect(upstream.seen.map(({ headers }) => headers.traceparent?.slice(-2))).deep.equal([
+        '00',
+        '00',
+        '01',
+      ])
+      await spansOf(low, 2)
+      expect([...otlp.spansOf(unwanted), ...otlp.spansOf(high)]).deep.equal([])
+    })
+
+    it('wait in the queue while the receiver fails, and requests do not', async () => {
+      await addOtel({ queue: { max_batch_size: 200, max_coalescing_delay: 0, max_retry_delay: 0.05 } })
+      otlp.status = 503
+      const first = await send('/orders')
+      await until(() => otlp.requests > 1)
+      const second = await send('/orders')
+      expect([first.status, second.status]).deep.equal([200, 200])
+      otlp.status = 200
+      for (const { id } of [first, second]) expect(await spansOf(id, 2)).length(2)
+    })
+
+    it('have their id in log records and in the access log, even if they are not sampled', async () => {
+      await addOtel({ sampling_rate: 0, header_type: 'datadog' })
+      await add('http-log', { http_endpoint: collector.url })
+      await send('/orders', sampled)
+      await until(() => collector.seen.length > 0)
+      const datadog = BigInt(`0x${traceId.slice(16)}`).toString()
+      expect(JSON.parse(collector.seen[0]?.body ?? '').trace_id).deep.equal({ w3c: traceId, datadog })
+      expect(JSON.parse(accessLines[0] ?? '')).include({ trace_id: traceId })
+    })
+
+    it('go to the former field `endpoint`', async () => {
+      await add('opentelemetry', { ...patient, endpoint: otlp.endpoint, batch_span_count: 1 })
+      await spansOf((await send('/orders')).id, 2)
+      expect(otlp.batches).length(2)
+    })
+
+    it('have the same id as those of zipkin, and their own format', async () => {
+      await addOtel()
+      await addZipkin({ sample_ratio: 0 })
+      const { id } = await send('/orders')
+      expect(passed()).include({ 'x-b3-traceid': id, 'x-b3-sampled': '0' })
+      expect(passed().traceparent).equal(`00-${id}-${(await spansOf(id, 2))[1].id}-01`)
+    })
+  })
+
+  describe('of zipkin', () => {
+    type ZipkinSpan = JsonObject & { readonly tags: JsonObject }
+
+    async function spans(count: number) {
+      await until(() => collector.seen.length >= count)
+      const all = collector.seen.flatMap(({ body }) => JSON.parse(body))
+      return all as [ZipkinSpan, ZipkinSpan, ZipkinSpan, ZipkinSpan]
+    }
+
+    it("share the span of a client that sends B3, and obey the client's decision", async () => {
+      await addZipkin({ sample_ratio: 0 })
+      await send('/orders', ['b3', `${traceId}-${callerId}-1`])
+      const [attempt, proxy, server] = await spans(3)
+      expect(server).include({ traceId, id: callerId, shared: true, kind: 'SERVER', name: 'GET' })
+      expect([attempt.parentId, proxy.parentId]).deep.equal([callerId, callerId])
+      expect(passed().b3).equal(`${traceId}-${proxy.id}-1-${callerId}`)
+      expect(proxy.tags).include({ 'kong.route': routeRow.id, 'kong.service_name': 'shop' })
+    })
+
+    it('mark a failed attempt', async () => {
+      await addZipkin()
+      failOnce()
+      await send('/orders')
+      const [first, second] = await spans(4)
+      expect(first.tags).include({ error: 'true', 'kong.balancer.try': '1', 'http.status_code': '502' })
+      expect(second.tags).not.have.property('error')
+    })
+
+    it("take the client's tags, except for those of the plugin and of its configuration", async () => {
+      await addZipkin({ static_tags: [{ name: 'env', value: 'live' }] })
+      await send('/orders', ['Zipkin-Tags', 'a=b=c; env=test; error=true; kong.consumer=ann; alone'])
+      const [, , { tags }] = await spans(3)
+      expect(tags).include({ a: 'b=c', env: 'live' }).and.not.have.any.keys('error', 'kong.consumer', 'alone')
+    })
+
+    it('can have short ids, paths as names, and durations as tags', async () => {
+      await addZipkin({ traceid_byte_count: 8, http_span_name: 'method_path', phase_duration_flavor: 'tags' })
+      const { id } = await send('/orders/7?a=1')
+      const [, proxy] = await spans(3)
+      expect(id).length(16)
+      expect(proxy).deep.include({ traceId: id, name: 'GET /orders/7 (proxy)', annotations: [] })
+      expect(proxy.tags).have.property('kong.access.duration_ms')
+    })
+  })
+})
