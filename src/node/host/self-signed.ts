@@ -1,6 +1,7 @@
 // Creates a self-signed certificate, so that the TLS listener works without configuration. Node can only read
 // certificates, so this encodes the necessary fields of RFC 5280 in DER.
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
+import { bits, field, integer, oid, sequence } from '../../base/der.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 
 export interface SelfSignedOptions {
@@ -77,37 +78,6 @@ function name(): Buffer {
 function time(ms: number): Buffer {
   const digits = `${new Date(ms).toISOString().replaceAll(/[-:T]|\..*/g, '')}Z`
   return digits < '2050' ? field(0x17, Buffer.from(digits.slice(2))) : field(0x18, Buffer.from(digits))
-}
-
-function oid(dotted: string): Buffer {
-  const [first = 0, second = 0, ...rest] = dotted.split('.').map(Number)
-  return field(0x06, Buffer.from([first * 40 + second, ...rest.flatMap(base128)]))
-}
-
-/** Seven bits per byte; all but the last have the highest bit set. */
-function base128(number: number): number[] {
-  const bytes = [number & 0x7f]
-  for (let left = number >>> 7; left > 0; left >>>= 7) bytes.unshift((left & 0x7f) | 0x80)
-  return bytes
-}
-
-function sequence(...parts: readonly Buffer[]): Buffer {
-  return field(0x30, Buffer.concat(parts))
-}
-
-function integer(bytes: Buffer): Buffer {
-  return field(0x02, bytes)
-}
-
-function bits(bytes: Buffer): Buffer {
-  return field(0x03, Buffer.concat([Buffer.of(0), bytes]))
-}
-
-/** Tag, length, content. A length above 127 is preceded by its number of bytes. */
-function field(tag: number, content: Buffer): Buffer {
-  const { length } = content
-  const size = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff]
-  return Buffer.concat([Buffer.from([tag, ...size]), content])
 }
 
 function lines(der: Buffer): string {
