@@ -57,6 +57,7 @@ import {
 import { explain } from './admin/explain.ts'
 import { lostChangesFile } from './admin/lost-changes-file.ts'
 import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
+import { PluginJobs } from './admin/plugin-jobs.ts'
 import { StatusListener } from './admin/status-listener.ts'
 import { WaitingRoom } from './admin/waiting-room.ts'
 import { Agent } from './agent/agent.ts'
@@ -218,6 +219,7 @@ class Node implements RunningNode {
   #files: FileApplier | undefined
   #workers!: WorkerPool
   #pluginHosts!: PluginHosts
+  #jobs: PluginJobs | undefined
   #activity: NodeActivity | undefined
   #cacheView!: CacheView
   #metrics!: Metrics
@@ -260,6 +262,7 @@ class Node implements RunningNode {
         () => this.#applyFiles(),
         () => this.#watchProblems(),
         () => this.#openWorkers(),
+        () => this.#startJobs(),
         () => this.#openAdmin(),
         () => this.#openControl(),
       ]) {
@@ -489,6 +492,7 @@ class Node implements RunningNode {
       catalog: this.#agent.catalog,
       log: this.#agent.events,
       readSuspects: (tables) => readSuspects(this.#database, tables),
+      jobProblems: () => this.#jobs?.problems ?? [],
       envPrefix: this.#config.vault_env_prefix,
       clock,
       logger: logger.scope('node'),
@@ -573,6 +577,19 @@ class Node implements RunningNode {
     this.#resources.use('activity', this.#activity).start()
   }
 
+  /** After the proxy's ports, since a job can make another server call them. */
+  async #startJobs(): Promise<void> {
+    this.#jobs = new PluginJobs({
+      ...this.#services,
+      agent: this.#agent,
+      hosts: this.#pluginHosts,
+      plugins: () => this.#plugins,
+      config: () => this.#config,
+      authorities: () => this.#proxySetup.upstreamTls.authorities,
+    })
+    this.#resources.use('jobs of plugins', this.#jobs).start()
+  }
+
   async #openAdmin(): Promise<void> {
     this.#cacheView = new CacheView(this.#agent.catalog, () => this.#workers.count('routed'))
     this.#metrics = new Metrics({
@@ -582,6 +599,7 @@ class Node implements RunningNode {
       version: this.#version,
       upstreams: this.#upstreams,
       problems: this.#problems,
+      jobFailures: () => this.#jobs?.failures ?? [],
       logs: this.#logs,
       plugins: () => this.#plugins,
       cacheBytesMax: cacheBytesOf(this.#config),
@@ -713,6 +731,7 @@ class Node implements RunningNode {
     this.#plugins = plugins
     this.#pluginFailures = failures
     void this.#problems.reload(this.#problemSources())
+    this.#jobs?.reload()
     this.#agent.keep(retentionOf(config))
     this.#workers.setStallLimit(config.worker_timeout)
     this.#admins.reload(this.#adminOptions())

@@ -77,6 +77,11 @@ export interface Plugin {
   readonly answers?: Readonly<Record<string, Answer>>
   /** What the plugin counts with `host.series`. `GET /metrics` shows these, and no others. */
   readonly metrics?: readonly SeriesMetric[]
+  /**
+   * Runs in the main thread of every node while the plugin has an enabled configuration for all routes. A change of that
+   * configuration aborts `tools.signal` and calls it again. It gets the same host as the Admin routes.
+   */
+  readonly backgroundJob?: (host: AdminHost, tools: JobTools) => Promise<void>
   /** Called once per worker thread; `stop` releases the resources that it opens. */
   readonly open: (host: PluginHost) => Phases
 }
@@ -564,6 +569,57 @@ export interface NodeAnswers {
 
 /** Answers `askAll`. The asking node can run another version of the plugin. Undefined arrives as null. */
 export type Answer = (params: JsonObject, host: AdminHost) => Json | undefined | Promise<Json | undefined>
+
+/** What a background job may use. The job runs on all nodes at once, which share its work through rows. */
+export interface JobTools {
+  /** The row of the configuration, as it is stored. */
+  readonly plugin: Row
+  /** With the values of vaults. */
+  readonly config: JsonObject
+  /** Aborts when the configuration changes or goes, at a reload, and when the node stops. */
+  readonly signal: AbortSignal
+  readonly random: Random
+  readonly vaults: VaultValues
+  /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
+  readonly authorities: string | undefined
+  /** Returns the rows of a table that the node has in memory, such as routes and certificates. */
+  rows(table: Table): readonly Row[]
+  /** Reads all rows of a table from Postgres. */
+  list(table: Table): Promise<readonly Row[]>
+  /**
+   * Runs `work` in one transaction, without validation, and waits for the other nodes as an Admin API write does.
+   * @param subject  transactions of this plugin with the same subject run one after the other, on whichever nodes
+   */
+  transact<T>(subject: string, work: (rows: JobRows) => Promise<T>): Promise<Transacted<T>>
+  /** Calls `listener` after rows of these tables have changed, until `signal` aborts. It must not throw. */
+  watch(tables: readonly Table[], listener: () => void): void
+  /** Replaces the failures that `troop status`, the page and the metrics of this node show. */
+  report(failures: readonly JobFailure[]): void
+}
+
+/** The rows as a transaction sees them. */
+export interface JobRows {
+  read(table: Table, where: Where): Promise<Row | null>
+  insert(table: Table, row: Row): Promise<Row>
+  /** Replaces the matching row by the result of `revise`. Returns null if no row matches. */
+  update(table: Table, where: Where, revise: (current: Row) => Row): Promise<Row | null>
+  remove(table: Table, where: Where): Promise<Row | null>
+}
+
+export interface Transacted<T> {
+  readonly value: T
+  /** The names of the nodes that lack the change although they seem to run. */
+  readonly lagging: readonly string[]
+}
+
+export interface JobFailure {
+  /** Names the work that fails, such as a host. It is a label of a metric. */
+  readonly subject: string
+  /** Failures in a row. */
+  readonly count: number
+  /** Names the subject, too. */
+  readonly reason: string
+}
 
 /** Thrown by `access`, or by the handler of an Admin route, to refuse the request. */
 export class Refusal extends Error {

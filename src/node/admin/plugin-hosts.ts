@@ -46,14 +46,14 @@ export class PluginHosts {
       declaredRoutes(plugin).map((declared) => ({
         plugin: plugin.name,
         declared,
-        host: this.#hostOf(plugin),
+        host: this.hostOf(plugin),
       })),
     )
   }
 
   async answer(plugin: Plugin, question: string, params: unknown): Promise<Json> {
     const { answers = {} } = plugin
-    const host = this.#hostOf(plugin)
+    const host = this.hostOf(plugin)
     try {
       if (!Object.hasOwn(answers, question)) throw new TypeError(`there is no answer to ${question}`)
       return asSent(await answers[question]?.(asSent(params) as JsonObject, host))
@@ -71,7 +71,7 @@ export class PluginHosts {
   }
 
   /** A plugin's host outlasts reloads, so that what the plugin keeps by it does, too. */
-  #hostOf(plugin: Plugin): AdminHost {
+  hostOf(plugin: Plugin): AdminHost {
     const isShipped = gatewayPlugins.includes(plugin)
     const key = `${isShipped ? 'shipped' : 'custom'} ${plugin.name}`
     const host = this.#hosts.get(key) ?? this.#createHost(plugin.name, isShipped)

@@ -232,6 +232,13 @@ export const familyGroups: readonly FamilyGroup[] = [
             value: endsAtMs / 1000,
           })),
       ),
+      gauges(
+        ['plugin', 'subject'],
+        'plugin_job_failures',
+        'Failures in a row of the background job of a plugin. For acme, `subject` is the name that gets no certificate.',
+        ({ jobFailures }) =>
+          jobFailures.map(({ plugin, subject, count }) => ({ labels: { plugin, subject }, value: count })),
+      ),
     ],
   },
   {

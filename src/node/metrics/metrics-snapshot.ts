@@ -10,6 +10,7 @@ import type { TransportStats } from '../../cluster/transport/transport.ts'
 import type { PoolUse } from '../../database/connection-pool.ts'
 import type { DeliveryPath } from '../../event-log/event-log.ts'
 import type { FollowerStats } from '../../event-log/follower.ts'
+import type { JobFailure } from '../../plugin-api/plugin.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
@@ -29,6 +30,7 @@ export interface MetricsSnapshot {
   /** Stored rows that this node can't run. */
   readonly closedRows: number
   readonly certificates: readonly CertificateEnd[]
+  readonly jobFailures: readonly (JobFailure & { readonly plugin: string })[]
   /** Of the access logs and of file-log. */
   readonly droppedLines: number
   /** Counted by plugins. */

@@ -26,6 +26,7 @@ export interface MetricsDeps {
   readonly logs: { readonly dropped: number }
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
+  readonly jobFailures: () => MetricsSnapshot['jobFailures']
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
   readonly version: string
@@ -81,6 +82,7 @@ export class Metrics {
       targets: [...upstreams.upstreams].flatMap(statesOf),
       closedRows: problems.problems.filter(({ closes }) => closes).length,
       certificates: problems.certificates.slice(0, certificatesMax),
+      jobFailures: this.#deps.jobFailures(),
       series: this.#series,
       droppedLines: this.#deps.logs.dropped,
       cacheBytesMax,

@@ -20,6 +20,8 @@ export interface ProblemMonitorDeps {
   readonly catalog: Pick<AgentCatalog, 'rows'>
   readonly log: Pick<LogView, 'watch'>
   readonly readSuspects: (tables: readonly SuspectTable[]) => Promise<ReadonlyMap<string, readonly Row[]>>
+  /** Returns the failures that the background jobs of plugins report. */
+  readonly jobProblems?: () => readonly RowProblem[]
   /** The setting `vault_env_prefix`. */
   readonly envPrefix?: string | undefined
   readonly clock: Clock
@@ -62,7 +64,8 @@ export class ProblemMonitor {
 
   /** Those that close come first. */
   get problems(): readonly RowProblem[] {
-    return this.#findings.problems(this.#deps.clock.now())
+    const { clock, jobProblems } = this.#deps
+    return [...this.#findings.problems(clock.now()), ...(jobProblems?.() ?? [])]
   }
 
   /** The next to end comes first. */

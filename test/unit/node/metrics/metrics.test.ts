@@ -32,6 +32,7 @@ const snapshot: MetricsSnapshot = {
   name: 'node-1',
   uptimeMs: 1500,
   closedRows: 0,
+  jobFailures: [],
   droppedLines: 0,
   certificates: [{ entity: 'certificates', id: 'c', name: null, field: 'cert', endsAtMs: 1000 }],
   proxy: new ProxyCounters(),
