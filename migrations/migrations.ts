@@ -6,6 +6,7 @@ import * as entities from './0002_entities.ts'
 import * as nodes from './0003_nodes.ts'
 import * as freshness from './0004_freshness.ts'
 import * as globalPlugins from './0005_global_plugins.ts'
+import * as acme from './acme.ts'
 import * as appliedFile from './applied-file.ts'
 import * as bulkChanges from './bulk-changes.ts'
 import * as bulkSpeed from './bulk-speed.ts'
@@ -56,4 +57,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0010_route_expressions': routeExpressions,
   '0011_lua_fields': luaFields,
   '0012_mtls_credentials': mtlsCredentials,
+  '0013_acme': acme,
 }

@@ -5,7 +5,7 @@ import type { Json, JsonObject, Row } from '../base/json.ts'
 import { loadYaml } from '../base/packages.ts'
 import { findPlaceholderSecrets } from '../model/placeholder-secrets.ts'
 import type { Entity } from '../model/schema.ts'
-import { configuredKinds } from '../model/stored.ts'
+import { configuredKinds, isIssuedRow } from '../model/stored.ts'
 import { fieldsOf, withoutDefaults } from './comparison.ts'
 import { isCredential } from './entry.ts'
 import type { StoredRows } from './matching.ts'
@@ -43,8 +43,10 @@ const parentFields: Readonly<Record<string, readonly string[]>> = {
 export function exportGateway(options: ExportOptions): string {
   const { entities, stored, tags, format, keepsConsumers, isMasked } = options
   const kinds = configuredKinds(entities)
+  const isChosen = (kind: string, row: Row) =>
+    tags.length > 0 ? hasTags(row, tags) : !isIssuedRow(entities.get(kind) as Entity, row)
   const chosen = new Map(
-    kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => hasTags(row, tags))]),
+    kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => isChosen(kind, row))]),
   )
   const byId = new Map(
     kinds.map((kind) => [

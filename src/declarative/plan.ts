@@ -4,7 +4,7 @@ import { blankObject, isObject, type Json, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Random } from '../base/random.ts'
 import type { Entity, Field, Fields } from '../model/schema.ts'
-import { configuredKinds, tableOf } from '../model/stored.ts'
+import { configuredKinds, isIssuedRow, tableOf } from '../model/stored.ts'
 import { differingFields, fieldsOf } from './comparison.ts'
 import {
   describeOutside,
@@ -251,7 +251,7 @@ class Planner {
     // Expired rows go by themselves.
     if (this.#isExpired(row)) return false
     if (created) return this.#createdBefore.has(`${kind} ${row.id}`)
-    return tags?.length ? hasAll(row, tags) : prune === true
+    return tags?.length ? hasAll(row, tags) : prune === true && !isIssuedRow(this.#entity(kind), row)
   }
 
   #isExpired({ expires_at = null }: Row): boolean {

@@ -178,6 +178,8 @@ export interface Entity extends Shape {
   readonly expires?: boolean
   /** Whether plugins make the rows for callers. They are no configuration: files neither have nor delete them. */
   readonly isIssued?: boolean
+  /** Marks single rows that a plugin has made. Files have and delete these only if they select this tag. */
+  readonly issuedTag?: string
   /** False for rows that no node caches. They create no events, and clients have no access to them. */
   readonly isLogged?: false
   /** Fields that events do not show, besides those that are `encrypted`. */

@@ -34,6 +34,11 @@ export const configuredKinds = memoize((all: ReadonlyMap<string, Entity>): reado
   [...all.values()].filter(({ isIssued }) => !isIssued).map(({ name }) => name),
 )
 
+/** True for a row that a plugin has made among those of the configuration. */
+export function isIssuedRow({ issuedTag }: Entity, { tags }: Row): boolean {
+  return issuedTag !== undefined && Array.isArray(tags) && tags.includes(issuedTag)
+}
+
 function storedEntity(entity: Entity): Table {
   const { key, lookups = [], whole, uniqueTogether, expires, isLogged } = entity
   const name = tableNameOf(entity.name)

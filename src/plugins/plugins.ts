@@ -3,6 +3,7 @@ import { gatewayTables, tableOf } from '../model/stored.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
 import type { Table } from '../tables/define.ts'
 import { acl } from './acl/acl.ts'
+import { acme } from './acme/acme.ts'
 import { basicAuth } from './basic-auth/basic-auth.ts'
 import { botDetection } from './bot-detection/bot-detection.ts'
 import { correlationId } from './correlation-id/correlation-id.ts'
@@ -48,6 +49,7 @@ export const gatewayPlugins: readonly Plugin[] = [
   preFunction,
   correlationId,
   session,
+  acme,
   cors,
   keyAuth,
   basicAuth,

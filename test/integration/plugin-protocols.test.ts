@@ -47,6 +47,7 @@ interface Case {
   readonly config?: JsonObject | ((at: Receivers) => JsonObject)
   /** The plugin refuses no request itself: key-auth does, and the plugin treats the refusal, too. */
   readonly isBehindKey?: true
+  readonly isForAllRoutes?: true
   readonly passes: Exchange
   readonly refused: Exchange
   /** What its receiver gets for the two requests. */
@@ -72,6 +73,12 @@ const records = (name: string) =>
   [200, 401].map((status) => new RegExp(`"host":"${name}".*"status":${status}`))
 
 const cases: Readonly<Record<string, Case>> = {
+  acme: {
+    config: ({ judge }) => ({ account_email: 'ops@example.com', api_uri: judge }),
+    ...{ isBehindKey: true, isForAllRoutes: true },
+    passes: [200, /\nproof$/, { target: `/.well-known/acme-challenge/${'t'.repeat(43)}` }],
+    refused: [401, /No API key/, { target: `/.well-known/acme-challenge/${'u'.repeat(43)}` }],
+  },
   acl: {
     config: { allow: ['team'] },
     passes: [200, /"x-consumer-groups":"team"/, withKey],
@@ -330,10 +337,10 @@ for (const [title, send] of Object.entries(protocols))
       gateway = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
       session = openHttp2(gateway.tlsPort)
       addCredentials()
-      for (const [name, { config = {}, isBehindKey }] of Object.entries(cases)) {
+      for (const [name, { config = {}, isBehindKey, isForAllRoutes }] of Object.entries(cases)) {
         const place = { enabled: true, route: addRoute(name) }
         const complete = await route.complete(name, typeof config === 'function' ? config(at) : config)
-        gateway.add('plugins', { ...place, name, config: complete })
+        gateway.add('plugins', { ...place, ...(isForAllRoutes && { route: null }), name, config: complete })
         if (isBehindKey || name === 'acl')
           gateway.add('plugins', { ...place, name: 'key-auth', config: await route.complete('key-auth', {}) })
       }
@@ -371,6 +378,7 @@ for (const [title, send] of Object.entries(protocols))
         gateway.add('keyauth_credentials', { consumer, key: username })
         return { consumer }
       })
+      gateway.add('acme_challenges', { host: 'acme', token: 't'.repeat(43), answer: 'proof' })
       gateway.add('acls', { ...bob, group: 'team' })
       gateway.add('basicauth_credentials', { ...bob, username: 'bob', password: cheapHash('secret') })
       gateway.add('hmacauth_credentials', { ...bob, username: 'bob', secret: 'secret' })

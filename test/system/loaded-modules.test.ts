@@ -18,6 +18,8 @@ const onFirstUse = [
   'node_modules/luaparse/',
   'src/lua/runtime/',
   'src/lua/pdk/',
+  'src/plugins/acme/keeper.ts',
+  'src/plugins/acme/issuer.ts',
   'src/dev/dev.ts',
   'src/testing/',
 ]

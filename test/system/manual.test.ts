@@ -82,6 +82,8 @@ describe('examples of the manual', () => {
       9091: judge.port,
       8180: issuer.port,
       ...{ 4318: spans.port, 9411: spans.port },
+      // The issuer of acme fails here. test/clients/acme.test.ts runs the example against a real one.
+      14000: judge.port,
       ...(directory && { 389: directory.port }),
     }
     const listeners = { 8000: portOf(node.proxy), 8002: portOf(node.gatewayAdmin), 8443: node.tlsPort }

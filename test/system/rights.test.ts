@@ -85,7 +85,14 @@ describe('a token that can only read', () => {
     [
       'askGateway',
       'Kong 3',
-      ['/cache/{key}', '/config/from-apis', '/proxy-cache/{key}', '/proxy-cache/{plugin}/caches/{key}'],
+      [
+        '/acme/certificates',
+        '/acme/certificates/{host}',
+        '/cache/{key}',
+        '/config/from-apis',
+        '/proxy-cache/{key}',
+        '/proxy-cache/{plugin}/caches/{key}',
+      ],
       ['/config/plan', '/explain'],
     ],
     ['ask', 'Kong 0.8', ['/cache/{key}'], []],

@@ -10,8 +10,12 @@ const cert = text({ referenceable: true, format: certificate, warn: warnOfRefusa
 const key = text({ referenceable: true, encrypted: true, format: privateKey })
 const optional = { required: false } as const
 
+/** Marks the certificates and server names that the plugin acme has made, as in Kong. */
+export const acmeTag = 'managed-by-acme'
+
 export const certificates: Entity = {
   name: 'certificates',
+  issuedTag: acmeTag,
   description:
     'A certificate with its private key. Troop presents it to clients that ask for one of its server names, or to a service that demands one.',
   whole: true,

@@ -10,7 +10,7 @@ const optional = { required: false } as const
 export const keys: Entity = {
   name: 'keys',
   description:
-    'A cryptographic key, as a JSON Web Key or in PEM. No shipped plugin uses keys: Troop stores them for your own.',
+    'A cryptographic key, as a JSON Web Key or in PEM. The acme plugin can take the key of its account from here.',
   key: 'name',
   uniqueTogether: [['set', 'kid']],
   secrets: ['pem'],

@@ -1,11 +1,13 @@
 import { described, identity, required, text, to } from '../fields.ts'
 import { serverName } from '../formats.ts'
 import type { Entity } from '../schema.ts'
+import { acmeTag } from './certificates.ts'
 
 export const snis: Entity = {
   name: 'snis',
   description: 'A server name, with the certificate that TLS clients get when they ask for it.',
   whole: true,
+  issuedTag: acmeTag,
   key: 'name',
   fields: {
     ...identity,

@@ -103,7 +103,12 @@ export class RouteRouting implements Routing {
 
   get #usesRoutes(): boolean {
     const { tables, kong08, expectsRoutes = false } = this.#options
-    return tables.routes.size > 0 || (expectsRoutes && kong08.isEmpty)
+    return tables.routes.size > 0 || (kong08.isEmpty && (expectsRoutes || this.#hasRewrites))
+  }
+
+  /** The phase `rewrite` can answer requests before the first route exists. */
+  get #hasRewrites(): boolean {
+    return this.#plans.planOf(undefined).rewrites.length > 0
   }
 
   /** Compares the request with each route. The thread serves others meanwhile. @throws {PathAmbiguous} */

@@ -444,13 +444,13 @@ filter_chains: [{name: f}]`),
   })
 
   it('name misspelt plugins one by one, apart from those of other gateways', async () => {
-    const names = ['rate-limitng', 'Key_Auth', 'promethues', 'key-auth-enc', 'saml', 'jq', 'acme']
+    const names = ['rate-limitng', 'Key_Auth', 'promethues', 'key-auth-enc', 'saml', 'jq', 'opa']
     const text = names.map((name) => `- name: ${name}\n`).join('')
     expect(await errorsOf(`${v3}plugins:\n${text}`)).to.deep.equal([
       'kong.yml:3: no plugin is called rate-limitng / did you mean rate-limiting?',
       'kong.yml:4: no plugin is called Key_Auth / did you mean key-auth?',
       'kong.yml:5: no plugin is called promethues / did you mean prometheus?',
-      'kong.yml:6: plugins key-auth-enc, saml, jq and acme: this gateway does not have them',
+      'kong.yml:6: plugins key-auth-enc, saml, jq and opa: this gateway does not have them',
     ])
   })
 

@@ -71,6 +71,19 @@ function contentOf(stored: StoredRows): Json {
 }
 
 describe('plan', () => {
+  it('deletes the certificates of acme only if their tag is selected', () => {
+    const tags = ['managed-by-acme']
+    const stored = new Map<string, Row[]>([
+      ['certificates', [{ id: 'c', cert: '', tags }]],
+      ['snis', [{ id: 's', name: 'a.test', certificate: 'c', tags }]],
+    ])
+    expect(plan([], stored).changes).to.deep.equal([])
+    expect(plan([], stored, { tags }).changes.map(({ kind }) => kind)).to.have.members([
+      'certificates',
+      'snis',
+    ])
+  })
+
   it('makes a gateway what any file says, whatever it was before', () => {
     const check = fc.property(configuration, configuration, (one, other) => {
       const [a, b] = [entriesOf(one), entriesOf(other)]

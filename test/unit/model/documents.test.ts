@@ -18,7 +18,16 @@ import { readSchemaDocument } from '../../support/schema-document.ts'
 import { withShippedEntities } from '../../support/shipped-entities.ts'
 
 /** The plugins and entities that the free Kong lacks. */
-const ownNames = ['forward-auth', 'mtls-auth', 'mtls_auth_credentials', 'openid-connect', 'oidc']
+const ownNames = [
+  'forward-auth',
+  'acme_accounts',
+  'acme_orders',
+  'acme_challenges',
+  'mtls-auth',
+  'mtls_auth_credentials',
+  'openid-connect',
+  'oidc',
+]
 const isKongs = (name: string) => !ownNames.includes(name)
 
 describe('schema documents', () => {

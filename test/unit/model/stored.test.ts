@@ -39,6 +39,8 @@ describe('stored rows of the gateway model', () => {
       'gateway_oauth2_tokens.refresh_token',
       'gateway_sessions.session_id',
       'gateway_sessions.data',
+      'gateway_acme_accounts.key',
+      'gateway_acme_orders.key',
     ])
   })
 })

@@ -1,0 +1,36 @@
+/** The issuer has refused a request, or has found an order invalid (RFC 8555, 6.7). */
+export class IssuerRefusal extends Error {
+  /** Such as `badNonce`; empty if the issuer names no type. */
+  readonly type: string
+  /** True if the same order can succeed later. */
+  readonly isPassing: boolean
+  /** The wait that the issuer asks for. */
+  readonly retryAfterMs: number
+
+  /** @param status  undefined for the problem of an invalid order */
+  constructor({ type, detail }: Problem, status?: number, retryAfterMs = 0) {
+    const name = String(type ?? '').replace('urn:ietf:params:acme:error:', '')
+    const said = String(detail ?? 'no reason').slice(0, detailMax)
+    super(`the issuer says: ${said.replaceAll(/\p{Cc}+/gu, ' ').toWellFormed()} (${name || status})`)
+    this.name = 'IssuerRefusal'
+    this.type = name
+    this.isPassing = status !== undefined && (status >= 500 || status === 429 || name === 'badNonce')
+    this.retryAfterMs = retryAfterMs
+  }
+}
+
+export interface Problem {
+  readonly type?: string
+  readonly detail?: string
+}
+
+/** The text stands in the log and in `troop status`, and can quote a page of any server. */
+const detailMax = 500
+
+/** Another node has taken the name, because this one did not extend its hold in time. */
+export class TurnLost extends Error {
+  constructor() {
+    super('another node has taken over the order')
+    this.name = 'TurnLost'
+  }
+}

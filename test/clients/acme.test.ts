@@ -1,0 +1,236 @@
+// The plugin acme on three nodes, against pebble. The tests build on each other.
+import { generateKeyPairSync, X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { connect } from 'node:tls'
+import { expect } from 'chai'
+import { CleanupStack } from '../../src/base/cleanup-stack.ts'
+import { systemClock } from '../../src/base/clock.ts'
+import type { JsonObject } from '../../src/base/json.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
+import { buildGoProgram } from '../support/go-program.ts'
+import { NodeGroup } from '../support/node-group.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+import { Pebble, writePebbleFiles } from '../support/pebble.ts'
+import { requireProgram } from '../support/program.ts'
+import { root } from '../support/sources.ts'
+
+const binding = ['kid-1', 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W'] as const
+
+describe('acme with pebble', function () {
+  this.timeout(300_000)
+  const resources = new CleanupStack()
+  let group: NodeGroup
+  let nodes: readonly NodeProcess[]
+  let pebble: Pebble
+  /** Needs an external binding, and issues certificates for six days. */
+  let other: Pebble
+  /** The responses of all nodes to each request of an issuer. */
+  const answers: string[][] = []
+  /** Runs before a request of an issuer goes to the nodes. */
+  let onChallenge: (host: string) => Promise<void> | void = () => {}
+
+  before(async function () {
+    const go = requireProgram(this, 'go')
+    const dir = await mkdtemp(join(tmpdir(), 'troop-acme-'))
+    resources.defer('directory', () => rm(dir, { recursive: true }))
+    const files = await writePebbleFiles(dir)
+    const program = await buildGoProgram(go, 'pebble', dir)
+    const { port: challengePort } = await startBalancer()
+    pebble = resources.use('pebble', new Pebble({ program, files, challengePort, lifeSeconds: 90 * 86_400 }))
+    const short = { program, files, challengePort, lifeSeconds: 6 * 86_400, binding }
+    other = resources.use('other pebble', new Pebble(short))
+    await Promise.all([pebble.start(), other.start()])
+    group = await NodeGroup.make()
+    resources.defer('nodes', () => group.remove())
+    for (let i = 0; i < 3; i++)
+      await group.start({ proxy: { upstream_certificate_authority: files.certificate } })
+    nodes = group.nodes
+  })
+  after(() => resources.release())
+
+  /** Stands for port 80 of all names. It asks every node, and passes the last response on. */
+  async function startBalancer(): Promise<Upstream> {
+    const balancer = resources.use('balancer', await new Upstream().start())
+    balancer.answer = async ({ url = '', headers }, response) => {
+      const host = String(headers.host).replace(/:\d+$/, '')
+      if (host.startsWith('elsewhere.')) return void response.writeHead(404).end()
+      await onChallenge(host)
+      const texts = await Promise.all(nodes.map(async (node) => (await node.call(url)).text))
+      answers.push(texts)
+      response.end(texts.at(-1))
+    }
+    return balancer
+  }
+
+  const admin = (method: string, path: string, body?: JsonObject) =>
+    (nodes[0] as NodeProcess).askGateway(method, path, body)
+
+  async function apply(text: string): Promise<void> {
+    const { body } = await admin('POST', '/config/apply', {
+      files: [{ name: 'kong.yml', text }],
+      prune: true,
+    })
+    expect(body.errors ?? []).to.deep.equal([])
+  }
+
+  /** Applies a file with the plugin, and with a route behind key-auth for all paths. */
+  function configure(config: JsonObject, more: JsonObject = {}): Promise<void> {
+    const usual = { account_email: 'ops@example.com', tos_accepted: true, cert_type: 'ecc' }
+    const acme = { name: 'acme', config: { ...usual, api_uri: pebble.directory, ...config } }
+    const routes = [
+      { name: 'all', paths: ['/'] },
+      { name: 'named', hosts: ['a.apps.test', 'own.apps.test', 'unlisted.test'] },
+    ]
+    const services = [{ name: 'all', url: group.upstream.url, routes }]
+    return apply(
+      JSON.stringify({ _format_version: '3.0', services, plugins: [acme, { name: 'key-auth' }], ...more }),
+    )
+  }
+
+  /** Rejects unless the node shows a certificate for the name whose chain ends in `ca`. */
+  async function handshake(node: NodeProcess, servername: string, ca: string): Promise<X509Certificate> {
+    const socket = connect({ host: '127.0.0.1', port: node.tlsPort, servername, ca })
+    try {
+      await once(socket, 'secureConnect')
+      return socket.getPeerX509Certificate() as X509Certificate
+    } finally {
+      socket.destroy()
+    }
+  }
+
+  /** Waits until all nodes show a valid certificate for the name. */
+  async function served(name: string, ca: string): Promise<X509Certificate> {
+    for (const node of nodes) await poll(() => handshake(node, name, ca).catch(() => undefined))
+    return handshake(nodes[0] as NodeProcess, name, ca)
+  }
+
+  async function problems(): Promise<readonly { reason: string; nodes: readonly string[] }[]> {
+    return (await admin('GET', '/cluster/problems')).body.data
+  }
+
+  const problem = (pattern: RegExp) =>
+    poll(async () => (await problems()).find(({ reason }) => pattern.test(reason)))
+
+  it("orders once for three nodes by the manual's example, and each answers the challenge without any route", async () => {
+    const page = await readFile(join(root, 'docs/plugins/acme.md'), 'utf8')
+    const example = /```yaml\n([^`]*)api_uri: .*\n```/.exec(page)?.[1]
+    await apply(`_format_version: "3.0"\n${example}api_uri: ${pebble.directory}\n`)
+    const { publicKey } = await served('shop.example.com', await pebble.root(0))
+    expect(publicKey.asymmetricKeyDetails?.modulusLength).to.equal(4096)
+    expect(pebble.orders).to.equal(1)
+    expect(answers[0]).to.have.length(3)
+    for (const text of answers.flat()) expect(text).to.match(/^[\w-]{43}\.[\w-]{43}$/)
+    expect((await admin('GET', '/acme_challenges')).body.data).to.deep.equal([])
+    const { body } = await admin('GET', '/acme/certificates/shop.example.com')
+    expect(body.data).to.include({ host: 'shop.example.com', valid: true, pubkey_type: 'rsaEncryption' })
+  })
+
+  it('keeps its certificates out of exports and through a pruning apply', async () => {
+    await configure({ domains: ['shop.example.com'] })
+    expect((await admin('GET', '/snis/shop.example.com')).body.tags).to.deep.equal(['managed-by-acme'])
+    expect((await admin('GET', '/config')).text)
+      .to.include('key-auth')
+      .and.not.include('CERTIFICATE')
+  })
+
+  it("renews on the issuer's advice in the same row, past key-auth, and no handshake fails meanwhile", async () => {
+    const ca = await pebble.root(0)
+    const old = await served('shop.example.com', ca)
+    const { certificate: row } = (await admin('GET', '/snis/shop.example.com')).body
+    await pebble.recall(old.toString())
+    await poll(async () => {
+      expect((await admin('PATCH', '/acme')).status).to.equal(202)
+      const shown = await Promise.all(nodes.map((node) => handshake(node, 'shop.example.com', ca)))
+      return shown.every(({ serialNumber }) => serialNumber !== old.serialNumber)
+    })
+    expect(pebble.orders).to.equal(2)
+    expect((await admin('GET', '/snis/shop.example.com')).body.certificate).to.deep.equal(row)
+  })
+
+  it('orders for the hosts of routes that a wildcard covers, unless they have a certificate', async () => {
+    const certificates = [{ cert: certificate, key: certificateKey, snis: [{ name: 'own.apps.test' }] }]
+    const ca = await pebble.root(1)
+    const preferred_chain = new X509Certificate(ca).subject.replace('CN=', '')
+    await configure({ domains: ['*.apps.test'], preferred_chain }, { certificates })
+    await served('a.apps.test', ca)
+    for (const host of ['own.apps.test', 'unlisted.test'])
+      expect((await admin('POST', '/acme', { host })).status).to.equal(400)
+    expect((await admin('POST', '/acme', { host: 'b.apps.test' })).status).to.be.oneOf([201, 202])
+    await served('b.apps.test', ca)
+    expect(pebble.orders).to.equal(4)
+  })
+
+  it('shows a failed challenge on all nodes, in the log and in the metrics, and waits before the next order', async () => {
+    await configure({ domains: ['elsewhere.test'] })
+    await poll(async () => (await problems())[0]?.nodes.length === 3)
+    expect((await problems())[0]?.reason).to.match(/elsewhere\.test: .*404.*; the next attempt is/)
+    const { text } = await admin('GET', '/metrics')
+    expect(text).to.include('troop_plugin_job_failures{plugin="acme",subject="elsewhere.test"} 1')
+    await poll(() => nodes.some(({ output }) => output.includes('a certificate could not be ordered')))
+    expect(pebble.orders).to.equal(5)
+    await configure({ domains: [] })
+    await poll(async () => (await problems()).length === 0)
+  })
+
+  it('says what another issuer misses, and then replaces the certificates, with an account key of the operator', async () => {
+    const config = { domains: ['shop.example.com'], api_uri: other.directory }
+    await configure({ ...config, tos_accepted: false })
+    await problem(/set tos_accepted to true/)
+    await configure(config)
+    await problem(/externalAccountRequired/)
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-384' })
+    const keys = [
+      { name: 'k', kid: 'k', jwk: JSON.stringify({ ...privateKey.export({ format: 'jwk' }), kid: 'k' }) },
+    ]
+    const account = { eab_kid: binding[0], eab_hmac_key: binding[1], account_key: { key_id: 'k' } }
+    await configure({ ...config, ...account }, { keys })
+    await served('shop.example.com', await other.root(0))
+    expect(other.orders).to.equal(1)
+  })
+
+  it('resumes the same order on another node if the ordering one is killed halfway', async () => {
+    const logs = (pattern: RegExp) => nodes.find(({ output }) => pattern.test(output))
+    let killed: Promise<void> | undefined
+    const kill = async () => {
+      const ordering = await poll(() => logs(/^(?=.*ordering a certificate).*crash\.test/m))
+      ordering.signal('SIGKILL')
+      nodes = nodes.filter((node) => node !== ordering)
+    }
+    onChallenge = () => {
+      killed ??= kill()
+      return killed
+    }
+    await configure({ domains: [] })
+    const before = pebble.orders
+    // The response to this write would be lost if its node were killed first.
+    await configure({ domains: ['crash.test'] }).catch(() => undefined)
+    await poll(() => nodes.length === 2)
+    await served('crash.test', await pebble.root(0))
+    await poll(() => logs(/^(?=.*resuming the order).*crash\.test/m))
+    expect(pebble.orders).to.equal(before + 1)
+  })
+
+  it('goes on from the stored configuration on a node that starts again, alone', async () => {
+    for (const node of nodes) node.signal('SIGTERM')
+    await Promise.all(nodes.map((node) => node.ended()))
+    nodes = nodes.slice(0, 1)
+    await nodes[0]?.revive()
+    const ca = await pebble.root(0)
+    const old = await served('crash.test', ca)
+    expect((await admin('POST', '/acme', { host: 'crash.test' })).status).to.be.oneOf([201, 202])
+    await poll(async () => (await served('crash.test', ca)).serialNumber !== old.serialNumber)
+  })
+})
+
+/** Asks less often than `until`, since a question costs the nodes a handshake or a request. */
+async function poll<T>(ask: () => T | Promise<T>): Promise<NonNullable<T>> {
+  for (;;) {
+    const answer = await ask()
+    if (answer) return answer
+    await systemClock.sleep(400)
+  }
+}
