@@ -106,14 +106,18 @@ function readPlugins(folder: string) {
 }
 
 /** What differs from run to run is recorded as a placeholder. */
-function placeholders(value: Json, member = ''): Json {
+function placeholders(value: Json, member = '', row: JsonObject = {}): Json {
   if (Array.isArray(value)) return value.map((element) => placeholders(element))
   if (isObject(value))
     return Object.fromEntries(
-      Object.entries(value).map(([name, inner]) => [placeholders(name) as string, placeholders(inner, name)]),
+      Object.entries(value).map(([name, inner]) => [
+        placeholders(name) as string,
+        placeholders(inner, name, value),
+      ]),
     )
   if (typeof value === 'number' && /^(created|updated)_at$/.test(member) && value > 1_600_000_000)
-    return Number.isInteger(value) && value < 1e10 ? '<now>' : '<now.ms>'
+    // The times of a target have milliseconds, which can be 0.
+    return Number.isInteger(value) && value < 1e10 && !('target' in row) ? '<now>' : '<now.ms>'
   if (typeof value !== 'string') return value
   if (member === 'offset') return '<offset>'
   if (member === 'password') return value.replace(/^(?:[\da-f]{40}|\$argon2id\$.*)$/, '<hash>')
