@@ -1,5 +1,4 @@
 // Random bytes and half handshakes on the ports that others can reach: cut off, nothing left behind, still at work.
-import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -100,7 +99,8 @@ describe('cluster and control ports with random input', () => {
 async function attack(port: number, sent: readonly Buffer[], end: 'end' | 'destroy' | 'wait'): Promise<void> {
   const socket = connect(port, '127.0.0.1')
   socket.on('error', () => {}).resume()
-  const closed = once(socket, 'close')
+  // A node that closes with unread bytes resets the connection, for which `once` of node:events would reject.
+  const closed = new Promise((resolve) => socket.once('close', resolve))
   for (const chunk of sent) if (!socket.destroyed) socket.write(chunk)
   if (end !== 'wait') socket[end]()
   await closed
