@@ -80,7 +80,7 @@ inEachLane('curl', (lane) => {
           expect(told)
             .match(/^HTTP\/1\.1 200 OK\r\n/)
             .match(/\r\n\r\nsome text$/)
-          expect(told).not.match(/103|transfer-encoding/i)
+          expect(told).not.match(/HTTP\/\S+ 103|rel=preload|transfer-encoding/i)
         }
       })
 
