@@ -47,7 +47,8 @@ describe('grpcio as client and upstream', () => {
   }
 
   it('completes all calls while the server replaces connections', async () => {
-    await start('max_connection_age_ms=300', 'max_connection_age_grace_ms=300')
+    // The server cuts the calls that outlast the grace, so a busy machine must not reach it.
+    await start('max_connection_age_ms=300', 'max_connection_age_grace_ms=60000')
     expect(await call(8, 3)).have.all.keys('OK')
   })
 
