@@ -73,7 +73,7 @@ function differencesOf(
 
 function* differences(field: Field | undefined, path: string, old: Json, next: Json): Iterable<Difference> {
   if (isSameValue(field, old, next)) return
-  if (field?.encrypted) yield [path, old && mask, next && mask]
+  if (field?.encrypted || field?.elements?.encrypted) yield [path, old && mask, next && mask]
   else if (isObject(next) && (isObject(old) || old === null)) {
     for (const name of new Set([...Object.keys(old ?? {}), ...Object.keys(next)]))
       yield* differences(

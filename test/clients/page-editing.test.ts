@@ -164,6 +164,16 @@ describe('forms of the page', () => {
     for (const { username } of consumers) await cluster.ask(`DELETE /consumers/${username}`)
   })
 
+  it("leave a list of secrets out of a plugin's summary", async () => {
+    const config = { issuer: cluster.group.upstream.url, client_id: ['porter'], client_secret: ['sesame'] }
+    const plugins = [{ name: 'openid-connect', config }]
+    await cluster.apply({ services: [{ name: 'signed', host: 'signed.test', plugins }] })
+    const page = await cluster.open('/services/signed')
+    await page.getByText('client id porter').waitFor()
+    expect(await page.content()).not.to.include('sesame')
+    await cluster.ask('DELETE /services/signed')
+  })
+
   it('create a service and a route to it, and name what is missing, taken or unknown', async () => {
     const page = await cluster.open('/services')
     await link(page, 'New service').click()

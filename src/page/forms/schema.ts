@@ -93,6 +93,8 @@ function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
   if (field.eq === null || 'deprecation' in field) return []
   // Kong's way to write `auto` for one field.
   if (field.default === '<random>') return flatten(path, { ...field, default: null, auto: true }, help)
+  // A list of secrets is hidden as a whole.
+  if (field.elements?.encrypted && !field.encrypted) return flatten(path, { ...field, encrypted: true }, help)
   const description = field.description ?? help
   if (field.type !== 'record') return [{ ...field, path, ...(description && { description }) }]
   return membersOf(field).flatMap(([name, inner]) => {

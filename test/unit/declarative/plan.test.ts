@@ -156,6 +156,26 @@ describe('plan', () => {
     expect(await changesOf(new Map([['plugins', [row]]]))).deep.equal([])
   })
 
+  it('reports no secret that is in a list', async () => {
+    const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
+    const config = { issuer: 'https://issuer.test', client_id: ['gateway'], client_secret: ['hidden'] }
+    const file = { _format_version: '3.0', plugins: [{ name: 'openid-connect', config }] }
+    const bytes = Buffer.from(JSON.stringify(file))
+    const { entries } = await readGateway([{ name: 'kong.json', bytes }], { model, environment: {} })
+    const { changes, nameOf } = planChanges({
+      ...model,
+      entries,
+      stored: new Map(),
+      scope: {},
+      nowMs: 1e12,
+      random: systemRandom,
+    })
+    const reports = changes.map((change) =>
+      reportChange(change, model.entities.get('plugins') as Entry['entity'], nameOf),
+    )
+    expect(JSON.stringify(reports)).include('config.client_secret').and.not.include('hidden')
+  })
+
   it('gives equal plugins different secrets', async () => {
     const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
     const services = ['a', 'b'].map((name) => ({ name, host: 'a.test', plugins: [{ name: 'session' }] }))
