@@ -28,3 +28,11 @@ export function clientUrl({ incoming, headers, matchedPath }: PluginRequest): Cl
     search,
   }
 }
+
+/**
+ * A guard may take `/public/..%2Fadmin` for a public path, and the route's service for `/admin`.
+ * @param path  of `clientUrl`
+ */
+export function hasHiddenParent(path: string): boolean {
+  return /(?:\/|%2F|%5C)\.\.(?:$|[/;]|%2F|%5C|%3B)/.test(path)
+}

@@ -1,7 +1,12 @@
+import { once } from 'node:events'
+import { type AddressInfo, connect } from 'node:net'
+import { pipeline } from 'node:stream'
+import { createServer } from 'node:tls'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { tableOf } from '../../src/model/stored.ts'
 import { sessionEntity } from '../../src/plugin-kit/auth/session-entity.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
 import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import type { RawResponse } from '../support/raw-http.ts'
@@ -30,7 +35,11 @@ describe('sign-in by OpenID Connect', () => {
       clock.advance(2_000_000)
       writer = new CatalogWriter()
       issuer = await new ScriptedIssuer().start()
-      plugin = await RoutePlugin.start(name, { pluginClock: clock, writer })
+      plugin = await RoutePlugin.start(name, {
+        pluginClock: clock,
+        writer,
+        trust: { authorities: certificate },
+      })
       writer.catalog = plugin.gateway.catalog
     })
     afterEach(async () => {
@@ -95,6 +104,16 @@ describe('sign-in by OpenID Connect', () => {
         expect([status, headers['www-authenticate']], token).deep.equal([401, 'Bearer error="invalid_token"'])
       }
       expect(await statusFor({ exp: 2001 })).equal(200)
+    })
+
+    it('refuses ID tokens as bearer tokens, but not access tokens that repeat the nonce', async () => {
+      await configure({ audience_required: ['gateway'] })
+      const ofIdTokens: JsonObject[] = [{ nonce: 'n' }, { at_hash: 'h' }, { typ: 'ID' }, { token_use: 'id' }]
+      for (const claims of ofIdTokens) expect(await statusFor(claims), JSON.stringify(claims)).equal(401)
+      for (const claims of [{ scope: '' }, { scp: 'read' }, { typ: 'Bearer' }] as JsonObject[])
+        expect(await statusFor({ nonce: 'n', ...claims }), JSON.stringify(claims)).equal(200)
+      issuer.opaque = { id: { active: true, aud: 'gateway', nonce: 'n' } }
+      expect(await statusOf(bearer('id'))).equal(401)
     })
 
     it('refuses a known token once it has expired, after the leeway', async () => {
@@ -198,6 +217,24 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusFor({})).equal(200)
     })
 
+    it("verifies the issuer's certificate, unless ssl_verify is false", async () => {
+      const front = createServer({ cert: certificate, key: certificateKey }, (socket) =>
+        pipeline(socket, connect(issuer.port, '127.0.0.1'), socket, () => {}),
+      )
+      await once(front.listen(0, '127.0.0.1'), 'listening')
+      const statusAt = async (host: string, ssl_verify: boolean) => {
+        issuer.origin = `https://${host}:${(front.address() as AddressInfo).port}`
+        await configure({ ssl_verify })
+        return statusFor({})
+      }
+      try {
+        expect([await statusAt('127.0.0.1', false), await statusAt('127.0.0.1', true)]).deep.equal([200, 503])
+        expect([await statusAt('localhost', true), await statusOf(await signIn())]).deep.equal([200, 200])
+      } finally {
+        front.close()
+      }
+    })
+
     it('introspects an opaque token once within cache_ttl, and refuses refresh tokens', async () => {
       await configure({ cache_ttl: 60 })
       const active = { active: true, sub: 'ann' }
@@ -225,6 +262,32 @@ describe('sign-in by OpenID Connect', () => {
       expect(JSON.stringify(rows()))
         .not.include('access-2')
         .and.not.include(cookieOf(response)[1]?.slice(-64))
+    })
+
+    it('keeps the query of redirect_uri when it redeems the code', async () => {
+      await configure({ redirect_uri: 'http://test/callback?app=wiki' })
+      expect(await statusOf(await signIn())).equal(200)
+    })
+
+    it('gives a session only the scopes that the issuer names, since a browser can ask for fewer', async () => {
+      await configure({ scopes: ['admin'], scopes_required: ['admin'] })
+      expect(await statusOf(await signIn())).equal(403)
+      issuer.granted = { scope: 'openid admin' }
+      expect(await statusOf(await signIn())).equal(200)
+    })
+
+    it('keeps the tokens and the secret of a session out of log records', async () => {
+      await configure({
+        upstream_access_token_header: 'X-Access',
+        upstream_id_token_header: 'X-Id',
+        logout_uri_suffix: '/logout',
+      })
+      plugin.setup.configure('recorder', {})
+      const cookie = await signIn()
+      const seen = seenBy(await plugin.send('/', cookie))
+      await plugin.send('/logout', cookie, { method: 'POST' })
+      const records = JSON.stringify(await Promise.all([1, 2, 3, 4].map((n) => plugin.gateway.record(n))))
+      for (const secret of [seen['x-access'], seen['x-id'], cookie[1]]) expect(records).not.include(secret)
     })
 
     it('refuses callbacks with a wrong state, nonce, audience or signature, and a used code', async () => {
@@ -302,6 +365,34 @@ describe('sign-in by OpenID Connect', () => {
       issuer.isAway = false
       clock.advance(60_000)
       expect(seenBy(await plugin.send('/', cookie)).authorization).equal('Bearer access-3')
+    })
+
+    it('keeps a session while writes fail, until its access token expires', async () => {
+      await configure({ logout_uri_suffix: '/logout' })
+      const cookie = await signIn()
+      writer.onWrite = () => {
+        throw Object.assign(new Error('away'), { code: 'write-failed' })
+      }
+      clock.advance(290_000)
+      expect(await statusOf(cookie)).equal(200)
+      expect((await plugin.send('/logout', cookie, { method: 'POST' })).status).equal(503)
+      clock.advance(10_000)
+      expect([await statusOf(cookie), (await callBack()).status]).deep.equal([503, 503])
+      writer.onWrite = () => {}
+      expect(await statusOf(cookie)).equal(200)
+    })
+
+    it('keeps its sessions beside those of the session plugin', async () => {
+      await configure({ consumer_claim: ['sub'], session_cookie_name: 'sso', logout_uri_suffix: '/logout' })
+      await plugin.setup.add('session', { secret: 's'.repeat(32), storage: 'kong' })
+      plugin.setup.addConsumer('ann')
+      const own = await signIn()
+      const other = cookieOf(await plugin.send('/', own))
+      await until(() => rows().length === 2)
+      const both = ['Cookie', `${other[1]}; ${own[1]}`]
+      expect([await statusOf(both), await statusOf(other)]).deep.equal([200, 302])
+      await plugin.send('/logout', both, { method: 'POST' })
+      expect([await statusOf(both), rows().length]).deep.equal([302, 1])
     })
 
     it('ends a session that is idle, and a busy one at the absolute timeout', async () => {
@@ -411,17 +502,28 @@ describe('sign-in by OpenID Connect', () => {
       expect((await plugin.send('/')).headers['www-authenticate']).equal('Bearer realm="kong"')
     })
 
-    it('verifies tokens for its own audience with bearer_jwt_auth_enable', async () => {
+    it('verifies tokens for its own audience with bearer_jwt_auth_enable, ID tokens too', async () => {
       await configure({ bearer_jwt_auth_enable: 'yes', bearer_jwt_auth_signing_algs: ['ES256'] })
-      expect([await statusFor({}), await statusFor({ aud: 'other' })]).deep.equal([200, 401])
+      expect([await statusFor({ nonce: 'n' }), await statusFor({ aud: 'other' })]).deep.equal([200, 401])
     })
 
     it("lets the paths of filters pass, without the client's own identity", async () => {
       await configure({ filters: '^/health$,^/open/' })
-      expect(seenBy(await plugin.send('/health', ['X-Userinfo', 'x']))).not.any.keys('x-userinfo')
-      expect([await statusOf([], '/open/../closed'), await statusOf([], '/closed?/open/')]).deep.equal([
-        302, 302,
-      ])
+      const own = ['x-userinfo', 'x-credential-identifier', 'x-consumer-id']
+      const headers = own.flatMap((name) => [name, 'x'])
+      expect(seenBy(await plugin.send('/health', headers))).not.any.keys(own)
+    })
+
+    it('applies no filter to a path that the service may read as another one', async () => {
+      await configure({ filters: '^/open/' })
+      const targets = [
+        '/open/../closed',
+        '/closed?/open/',
+        '/open/..%2fclosed',
+        '/open/%2e%2e;/closed',
+        '/open/..\\closed',
+      ]
+      for (const target of targets) expect(await statusOf([], target), target).equal(302)
     })
   })
 })

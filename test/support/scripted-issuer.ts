@@ -23,6 +23,8 @@ const realm = '/realms/company'
 export class ScriptedIssuer {
   keys = [signingKey('first')]
   isAway = false
+  /** Replaces the origin in the issuer's URLs, for a proxy before it. */
+  origin: string | undefined
   /** Results of introspection, by token. */
   opaque: Record<string, JsonObject> = {}
   /** Replace members of the responses of the token endpoint. */
@@ -52,7 +54,7 @@ export class ScriptedIssuer {
   }
 
   get url(): string {
-    return this.#server.url + realm
+    return (this.origin ?? this.#server.url) + realm
   }
 
   count(call: string): number {

@@ -4,7 +4,7 @@ import { described, integer, list, notForConsumers, record, required, text } fro
 import type { Format } from '../../model/schema.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
-import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { type HttpCall, HttpClient, type HttpResult } from '../../plugin-kit/http-client.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
@@ -119,13 +119,10 @@ function askOnce(
   return decision
 }
 
-/** The deciding service may take `/public/..%2Fadmin` for a public path, and the route's service for `/admin`. */
-const hiddenParent = /(?:\/|%2F|%5C)\.\.(?:$|[/;]|%2F|%5C|%3B)/
-
 /** The gateway's statements come last, so they win over a client's. @throws {Refusal} */
 function questionOf(request: PluginRequest, copied: readonly string[]): Record<string, string | string[]> {
   const { scheme, host, path, search } = clientUrl(request)
-  if (hiddenParent.test(path)) throw new Refusal(400, 'The path is ambiguous: it has a hidden .. segment')
+  if (hasHiddenParent(path)) throw new Refusal(400, 'The path is ambiguous: it has a hidden .. segment')
   const own = copied.map((name) => [name.toLowerCase(), request.headers.all(name)] as const)
   return {
     ...Object.fromEntries(own.filter(([, values]) => values.length > 0)),

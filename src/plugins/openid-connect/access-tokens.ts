@@ -14,6 +14,7 @@ import { GrantRefused } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
 import { type Issuers, isAllowedIssuer } from './issuers.ts'
 import { type Caller, type Settings, uses } from './settings.ts'
+import { isAccessToken, isForBearers } from './token-kinds.ts'
 
 interface Introspected {
   readonly until: number
@@ -139,17 +140,4 @@ export function isCurrent({ exp, nbf }: JsonObject, { leeway }: Settings, nowMs:
     (exp === undefined || (isTime(exp) && now < exp + leeway)) &&
     (nbf === undefined || (isTime(nbf) && now >= nbf - leeway))
   )
-}
-
-/** A logout token has `events`, a token with `cnf` needs a proof of its holder, and Keycloak names its kinds in `typ`. */
-function isForBearers({ events, cnf, typ }: JsonObject): boolean {
-  return events === undefined && cnf === undefined && typ !== 'Refresh' && typ !== 'Offline'
-}
-
-/** Issuers call refresh tokens active too. If they name no type, only an audience tells an access token from these. */
-function isAccessToken({ token_type, token_use, typ, aud }: JsonObject): boolean {
-  const types = [token_type, token_use, typ].filter((type) => type !== undefined)
-  return types.length === 0
-    ? aud !== undefined
-    : types.every((type) => /^(?:bearer|access(?:_token)?)$/i.test(String(type)))
 }

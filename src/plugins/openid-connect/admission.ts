@@ -7,6 +7,7 @@ import { andThen, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
+import { redactTokens } from './redaction.ts'
 import type { Caller, Settings } from './settings.ts'
 
 /** Everything that follows from a caller and a configuration alone, so that further requests need not compute it. */
@@ -16,6 +17,8 @@ interface Admission {
   readonly credential: Row
   readonly groups: readonly string[] | null
   readonly headers: readonly (readonly [name: string, value: string])[]
+  /** The names of the headers that have a token, except `Authorization`, which no record shows. */
+  readonly tokenNames: readonly string[]
 }
 
 const requirements = ['audience', 'scopes', 'roles', 'groups'] as const
@@ -26,16 +29,20 @@ const admissionsOf = memoize((settings: Settings) =>
     const { claims } = caller
     const groupsPath = settings.authenticated_groups_claim
     const id = nameAt(claims, settings.credential_claim) ?? claims.sub ?? claims.client_id ?? settings.issuer
+    const headers = settings.headers.flatMap(([name, valueFor]) => {
+      const value = valueFor(caller) ?? null
+      return value === null ? [] : [[name, headerValue(textOf(value))] as const]
+    })
     return {
       lacks: requirements.find(
         (kind) => !meets(wordsAt(claims, settings[`${kind}_claim`]), settings[`${kind}_required`]),
       ),
       credential: { id: String(id) },
       groups: groupsPath?.length ? wordsAt(claims, groupsPath) : null,
-      headers: settings.headers.flatMap(([name, valueFor]) => {
-        const value = valueFor(caller) ?? null
-        return value === null ? [] : [[name, headerValue(textOf(value))] as const]
-      }),
+      headers,
+      tokenNames: headers.flatMap(([name, value]) =>
+        name.toLowerCase() !== 'authorization' && hasToken(value, caller) ? name : [],
+      ),
     }
   }),
 )
@@ -50,9 +57,10 @@ export function admit(
   settings: Settings,
   catalog: View,
 ): Row | Promise<Row> {
-  const { lacks, credential, groups, headers } = admissionsOf(settings)(caller)
+  const { lacks, credential, groups, headers, tokenNames } = admissionsOf(settings)(caller)
   if (lacks) throw forbidden(`The caller lacks the required ${lacks}`)
   for (const [name, value] of headers) request.headers.set(name, value)
+  if (tokenNames.length > 0) redactTokens(request, tokenNames)
   if (groups) request.authenticatedGroups = groups
   request.callerToken = caller.accessToken
   if (!settings.consumer_claim?.length) return credential
@@ -62,6 +70,10 @@ export function admit(
     if (settings.consumer_optional) return credential
     throw forbidden('The caller has no consumer')
   })
+}
+
+function hasToken(value: string, { accessToken, idToken }: Caller): boolean {
+  return value === idToken || value.endsWith(headerValue(accessToken))
 }
 
 function forbidden(message: string): Refusal {

@@ -19,6 +19,7 @@ import { type Reply, takeSecrets } from './cookies.ts'
 import { IssuerAway } from './errors.ts'
 import { Issuers } from './issuers.ts'
 import { Logout } from './logout.ts'
+import { redactReply } from './redaction.ts'
 import { Refresher } from './refresher.ts'
 import { SessionStore, type Stored } from './session-store.ts'
 import { type Caller, type Settings, uses } from './settings.ts'
@@ -162,6 +163,7 @@ export class Guard {
     this.#replies.set(request.incoming, reply)
     const { answer, cookies } = await reply
     this.#cookies.set(request, cookies)
+    redactReply(request)
     return answer
   }
 }

@@ -52,12 +52,18 @@ export class IssuerClient {
     })
   }
 
-  /** @param callback  the `redirect_uri` of the attempt, with the query that the browser has brought */
-  async redeem(callback: URL, { state, nonce, verifier }: Attempt): Promise<Grant> {
+  /** @param search  the query that the browser has brought */
+  async redeem({ state, nonce, verifier }: Attempt, redirectUri: string, search: string): Promise<Grant> {
     const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier }
-    return this.#grantOf(
-      await this.#call((library, client) => library.authorizationCodeGrant(client, callback, checks)),
-    )
+    const tokens = await this.#call((library, client) => {
+      // The library would send the URI without its own query, and the issuer compares the whole text.
+      client[library.customFetch] = (url, options) => {
+        if (options.body instanceof URLSearchParams) options.body.set('redirect_uri', redirectUri)
+        return this.#fetch(url, options)
+      }
+      return library.authorizationCodeGrant(client, new URL(search, redirectUri), checks)
+    })
+    return this.#grantOf(tokens)
   }
 
   async refresh(old: Grant): Promise<Grant> {
@@ -93,7 +99,8 @@ export class IssuerClient {
         ...claims,
         sub: identity.sub ?? null,
         aud: [...new Set([identity.aud ?? [], access?.aud ?? []].flat())],
-        scope: tokens.scope ?? access?.scope ?? old?.claims.scope ?? this.#scope(),
+        // The configured scopes prove nothing: the browser carries them to the issuer, and can leave some out.
+        scope: tokens.scope ?? access?.scope ?? old?.claims.scope ?? 'openid',
       },
       ...{ idToken, userInfo, accessToken: tokens.access_token },
       refreshToken: tokens.refresh_token ?? old?.refreshToken,

@@ -6,7 +6,7 @@ import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Field, Format } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
-import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { forHttp, httpUrl } from '../../plugin-kit/schema-fields.ts'
 import {
   clientAuthMethod,
@@ -150,10 +150,13 @@ function translate(config: OidcConfig): Settings {
     headers: [...settings.headers, ...tokenHeaders(config)],
     skips: (request) =>
       (config.skip_already_auth_requests === 'yes' && request.credential !== null) ||
-      patterns.some((pattern) => pattern.isIn(clientUrl(request).path)),
-    fitsKeys: ({ algorithm, claims }) =>
-      config.bearer_jwt_auth_enable !== 'yes' ||
-      (config.bearer_jwt_auth_signing_algs.includes(algorithm) && hasAudience(claims, config)),
+      (patterns.length > 0 && isFiltered(clientUrl(request).path, patterns)),
+    // The community plugin has this switch for ID tokens, so these pass too.
+    fitsKeys:
+      config.bearer_jwt_auth_enable === 'yes'
+        ? ({ algorithm, claims }) =>
+            config.bearer_jwt_auth_signing_algs.includes(algorithm) && hasAudience(claims, config)
+        : settings.fitsKeys,
     isLogout: (_method, path) => path === config.logout_path,
     logoutPage: page === null ? undefined : { url: page, getsIdToken },
   }
@@ -226,6 +229,10 @@ function tokenHeaders(config: OidcConfig): UpstreamHeader[] {
       ({ accessToken }) => prefix + accessToken,
     ),
   ]
+}
+
+function isFiltered(path: string, patterns: readonly LuaPattern[]): boolean {
+  return patterns.some((pattern) => pattern.isIn(path)) && !hasHiddenParent(path)
 }
 
 function hasAudience({ aud }: JsonObject, config: OidcConfig): boolean {

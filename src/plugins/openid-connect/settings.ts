@@ -3,6 +3,7 @@ import type { JsonObject } from '../../base/json.ts'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import type { OpenidConfig } from './openid-fields.ts'
+import { isIdToken } from './token-kinds.ts'
 
 /** An authenticated caller. It stays the same object while its token or session is cached. */
 export interface Caller {
@@ -34,7 +35,7 @@ export function settingsOf(config: OpenidConfig): Settings {
     realm: null,
     headers: headersOf(config),
     skips: ({ incoming }) => !config.run_on_preflight && incoming.method === 'OPTIONS',
-    fitsKeys: () => true,
+    fitsKeys: ({ claims }) => !isIdToken(claims),
     isLogout: (method, path) =>
       suffix !== null && path.endsWith(suffix) && logout_methods.some((one) => one === method),
   }

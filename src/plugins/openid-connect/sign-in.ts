@@ -61,10 +61,13 @@ export class SignIn {
   /** Makes a session of the issuer's code. The redirect takes the code out of the browser's address. */
   async finish(request: PluginRequest, settings: Settings, { attempt, target }: Returned): Promise<Reply> {
     const spent = attemptCookie(request, settings, `${cookieNameOf(settings, attempt.state)}=`, 0)
-    const callback = redirectUriOf(request, settings)
-    callback.search = clientUrl(request).search
+    const { href } = redirectUriOf(request, settings)
     try {
-      const grant = await new IssuerClient(this.#issuers, settings).redeem(callback, attempt)
+      const grant = await new IssuerClient(this.#issuers, settings).redeem(
+        attempt,
+        href,
+        clientUrl(request).search,
+      )
       const cookie = sessionCookie(request, settings, await this.#store.insert(grant, settings))
       const fixed = settings.login_action === 'redirect' ? settings.login_redirect_uri?.[0] : undefined
       return redirect(fixed ?? target, [spent, cookie])
