@@ -19,6 +19,7 @@ import { addTo, passiveChecks, targetRows, upstreamRow } from '../support/balanc
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { DnsServer } from '../support/dns-server.ts'
 import { fairClock } from '../support/fair-clock.ts'
+import { freeAddress, freePort } from '../support/free-port.ts'
 import { collect, TestGateway } from '../support/gateway.ts'
 import { GrpcClient, GrpcServer } from '../support/grpc-server.ts'
 import { until } from '../support/log.ts'
@@ -44,8 +45,8 @@ class Target {
     this.respond(response)
   })
 
-  async start(port = 0, host = '127.0.0.1'): Promise<this> {
-    await once(this.#server.listen(port, host), 'listening')
+  async start(port?: number, host = '127.0.0.1'): Promise<this> {
+    await once(this.#server.listen(port ?? (await freePort()), host), 'listening')
     this.port = (this.#server.address() as AddressInfo).port
     return this
   }
@@ -595,7 +596,8 @@ describe('balancing', () => {
   })
 
   it('balances gRPC calls, and probes gRPC servers', async () => {
-    const servers = await Promise.all([1, 2].map(() => new GrpcServer().start()))
+    const addresses = [await freeAddress(), await freeAddress()]
+    const servers = await Promise.all(addresses.map((at) => new GrpcServer().start(undefined, at)))
     addGrpcRoute()
     const active = {
       type: 'grpc',

@@ -10,6 +10,7 @@ import { httpLog } from '../../src/kong08/plugins/http-log.ts'
 import { validate } from '../../src/tables/validate.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
+import { freePort } from '../support/free-port.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
 import { ask } from '../support/raw-http.ts'
@@ -27,7 +28,7 @@ describe('http-log', () => {
 
   beforeEach(async () => {
     upstream = await new Upstream().start()
-    receiver = await new Upstream().start()
+    receiver = await new Upstream(await freePort()).start()
     gateway = await new TestGateway().start()
     api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
     records = []

@@ -7,6 +7,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import { tcpLog } from '../../src/kong08/plugins/tcp-log.ts'
 import { validate } from '../../src/tables/validate.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
+import { freePort } from '../support/free-port.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
 import { ask } from '../support/raw-http.ts'
@@ -68,7 +69,7 @@ describe('tcp-log', () => {
 
   beforeEach(async () => {
     upstream = await new Upstream().start()
-    receiver = await new Receiver().start()
+    receiver = await new Receiver().start(await freePort())
     gateway = await new TestGateway().start()
     api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
   })
