@@ -246,8 +246,13 @@ describe('Postgres database', () => {
   })
 
   it('tests unused connections that stay warm, and closes silent and surplus ones', async () => {
-    const config = { ...test, port: proxy.port, query_timeout: 500 }
-    const options = { create: () => new Session(config), max: 5, waitMs: 5000, idleMs: 20 }
+    const sessions: Session[] = []
+    const create = () => {
+      const session = new Session({ ...test, port: proxy.port })
+      sessions.push(session)
+      return session
+    }
+    const options = { create, max: 5, waitMs: 5000, idleMs: 20 }
     const pool = new SessionPool({ ...options, onIdleLost: () => {} })
     let tests = 0
     proxy.onRequest = (data) => {
@@ -255,8 +260,10 @@ describe('Postgres database', () => {
     }
     pool.keepWarm(3)
     pool.keepWarm(2)
-    await until(() => tests > 4 && pool.size === 2)
+    await until(() => tests > 4 && pool.size === 2 && pool.use.idle === 2)
     expect(proxy.connections).to.equal(3)
+    // The limit begins only now, since a busy server could exceed it. pg reads it for each statement.
+    for (const session of sessions) Reflect.get(session, 'connectionParameters').query_timeout = 500
     proxy.blackHole()
     await until(() => pool.size === 0)
     await pool.end()
@@ -383,6 +390,8 @@ describe('Postgres database', () => {
       async (trx) => {
         await sql`update consumers set custom_id = '1' where username = 'locked'`.execute(trx)
         const other = open({ queryTimeoutMs: 1000 })
+        // The lock timeout comes first only if the wait begins within 200 ms. A new session loads its catalogs before that.
+        await sql`update consumers set custom_id = '2' where username = 'missing'`.execute(other.primary)
         return failure(
           sql`update consumers set custom_id = '2' where username = 'locked'`.execute(other.primary),
         )
