@@ -17,6 +17,7 @@ import type { Tally } from '../../src/plugin-api/plugin.ts'
 import type { CountRequest } from '../../src/plugin-kit/limits/batch.ts'
 import { ClusterCounters } from '../../src/plugin-kit/limits/cluster-counters.ts'
 import { anApi, askFor, countingSuite, otherApi } from '../support/counting-suite.ts'
+import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase, parts, until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
@@ -30,7 +31,7 @@ describe('cluster counters on Postgres', () => {
 
   before(async () => {
     test = await testDatabase()
-    database = openDatabase(test)
+    database = openDatabase(test, patientDatabase)
   })
   after(async () => {
     await database.stop()
@@ -59,7 +60,7 @@ describe('cluster counters on Postgres', () => {
   describe('counting', () => countingSuite(async () => ({ counting: workerOf(agentOf()), pass })))
 
   it('grants exactly the limit to concurrent requests on several nodes', async () => {
-    const others = [openDatabase(test), openDatabase(test)]
+    const others = [openDatabase(test, patientDatabase), openDatabase(test, patientDatabase)]
     const workers = [database, ...others].flatMap((on) => {
       const agent = agentOf(on)
       return [workerOf(agent), workerOf(agent)]
@@ -73,7 +74,7 @@ describe('cluster counters on Postgres', () => {
   })
 
   it('does not deadlock on batches with the same callers in different orders', async () => {
-    const other = openDatabase(test)
+    const other = openDatabase(test, patientDatabase)
     const names = Array.from({ length: 40 }, (_, i) => `caller-${i}`)
     const counting = [
       { agent: agentOf(), order: names },

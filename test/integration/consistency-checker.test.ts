@@ -12,6 +12,7 @@ import { plugin } from '../../src/kong08/entities/plugin.ts'
 import { keyauthCredential } from '../../src/kong08/plugins/key-auth-credential.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { consumer } from '../../src/tables/consumer.ts'
+import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase, parts } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 import { RecordingProjection } from '../support/projection.ts'
@@ -30,7 +31,7 @@ describe('consistency check on Postgres', () => {
 
   beforeEach(async () => {
     test = await testDatabase()
-    database = openDatabase(test)
+    database = openDatabase(test, patientDatabase)
     store = new PostgresStore(database)
     catalog = new AgentCatalog({
       entities: [api, consumer, plugin, keyauthCredential],

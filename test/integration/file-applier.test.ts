@@ -16,6 +16,7 @@ import { GatewayModel } from '../../src/model/model.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
 import { FileApplier } from '../../src/node/declarative/file-applier.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
+import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
@@ -65,7 +66,7 @@ describe('files that a node applies', () => {
   const running: FileApplier[] = []
   beforeEach(async () => {
     test = await testDatabase()
-    database = openDatabase(test)
+    database = openDatabase(test, patientDatabase)
     store = new PostgresStore(database)
     dir = await mkdtemp(join(tmpdir(), 'troop-apply-'))
   })

@@ -10,6 +10,7 @@ import { definePlugin, type Plugin } from '../../src/plugin-api/plugin.ts'
 import { ClusterCounters } from '../../src/plugin-kit/limits/cluster-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
+import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase, parts, until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { forEachModel, type Model, ModelSetup } from '../support/models.ts'
@@ -29,7 +30,7 @@ describe('rate-limiting', () => {
 
   before(async () => {
     test = await testDatabase()
-    database = openDatabase(test)
+    database = openDatabase(test, patientDatabase)
     upstream = await new Upstream().start()
   })
   after(async () => {

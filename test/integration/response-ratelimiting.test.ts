@@ -10,6 +10,7 @@ import { ClusterCounters } from '../../src/plugin-kit/limits/cluster-counters.ts
 import { Upstream } from '../../src/testing/upstream.ts'
 import { encodings, sendAs, startAdminOnPostgres } from '../support/admin.ts'
 import { TestGateway } from '../support/gateway.ts'
+import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase, parts } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { forEachModel, type Model, ModelSetup } from '../support/models.ts'
@@ -27,7 +28,7 @@ describe('response-ratelimiting', () => {
 
   before(async () => {
     test = await testDatabase()
-    database = openDatabase(test)
+    database = openDatabase(test, patientDatabase)
     upstream = await new Upstream().start()
     // What the request says is used, and what the gateway told the upstream is left.
     upstream.answer = ({ headers }, response) => {

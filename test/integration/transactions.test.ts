@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import type { Database } from '../../src/database/database.ts'
 import { readTransactions, type TransactionRequest } from '../../src/event-log/transactions.ts'
+import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
@@ -13,7 +14,7 @@ describe('transactions of the log', () => {
 
   before(async () => {
     test = await testDatabase()
-    database = openDatabase(test)
+    database = openDatabase(test, patientDatabase)
     base = Number((await test.query('select max(position) as head from events'))[0].head)
     for (const [actor, names] of [
       ['ann', ['a1']],

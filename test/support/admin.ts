@@ -14,6 +14,7 @@ import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import type { Store } from '../../src/store/store.ts'
 import { emptyCluster, standaloneAdminOptions } from '../../src/testing/standalone-admin.ts'
+import { patientDatabase } from './gateway-admin.ts'
 import { openDatabase } from './log.ts'
 import { type TestDatabase, testDatabase } from './postgres.ts'
 
@@ -86,7 +87,7 @@ export async function startAdminOnPostgres(
   options: Partial<Kong08AdminOptions> = {},
 ): Promise<TestAdmin & { readonly test: TestDatabase; readonly published: number[] }> {
   const test = await testDatabase()
-  const database = openDatabase(test)
+  const database = openDatabase(test, patientDatabase)
   await migrateUp(database.primary, [...ownModules, ...(options.plugins ?? [keyAuth])], systemClock)
   const published: number[] = []
   const admin = await startAdmin(new PostgresStore(database), {
