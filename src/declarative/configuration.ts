@@ -195,7 +195,7 @@ export class GatewayConfiguration {
       const outcome = changes.length > 0 ? 'saved' : 'unchanged'
       // There can be millions of tokens, and a plan does not need them.
       return {
-        report: { ...planned, outcome, position: written.stamp.position },
+        report: { ...planned, outcome, ...written.stamp },
         written: { ...written, rows: [] },
       }
     } catch (error) {

@@ -27,6 +27,9 @@ export interface UndoPlannerOptions {
 /** All events of a range are in memory at once. The limit is five times that of a file. */
 const eventsMax = 100_000
 
+const lossHint =
+  'A restore of the datastore, or a failover, drops the newest changes together with their events.'
+
 export class UndoPlanner implements UndoPlanning {
   readonly #options: UndoPlannerOptions
   /** The entities of the configuration, by the names of their tables. */
@@ -73,12 +76,9 @@ export class UndoPlanner implements UndoPlanning {
   /** @param head  the position of the stored rows */
   async #read(range: UndoRange, head: Position): Promise<WholeChange[] | ReportedError> {
     const { changeLog } = this.#options
-    const { position, until = position } = range
-    if (until > head) {
-      const hint =
-        'A restore of the datastore, or a failover, drops the newest changes together with their events.'
-      return impossible(`there is no change ${until}: the log ends at ${head}`, hint)
-    }
+    const { position, until = position, digest } = range
+    if (position > head && digest) return lost(position)
+    if (until > head) return impossible(`there is no change ${until}: the log ends at ${head}`, lossHint)
     const [first, last] = await Promise.all([changeLog.changeAt(position), changeLog.changeAt(until)])
     if (!first || !last) return this.#pruned(position)
     const count = last.position - first.first + 1
@@ -86,7 +86,10 @@ export class UndoPlanner implements UndoPlanning {
       return impossible(`an undo reads up to ${eventsMax} events, and ${nameOfRange(range)} has ${count}`)
     const changes = await changeLog.read(first.first - 1, last.position)
     const isComplete = changes.reduce((sum, { events }) => sum + events.length, 0) === count
-    return isComplete ? changes : this.#pruned(position)
+    if (!isComplete) return this.#pruned(position)
+    // The digest is that of the events which are inverted, since a failover can come between two queries.
+    const named = changes[0]?.events.find((event) => event.position === position)
+    return digest && named?.digest !== digest ? lost(position) : changes
   }
 
   async #pruned(position: Position): Promise<ReportedError> {
@@ -151,6 +154,11 @@ export class UndoPlanner implements UndoPlanning {
 
 function tablesOf(events: readonly LoggedChange[]): string[] {
   return [...new Set(events.map(({ entity }) => entity))]
+}
+
+function lost(position: Position): ReportedError {
+  const message = `the log no longer has the change that had position ${position}`
+  return errorOf({ code: 'change-lost', message, hint: lossHint })
 }
 
 export function impossible(message: string, hint: string | null = null): ReportedError {

@@ -82,6 +82,8 @@ export const configurationReport = z.object({
   outcome: z.string(),
   /** Of the change, or of the plan. */
   position: z.number().nullable(),
+  /** Of the log at `position`, which tells a saved change from one that gets its position after a restore. */
+  digest: z.string().exactOptional(),
   /** How many nodes have it, and of how many. */
   applied: z.number().nullable(),
   nodes: z.number().nullable(),

@@ -9,6 +9,11 @@ export const undoRequest = z
   .strictObject({
     /** Any position of the change, or of the first change of a range. */
     position: position.exactOptional(),
+    /** The undo is refused unless the log has this digest at `position`. */
+    digest: z
+      .string()
+      .regex(/^[0-9a-f]{64}$/, 'expected 64 lower-case hex digits')
+      .exactOptional(),
     /** Any position of the last change of a range. */
     until: position.exactOptional(),
     /** With `name`, in place of `position`: the last change of this entity. For example `routes`. */
@@ -26,6 +31,10 @@ export const undoRequest = z
         : entity === undefined && name === undefined,
     { path: ['position'], message: 'expected either a position, or an entity and its name' },
   )
+  .refine(({ position, digest }) => digest === undefined || position !== undefined, {
+    path: ['digest'],
+    message: 'a digest needs a position',
+  })
   .refine(({ position = 0, until = position }) => until >= position, {
     path: ['until'],
     message: 'a range cannot end before it begins',
@@ -36,6 +45,8 @@ export type UndoRequest = z.infer<typeof undoRequest>
 export interface UndoRange {
   readonly position: number
   readonly until?: number
+  /** Of the log at `position`, if the caller knows it. */
+  readonly digest?: string
 }
 
 /** `change 10432`, or `the range 10428..10432` */

@@ -492,6 +492,23 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(report.errors[0]?.hint).to.match(/^A restore/)
     })
 
+    it('another change that has got the position of a dropped one, if the request has the digest', async () => {
+      const applyPort = async (port: string) =>
+        (await ask('POST', '/config/apply', { files: filesOf(shop.replace('8080', port)) })).body
+      const { position, digest } = await applyPort('1')
+      await run(`alter table gateway_services disable trigger log_change; update gateway_services set port = 8080;
+        set constraints all immediate; alter table gateway_services enable always trigger log_change;
+        alter table events disable trigger refuse_hole; delete from events where position = ${position};
+        alter table events enable always trigger refuse_hole`)
+      expect(await undo({ position, digest })).to.nested.include({ 'errors[0].code': 'change-lost' })
+
+      const other = await applyPort('2')
+      expect(other.position).to.equal(position)
+      expect(await undo({ position, digest })).to.nested.include({ 'errors[0].code': 'change-lost' })
+      expect(await head()).to.equal(position)
+      expect(await undo({ position, digest: other.digest })).to.include({ outcome: 'saved', update: 1 })
+    })
+
     it('a range with a migration, though it takes back the changes before it', async () => {
       const position = await write('PATCH', '/services/orders', { port: 1 })
       const until = await migrate()

@@ -11,7 +11,7 @@ import {
   changeMessage,
   type TouchedRoute,
 } from '../../reports/configuration-change.ts'
-import { undoReport } from '../../reports/undo.ts'
+import { type UndoReport, undoReport } from '../../reports/undo.ts'
 import { type AdminAccess, askAdmin } from '../admin-client.ts'
 import { AdminFailed, CannotWatch } from '../errors.ts'
 import { untilInterrupted } from '../interrupt.ts'
@@ -67,7 +67,8 @@ export class ChangeWatch {
   }
 
   /** Never rejects: the change is saved, so no failure may look like a refused apply. */
-  async follow({ position, routes = [] }: ConfigurationReport): Promise<WatchReport> {
+  async follow(change: ConfigurationReport): Promise<WatchReport> {
+    const { routes = [] } = change
     const nothing = { before: null, after: null, rises: [], unjudged: [], unanswered: [] }
     const unwatched = { ...nothing, watchedMs: 0, undo: null, failure: null }
     if (routes.length === 0) return { outcome: 'no-routes', ...unwatched }
@@ -81,7 +82,7 @@ export class ChangeWatch {
       }
     const { verdict, failure, watchedMs, ...figures } = watched
     const found = { ...unwatched, ...figures, watchedMs: Math.round(watchedMs) }
-    if (verdict === 'worse') return { ...found, ...(await this.#undo(position, watched)) }
+    if (verdict === 'worse') return { ...found, ...(await this.#undo(change, watched)) }
     if (failure) return { ...found, outcome: 'unwatched', failure: describeError(failure) }
     return { ...found, outcome: verdict }
   }
@@ -116,9 +117,12 @@ export class ChangeWatch {
     return body as ResponseList
   }
 
-  /** The node refuses an undo that opens a route, unless the request allows it. */
+  /**
+   * The node refuses an undo that opens a route, unless the request allows it. By the digest it also refuses another
+   * change that has got the position after a restore or a failover.
+   */
   async #undo(
-    position: number | null,
+    { position, digest }: ConfigurationReport,
     { rises }: Watched,
   ): Promise<Pick<WatchReport, 'outcome' | 'undo' | 'failure'>> {
     const { admin, allowsOpening, timeoutMs } = this.#options
@@ -126,15 +130,19 @@ export class ChangeWatch {
     const { data: message } = changeMessage.safeParse(
       `--watch undid ${position}: ${describeRise(rises[0] as Rise)}`,
     )
-    const body = { position, message, allow_opening: allowsOpening, timeout_ms: timeoutMs }
+    const body = { position, digest, message, allow_opening: allowsOpening, timeout_ms: timeoutMs }
     try {
       const reply = await askAdmin(admin, '/config/undo', { body, accepts: [400, 409, 503] })
       const { data: undo } = undoReport.safeParse(reply.body)
       if (!undo) throw new AdminFailed(admin.url, `${reply.status} ${JSON.stringify(reply.body)}`)
-      const outcome = undo.outcome === 'refused' ? 'left' : undo.outcome === 'unknown' ? 'unknown' : 'undone'
-      return { outcome, undo, failure: null }
+      return { outcome: outcomeOf(undo), undo, failure: null }
     } catch (error) {
       return { outcome: 'unknown', undo: null, failure: describeError(error) }
     }
   }
+}
+
+function outcomeOf({ outcome, errors }: UndoReport): WatchReport['outcome'] {
+  if (outcome === 'refused') return errors[0]?.code === 'change-lost' ? 'lost' : 'left'
+  return outcome === 'unknown' ? 'unknown' : 'undone'
 }

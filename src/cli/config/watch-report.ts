@@ -12,6 +12,7 @@ export const watchExitCodes = {
   'no-routes': undefined,
   undone: 5,
   left: 6,
+  lost: 6,
   unwatched: 6,
   unknown: 6,
   interrupted: 130,
@@ -87,6 +88,11 @@ function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] 
           [...rises, ...leftLines(undo, commands)],
         ],
       ]
+    case 'lost': {
+      const reason =
+        'A restore or a failover has dropped the change. Look at troop history before you undo anything.'
+      return [['error', `Responses got worse in ${time}, and nothing was undone.`, [...rises, reason]]]
+    }
     case 'unknown': {
       const reason = `The undo has no answer: ${failure ?? undo?.errors[0]?.message}`
       const remedy = `Look at troop history. If the undo is missing there: ${commands.change}`

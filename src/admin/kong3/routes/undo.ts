@@ -22,6 +22,10 @@ const request = objectOf(
   {},
   {
     position: { ...count, description: 'of the change, or of the first change of a range' },
+    digest: {
+      ...text,
+      description: 'as an apply reports it; refuses another change that has `position` now',
+    },
     until: { ...count, description: 'of the last change of a range' },
     entity: { ...text, description: 'with `name`, for the last change of an entity; for example `routes`' },
     name: { ...text, description: 'the name or the id of the entity' },
