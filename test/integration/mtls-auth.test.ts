@@ -6,8 +6,10 @@ import { Agent } from 'node:https'
 import { buffer } from 'node:stream/consumers'
 import type { ConnectionOptions } from 'node:tls'
 import { expect } from 'chai'
+import { bits, integer, sequence } from '../../src/base/der.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
+import { hexOf, partAt, readElement } from '../../src/plugins/mtls-auth/der.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { rootCertificate } from '../support/certificate.ts'
 import { fairClock } from '../support/fair-clock.ts'
@@ -22,6 +24,18 @@ import { answeredTo, ask, type RawRequest, type RawResponse } from '../support/r
 const missing = '401 No required TLS certificate was sent'
 const failed = '401 TLS certificate failed verification'
 const dayMs = 24 * 60 * 60_000
+
+/** If (r, s) is a valid signature of ECDSA, then so is (r, n - s), where n is the order of the curve. */
+function withMirroredSignature(issued: Issued): Issued {
+  const order = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n
+  const whole = readElement(new X509Certificate(issued.cert).raw)
+  const signature = readElement(partAt(whole, 2).content.subarray(1))
+  const digits = (order - BigInt(`0x${hexOf(partAt(signature, 1))}`)).toString(16)
+  const padding = digits.length % 2 === 1 ? '0' : /^[0-7]/.test(digits) ? '' : '00'
+  const mirrored = sequence(partAt(signature, 0).bytes, integer(Buffer.from(padding + digits, 'hex')))
+  const der = sequence(partAt(whole, 0).bytes, partAt(whole, 1).bytes, bits(mirrored))
+  return { ...issued, cert: new X509Certificate(der).toString() }
+}
 
 describe('mtls-auth', () => {
   let issuing: Issuing
@@ -144,6 +158,12 @@ describe('mtls-auth', () => {
       expect(await send(client)).equal('alice')
     })
 
+    it('lets no alternative name look like two', async () => {
+      await configure({ skip_consumer_lookup: true })
+      expect(await send(named(`DER:300a8608${Buffer.from('a:b,boss').toString('hex')}`))).equal('passed')
+      expect(seen()).include({ 'x-client-cert-san': 'a:b%2Cboss' })
+    })
+
     it('prefers a mapping for the issuer to one for all, and ignores one for another issuer', async () => {
       const strangerId = trust(stranger)
       await configure({ ca_certificates: [strangerId, rootId] })
@@ -183,12 +203,27 @@ describe('mtls-auth', () => {
       'of another issuer with the same name': ['does not lead', () => below(stranger)],
       'that brings its own root': ['does not lead', () => below({ ...stranger, isRoot: false })],
       'that signs itself': ['does not lead', () => issuing.authority('alice')],
+      'that quotes a valid one': [
+        'does not lead',
+        () => {
+          const quote = Buffer.from(`\n${alice.cert}`).toString('hex')
+          return issuing.issue('/CN=eve', { extensions: [`1.2.3.4=DER:${quote}`] })
+        },
+      ],
+      'of an issuer that has expired': [
+        'does not lead',
+        () => {
+          aheadMs = 2 * dayMs
+          return below(issuing.authority('middle', { by: root, flags: ['-days', '1'] }))
+        },
+      ],
       'that a client has issued': ['does not lead', () => below(issuing.issue('/CN=bob', { by: root }))],
       'of an issuer whose key is not for certificates': [
         'does not lead',
         () => below(middle(isAuthority, 'keyUsage=digitalSignature')),
       ],
       'for servers': ['not meant for clients', () => having('extendedKeyUsage=serverAuth')],
+      'for servers by the type of Netscape': ['not meant for clients', () => having('nsCertType=server')],
       'for encryption': ['not meant for signatures', () => having('keyUsage=keyEncipherment')],
       'with an unknown critical extension': ['unknown critical', () => having('1.2.3.4=critical,ASN1:NULL')],
       'that is signed with SHA-1': ['weak', () => issuing.issue('/CN=alice', { by: root, flags: ['-sha1'] })],
@@ -222,12 +257,30 @@ describe('mtls-auth', () => {
       expect(await send(client, { agent })).equal('alice')
     })
 
-    it('refuses a certificate before its time, and on an open connection after it', async () => {
+    it('ignores a private extension that is not critical, whatever its content is', async () => {
+      expect(await send(having('1.2.3.4=DER:616263'))).equal('alice')
+    })
+
+    it('does not count the new key of an authority against its path length', async () => {
+      const renewed = issuing.authority('middle', { by: middle(`${isAuthority},pathlen:0`) })
+      expect(await send(below(renewed))).equal('alice')
+    })
+
+    it('announces authorities that have signed each other, and still answers', async () => {
+      const other = issuing.authority('other', { by: root })
+      const crossed = issuing.authority('root', { by: other, flags: ['-key', `${root.path}.key`] })
+      const ca_certificates = [trust(other), trust(crossed)]
+      await configure({ ca_certificates, send_ca_dn: true, allow_partial_chain: true })
+      expect(await send(alice)).equal('alice')
+    })
+
+    it('accepts a certificate only within its time, also on an open connection', async () => {
+      aheadMs = -dayMs
+      expect(await send(alice, { agent })).equal(failed)
+      aheadMs = 0
       expect(await send(alice, { agent })).equal('alice')
       aheadMs = 31 * dayMs
       expect(await send(alice, { agent })).equal(failed)
-      aheadMs = -dayMs
-      expect(await send(alice)).equal(failed)
     })
 
     it('refuses an open connection once its authority is deleted', async () => {
@@ -326,6 +379,15 @@ describe('mtls-auth', () => {
       reply = () => undefined
       aheadMs += dayMs / 4
       expect([await send(listed), issuer.requests - before]).deep.equal([failed, 3])
+    })
+
+    it('knows a revoked certificate in an outage, whichever form its signature has', async () => {
+      await configure({ cert_cache_ttl: 0 })
+      reply = () => issuing.list(root, [listed])
+      expect(await send(listed)).equal(failed)
+      reply = () => undefined
+      expect(await send(withMirroredSignature(listed))).equal(failed)
+      expect(reasons()).not.include('does not lead')
     })
 
     it('lets the mode decide if the issuer gives no answer', async () => {

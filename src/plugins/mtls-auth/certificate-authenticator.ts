@@ -118,7 +118,9 @@ export class CertificateAuthenticator {
   #accept(attempt: Attempt, client: Client, credential: Row, authenticator = this.#unmapped): Done {
     const { request } = attempt
     setIdentityHeader(request.headers, headers.subject, client.distinguishedName || undefined)
-    setIdentityHeader(request.headers, headers.names, client.alternativeNames.join(',') || undefined)
+    // A comma within a name would let the service read two names.
+    const names = client.alternativeNames.map((name) => name.replaceAll(',', '%2C'))
+    setIdentityHeader(request.headers, headers.names, names.join(',') || undefined)
     // The service may answer by these headers, which differ between the certificates of one consumer.
     request.callerToken = `${request.callerToken ?? ''} ${client.fingerprint}`
     return this.#conclude(attempt, credential, authenticator)

@@ -28,7 +28,7 @@ export function verifyChain(
   const candidates = [...trust.authorities, ...others].filter((one) => one.ca && isValidAt(one, nowMs))
   const chain: Chain = [own, ...issuersOf(own, candidates, trust)]
   for (const [depth, certificate] of chain.entries()) {
-    const fault = faultOf(certificate, depth, depth === chain.length - 1)
+    const fault = faultOf(certificate, depth, chain)
     if (fault) throw new Error(`${depth === 0 ? 'it' : 'one of its issuers'} ${fault}`)
   }
   return chain
@@ -50,19 +50,25 @@ function issuersOf(
 const clientAuthentication = '1.3.6.1.5.5.7.3.2'
 const rsaBitsMin = 2048
 const digitalSignature = 0x80
+/** Older tools mark the certificates of servers only by the lack of this bit. */
+const netscapeClient = 0x80
 const knownExtensions: readonly string[] = Object.values(extensionIds)
 
 /** @param depth  0 for the client's own certificate */
-function faultOf(certificate: X509Certificate, depth: number, isLast: boolean): string | undefined {
+function faultOf(certificate: X509Certificate, depth: number, chain: Chain): string | undefined {
   const { modulusLength = rsaBitsMin } = certificate.publicKey.asymmetricKeyDetails ?? {}
   if (modulusLength < rsaBitsMin) return `has a key of ${modulusLength} bits`
   // The last certificate is trusted because it is configured, whatever its signature is.
-  if (!isLast && !hasStrongSignature(certificate)) return 'has a weak signature'
+  if (depth < chain.length - 1 && !hasStrongSignature(certificate)) return 'has a weak signature'
   // Despite its name, this property has the extended key usage.
   if (certificate.keyUsage?.includes(clientAuthentication) === false) return 'is not meant for clients'
+  const type = extensionOf(certificate, 'netscapeType')?.content[1] ?? netscapeClient
+  if (depth === 0 && (type & netscapeClient) === 0) return 'is not meant for clients'
   const usage = extensionOf(certificate, 'keyUsage')?.content[1] ?? digitalSignature
   if (depth === 0 && (usage & digitalSignature) === 0) return 'is not meant for signatures'
-  if (depth - 1 > authoritiesBelowMax(certificate)) return 'allows fewer authorities below it'
+  // An authority that has signed its own new key does not count twice (RFC 5280, 6.1.4).
+  const below = chain.slice(1, depth).filter(({ subject, issuer }) => subject !== issuer)
+  if (below.length > authoritiesBelowMax(certificate)) return 'allows fewer authorities below it'
   if (extensionOf(certificate, 'nameConstraints')) return 'has name constraints, which Troop cannot check'
   const { extensions } = fieldsOf(certificate)
   const isUnknown = [...extensions].some(

@@ -12,8 +12,6 @@ export interface Client {
   readonly chain: Chain
   /** The ids of the rows of `ca_certificates` in the chain. */
   readonly authorities: readonly string[]
-  /** When the first certificate of the chain expires. */
-  readonly endMs: number
   readonly fingerprint: string
   /** As RFC 4514 writes it, e.g. `CN=alice,O=Shop`. */
   readonly distinguishedName: string
@@ -26,20 +24,37 @@ export interface Client {
 /** Bounds the signatures that a client can make a worker check. Usual chains have one to three certificates. */
 const presentedMax = 6
 
-/** Returns the certificates of the handshake, the client's own first. node:tls tells the further ones only once. */
+/**
+ * Returns the certificates of the handshake, the client's own first. `getPeerX509Certificate` would be shorter, but Node 24 never
+ * frees the further certificates after that call, so any client could fill the memory.
+ */
 export const presentedOn = memoize((connection: object): readonly X509Certificate[] => {
   const presented: X509Certificate[] = []
-  let next = (connection as Partial<TLSSocket>).getPeerX509Certificate?.()
-  for (; next && presented.length < presentedMax; next = next.issuerCertificate) presented.push(next)
+  let next = (connection as Partial<TLSSocket>).getPeerCertificate?.(true)
+  while (next?.raw && presented.length < presentedMax) {
+    presented.push(new X509Certificate(pemOf(next.raw)))
+    next = next.issuerCertificate === next ? undefined : next.issuerCertificate
+  }
   return presented
 })
 
+/** node:crypto searches any bytes for PEM first. In DER, it would find another client's certificate that an extension quotes. */
+function pemOf(der: Buffer): string {
+  return `-----BEGIN CERTIFICATE-----\n${der.toString('base64')}\n-----END CERTIFICATE-----\n`
+}
+
 const certificateOf = memoize((row: Row) => new X509Certificate(String(row.cert)))
+
+interface Verdict {
+  readonly found: Client | string
+  /** When one of the certificates next begins or ceases to be valid. */
+  readonly endMs: number
+}
 
 export class ClientVerifier {
   readonly #rows: readonly Row[]
   readonly #trust: Trust
-  readonly #verdicts = new WeakMap<readonly X509Certificate[], Client | string>()
+  readonly #verdicts = new WeakMap<readonly X509Certificate[], Verdict>()
 
   /** @param rows  of `ca_certificates` */
   constructor(rows: readonly Row[], allowsPartial: boolean) {
@@ -57,10 +72,13 @@ export class ClientVerifier {
    */
   verify(presented: readonly X509Certificate[], nowMs: number): Client | string {
     const known = this.#verdicts.get(presented)
-    if (typeof known === 'string' || (known && nowMs <= known.endMs)) return known
-    const verdict = this.#judge(presented, nowMs)
-    this.#verdicts.set(presented, verdict)
-    return verdict
+    if (known && nowMs < known.endMs) return known.found
+    const found = this.#judge(presented, nowMs)
+    const changes = [...presented, ...this.#trust.authorities]
+      .flatMap(({ validFromDate, validToDate }) => [validFromDate.getTime(), validToDate.getTime() + 1])
+      .filter((atMs) => atMs > nowMs)
+    this.#verdicts.set(presented, { found, endMs: Math.min(...changes) })
+    return found
   }
 
   #judge([own, ...others]: readonly X509Certificate[], nowMs: number): Client | string {
@@ -70,7 +88,6 @@ export class ClientVerifier {
       return {
         chain,
         authorities: rows.map(({ id }) => String(id)),
-        endMs: Math.min(...chain.map(({ validToDate }) => validToDate.getTime())),
         fingerprint: chain[0].fingerprint256,
         ...namesOf(chain[0]),
       }

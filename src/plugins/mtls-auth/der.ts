@@ -1,4 +1,4 @@
-// Reads and writes as much of DER (X.690) as is needed for the parts of certificates that node:crypto does not show.
+// Reads as much of DER (X.690) as is needed for the parts of certificates that node:crypto does not show.
 
 export interface Element {
   readonly tag: number
@@ -49,10 +49,4 @@ export function timeOf({ content }: Element): number {
   const whole = text.length === 13 ? `${text < '50' ? 20 : 19}${text}` : text
   const [, ...parts] = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(?:\.\d+)?Z$/.exec(whole) ?? []
   return Date.parse(`${parts.slice(0, 3).join('-')}T${parts.slice(3).join(':')}Z`)
-}
-
-/** @param parts  less than 128 bytes in all */
-export function encode(tag: number, ...parts: readonly Buffer[]): Buffer {
-  const content = Buffer.concat(parts)
-  return Buffer.concat([Buffer.of(tag, content.length), content])
 }

@@ -47,7 +47,8 @@ export function readRevocationList(bytes: Buffer, url: string, issuer: X509Certi
 function isComplete(body: Element, url: string): boolean {
   const extensions = extensionsIn(body, 0xa0)
   if ([...extensions].some(([id, { isCritical }]) => isCritical && id !== issuingPoint)) return false
-  const point = extensions.get(issuingPoint)?.value
+  const limits = extensions.get(issuingPoint)
+  const point = limits && readElement(limits.value)
   const urls = urlsOfPoint(point)
   const isForUrl = urls.length === 0 || urls.includes(url)
   return isForUrl && partsOf(point).every(({ tag }) => harmlessLimits.includes(tag))

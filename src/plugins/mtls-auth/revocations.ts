@@ -1,11 +1,14 @@
 // Asks the issuer of a verified certificate whether it has revoked it: by OCSP, or else by its list.
+import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
 import { describeError } from '../../base/errors.ts'
+import { memoize } from '../../base/memoize.ts'
 import type { PluginHost } from '../../plugin-api/plugin.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { type HttpCall, HttpClient } from '../../plugin-kit/http-client.ts'
 import type { Chain } from './chain.ts'
 import type { Client } from './client.ts'
+import { partAt, readElement } from './der.ts'
 import { ocspRequest, responderUrlsOf, saysRevoked } from './ocsp.ts'
 import { isListed, listUrlsOf, type RevocationList, readRevocationList } from './revocation-list.ts'
 
@@ -42,16 +45,17 @@ export class Revocations {
     this.#failures = new FailureLog(host, sentence, (calls) => ({ calls }))
   }
 
-  statusOf({ fingerprint, chain }: Client, config: RevocationConfig): Status | Promise<Status> {
-    const known = this.#statuses.get(fingerprint)
+  statusOf({ chain }: Client, config: RevocationConfig): Status | Promise<Status> {
+    const key = keyOf(chain)
+    const known = this.#statuses.get(key)
     if (known && this.#isFresh(known, config)) return known.value
     const asked = this.#ask(chain, config).then((status) => {
       // An outage of the issuer must not bring a revoked certificate back.
       const value = status === 'unknown' && known?.value === 'revoked' ? 'revoked' : status
-      this.#statuses.set(fingerprint, { value, atMs: this.#host.clock.monotonic() })
+      this.#statuses.set(key, { value, atMs: this.#host.clock.monotonic() })
       return value
     })
-    this.#statuses.set(fingerprint, { value: asked, atMs: Number.POSITIVE_INFINITY })
+    this.#statuses.set(key, { value: asked, atMs: Number.POSITIVE_INFINITY })
     return asked
   }
 
@@ -116,6 +120,9 @@ export class Revocations {
     return body
   }
 }
+
+/** A fingerprint would not do: a client can change it, since each signature of ECDSA has a second valid form. */
+const keyOf = memoize((chain: Chain) => hash('sha256', partAt(readElement(chain[0].raw), 0).bytes))
 
 function isHttp(url: string): boolean {
   return /^https?:/i.test(url)

@@ -5,7 +5,8 @@ import { type Element, hexOf, partAt, partsOf, readElement, tags } from './der.t
 
 export interface Extension {
   readonly isCritical: boolean
-  readonly value: Element
+  /** Private extensions do not always have DER here. */
+  readonly value: Buffer
 }
 
 /** Object identifiers as `hexOf` returns them. */
@@ -18,6 +19,7 @@ export const extensionIds = {
   policies: '551d20',
   extendedKeyUsage: '551d25',
   authorityAccess: '2b06010505070101',
+  netscapeType: '6086480186f8420101',
 } as const
 
 /** The tags of a GeneralName. */
@@ -42,7 +44,7 @@ export function extensionsIn(body: Element, tag: number): ReadonlyMap<string, Ex
   const entries = partsOf(list).map((extension) => {
     const second = partAt(extension, 1)
     const isCritical = second.tag === tags.boolean && second.content[0] !== 0
-    const value = readElement(partAt(extension, -1).content)
+    const value = partAt(extension, -1).content
     return [hexOf(partAt(extension, 0)), { isCritical, value }] as const
   })
   return new Map(entries)
@@ -52,7 +54,8 @@ export function extensionOf(
   certificate: X509Certificate,
   name: keyof typeof extensionIds,
 ): Element | undefined {
-  return fieldsOf(certificate).extensions.get(extensionIds[name])?.value
+  const extension = fieldsOf(certificate).extensions.get(extensionIds[name])
+  return extension && readElement(extension.value)
 }
 
 /** The hashes of RSA, ECDSA and EdDSA by the identifier of the algorithm. MD5 and SHA-1 are left out, since they can be forged. */

@@ -103,7 +103,7 @@ class AskingServers {
     const authorities = this.#options.clientAuthoritiesFor?.(serverName)
     if (!authorities) return undefined
     const key = authorities.join()
-    const server = this.#servers.get(key) ?? this.#create([...authorities])
+    const server = this.#servers.get(key) ?? this.#create(withoutCircles(authorities))
     this.#servers.set(key, server)
     return server
   }
@@ -128,6 +128,21 @@ class AskingServers {
       .on('secureConnection', (socket) => this.#listener.emit('secureConnection', socket))
       .on('tlsClientError', (error, socket) => this.#listener.emit('tlsClientError', error, socket))
   }
+}
+
+/**
+ * Leaves out each authority that closes a circle of issuers, as two do that have signed each other. `getPeerCertificate` follows
+ * the issuers among a server's authorities, and would never return.
+ */
+function withoutCircles(authorities: readonly string[]): string[] {
+  const kept: X509Certificate[] = []
+  const leadsTo = (from: X509Certificate, to: X509Certificate): boolean =>
+    kept.some(
+      (next) => next !== from && from.checkIssued(next) && (next.checkIssued(to) || leadsTo(next, to)),
+    )
+  for (const authority of authorities.map((pem) => new X509Certificate(pem)))
+    if (!leadsTo(authority, authority)) kept.push(authority)
+  return kept.map(String)
 }
 
 /** The context of a server name replaces the server's list of authorities, so it needs them too. */
