@@ -10,6 +10,7 @@ import type { JsonObject, Row } from '../../src/base/json.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { StreamInbound, type StreamInboundOptions } from '../../src/proxy/inbound/stream-inbound.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
 import { seededRandom } from '../simulation/chance.ts'
 import { passiveChecks, SharedUpstream } from '../support/balanced.ts'
 import { certificate, certificateKey, sitesCertificate, sitesCertificateKey } from '../support/certificate.ts'
@@ -17,6 +18,7 @@ import { freePort } from '../support/free-port.ts'
 import { collect, TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import { route as routeModel } from '../support/models.ts'
 import { textHeader } from '../support/proxy-headers.ts'
 import { ask, trusting } from '../support/raw-http.ts'
 import { UdpSink } from '../support/udp-sink.ts'
@@ -446,6 +448,21 @@ describe('a stream route', () => {
         client_ip: host,
       })
       expect(record).to.nested.include({ 'route.name': 'in', 'service.name': 'db', 'tries[0].ip': host })
+    })
+
+    it('sends the spans of a session with zipkin', async () => {
+      const collector = await new Upstream().start()
+      const given = { http_endpoint: collector.url, sample_ratio: 1, queue: { max_batch_size: 3 } }
+      addPlugin('zipkin', { protocols: ['tcp'] }, await routeModel.complete('zipkin', given))
+      expect(await say('abc')).to.equal('got abc')
+      await until(() => collector.seen.length > 0).finally(() => collector.stop())
+      const [attempt, proxy, session] = JSON.parse(collector.seen[0]?.body ?? '')
+      expect(session).to.deep.include({ name: 'stream', kind: 'SERVER', remoteEndpoint: { ipv4: host } })
+      expect(session.timestamp).to.equal(clock.now() * 1000)
+      const child = { traceId: session.traceId, parentId: session.id, timestamp: session.timestamp }
+      expect(proxy).to.include({ ...child, name: 'stream (proxy)' })
+      expect(attempt).to.include({ ...child, name: 'stream (balancer try 1)' })
+      expect(attempt.remoteEndpoint).to.include({ serviceName: 'db', ipv4: host })
     })
 
     it('counts sessions with prometheus and statsd', async () => {

@@ -177,6 +177,42 @@ describe('traces', () => {
       for (const { id } of [first, second]) expect(await spansOf(id, 2)).length(2)
     })
 
+    it('are not sent again after a status that OTLP calls final, so that later ones do not wait', async () => {
+      await addOtel()
+      otlp.status = 400
+      const refused = await send('/orders')
+      await until(() => gateway.lines.some(({ sentence }) => sentence.startsWith('log records')))
+      otlp.status = 200
+      await spansOf((await send('/orders')).id, 2)
+      expect(otlp.spansOf(refused.id)).deep.equal([])
+    })
+
+    it("have only the beginning of a client's long texts, and no long tracestate", async () => {
+      await addOtel()
+      const long = 'a'.repeat(3000)
+      await send(`/orders/${long}`, [...sampled, 'User-Agent', long, 'tracestate', `a=${long}`])
+      const [server, client] = await spansOf(traceId, 2)
+      expect(server.attributes['url.path']).length(1024)
+      expect(server.attributes['user_agent.original']).length(1024)
+      expect(client.attributes['url.full']).length(1024)
+      expect([server.traceState, passed().tracestate]).deep.equal([undefined, `a=${long}`])
+    })
+
+    it('do not inherit the tracestate of a malformed or missing traceparent', async () => {
+      await addOtel()
+      for (const parent of [['traceparent', 'malformed'], []]) {
+        const { id } = await send('/orders', [...parent, 'tracestate', 'a=1'])
+        expect(passed().traceparent).include(id)
+        expect(passed()).not.have.property('tracestate')
+      }
+    })
+
+    it("lose B3's debug flag if they are not sampled, since it would overrule the decision", async () => {
+      await addOtel({ sampling_rate: 0 })
+      await send('/orders', ['X-B3-TraceId', traceId, 'X-B3-SpanId', callerId, 'X-B3-Flags', '1'])
+      expect(passed()).include({ 'x-b3-sampled': '0' }).and.not.have.property('x-b3-flags')
+    })
+
     it('have their id in log records and in the access log, even if they are not sampled', async () => {
       await addOtel({ sampling_rate: 0, header_type: 'datadog' })
       await add('http-log', { http_endpoint: collector.url })
@@ -221,6 +257,13 @@ describe('traces', () => {
       expect(proxy.tags).include({ 'kong.route': routeRow.id, 'kong.service_name': 'shop' })
     })
 
+    it("keep B3's debug flag, in both forms", async () => {
+      await addZipkin({ header_type: 'b3' })
+      await send('/orders', ['b3', `${traceId}-${callerId}-d`])
+      expect(passed().b3).include(`-d-${callerId}`)
+      expect(passed()).include({ 'x-b3-flags': '1' })
+    })
+
     it('mark a failed attempt', async () => {
       await addZipkin()
       failOnce()
@@ -235,6 +278,17 @@ describe('traces', () => {
       await send('/orders', ['Zipkin-Tags', 'a=b=c; env=test; error=true; kong.consumer=ann; alone'])
       const [, , { tags }] = await spans(3)
       expect(tags).include({ a: 'b=c', env: 'live' }).and.not.have.any.keys('error', 'kong.consumer', 'alone')
+    })
+
+    it("have only the beginning of a client's long path and of its tags, which are UTF-8", async () => {
+      await addZipkin({ http_span_name: 'method_path' })
+      const long = 'a'.repeat(3000)
+      const city = Buffer.from('Köln').toString('latin1')
+      await send(`/orders/${long}`, ['Zipkin-Tags', `city=${city}; long=${long}`, 'Zipkin-Tags', 'late=1'])
+      const [, , { name, tags }] = await spans(3)
+      expect(tags['http.path']).length(1024)
+      expect(name).equal(`GET ${tags['http.path']}`)
+      expect(tags).include({ city: 'Köln' }).and.not.have.any.keys('long', 'late')
     })
 
     it('can have short ids, paths as names, and durations as tags', async () => {

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
 import type { QueueOptions } from './queue-fields.ts'
-import { NotSent, type RecordSender, Rejected } from './record-queue.ts'
+import { NotSent, type RecordSender, Rejected, RejectedForGood } from './record-queue.ts'
 import type { ConnectionTimes } from './record-queues.ts'
 
 export interface HttpSenderOptions extends ConnectionTimes {
@@ -18,6 +18,8 @@ export interface HttpSenderOptions extends ConnectionTimes {
   readonly headers: readonly string[]
   /** Default: each record is a request, and up to 32 are open at once. */
   readonly queue?: QueueOptions
+  /** The statuses after which `queue` sends the records again. Default: all but 2xx. */
+  readonly retriedStatuses?: readonly number[]
   readonly clock: Clock
 }
 
@@ -90,7 +92,7 @@ export class HttpSender implements RecordSender {
    * @throws {Rejected} for any status but 2xx; redirects are not followed
    */
   async #send(request: ClientRequest, body: Buffer): Promise<void> {
-    const { clock, timeoutMs } = this.#options
+    const { clock, timeoutMs, retriedStatuses } = this.#options
     const { promise, resolve, reject } = Promise.withResolvers<number>()
     let isReached = false
     let status: number | undefined
@@ -113,7 +115,8 @@ export class HttpSender implements RecordSender {
     request.end(body)
     try {
       const status = await promise
-      if (status < 200 || status > 299) throw new Rejected(`the receiver answered with status ${status}`)
+      const Refusal = retriedStatuses?.includes(status) === false ? RejectedForGood : Rejected
+      if (status < 200 || status > 299) throw new Refusal(`the receiver answered with status ${status}`)
     } finally {
       late.cancel()
       this.#requests.delete(request)

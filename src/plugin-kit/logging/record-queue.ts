@@ -78,6 +78,9 @@ export class Rejected extends Error {
   override readonly name = 'Rejected'
 }
 
+/** The receiver would refuse the records again, so even a queue with a policy drops them. */
+export class RejectedForGood extends Rejected {}
+
 export class RecordQueue {
   readonly #sender: RecordSender
   readonly #host: PluginHost
@@ -203,7 +206,7 @@ export class RecordQueue {
       this.#onSuccess()
       this.#release(records)
     } catch (error) {
-      if (error instanceof Rejected && !this.#policy) {
+      if (error instanceof (this.#policy ? RejectedForGood : Rejected)) {
         // The receiver works, so the next records need no pause.
         this.#onSuccess()
         this.#drop(records, error)

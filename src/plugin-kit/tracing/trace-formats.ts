@@ -17,6 +17,8 @@ export interface Caller {
   readonly parentId?: string | undefined
   /** Undefined leaves the decision to the gateway. */
   readonly isSampled: boolean | undefined
+  /** B3's demand that no service or collector drops the trace. */
+  readonly isDebug?: boolean
 }
 
 /** The ids that the service gets. */
@@ -27,6 +29,7 @@ export interface PassedTrace {
   /** The child of that span, which becomes the parent of the service's span. */
   readonly upstreamSpanId: string
   readonly isSampled: boolean
+  readonly isDebug?: boolean
 }
 
 type Received = Pick<PluginHeaders, 'get'>
@@ -46,14 +49,16 @@ export const writers: Readonly<Record<FormatName, (headers: PluginHeaders, trace
   aws(headers, { id, upstreamSpanId, isSampled }) {
     headers.set('x-amzn-trace-id', `Root=${awsRoot(id)};Parent=${upstreamSpanId};Sampled=${bit(isSampled)}`)
   },
-  b3(headers, { id, requestSpanId, upstreamSpanId, isSampled }) {
+  b3(headers, { id, requestSpanId, upstreamSpanId, isSampled, isDebug }) {
     headers.set('x-b3-traceid', id)
     headers.set('x-b3-spanid', upstreamSpanId)
     headers.set('x-b3-parentspanid', requestSpanId)
     headers.set('x-b3-sampled', bit(isSampled))
+    if (isDebug) headers.set('x-b3-flags', '1')
+    else headers.remove('x-b3-flags')
   },
-  'b3-single'(headers, { id, requestSpanId, upstreamSpanId, isSampled }) {
-    headers.set('b3', `${id}-${upstreamSpanId}-${bit(isSampled)}-${requestSpanId}`)
+  'b3-single'(headers, { id, requestSpanId, upstreamSpanId, isSampled, isDebug }) {
+    headers.set('b3', `${id}-${upstreamSpanId}-${isDebug ? 'd' : bit(isSampled)}-${requestSpanId}`)
   },
   datadog(headers, { id, upstreamSpanId, isSampled }) {
     headers.set('x-datadog-trace-id', decimal(id))
@@ -102,16 +107,18 @@ function readB3Single(headers: Received): Caller | undefined {
   const parts = headers.get('b3')?.split('-')
   if (!parts) return undefined
   const [traceId, spanId, state, parentId] = parts
-  if (parts.length === 1) return withoutIds('b3-single', decision(traceId))
-  return withIds('b3-single', traceIdOf(traceId), spanIdOf(spanId), decision(state), spanIdOf(parentId))
+  if (parts.length === 1) return withoutIds('b3-single', decision(traceId), traceId === 'd')
+  const caller = withIds('b3-single', traceIdOf(traceId), spanIdOf(spanId), decision(state))
+  return caller && { ...caller, parentId: spanIdOf(parentId), isDebug: state === 'd' }
 }
 
 function readB3(headers: Received): Caller | undefined {
-  const isSampled = headers.get('x-b3-flags') === '1' || decision(headers.get('x-b3-sampled'))
+  const isDebug = headers.get('x-b3-flags') === '1'
+  const isSampled = isDebug || decision(headers.get('x-b3-sampled'))
   const traceId = traceIdOf(headers.get('x-b3-traceid'))
-  if (traceId === undefined) return withoutIds('b3', isSampled)
+  if (traceId === undefined) return withoutIds('b3', isSampled, isDebug)
   const parentId = spanIdOf(headers.get('x-b3-parentspanid'))
-  return { format: 'b3', traceId, spanId: spanIdOf(headers.get('x-b3-spanid')), parentId, isSampled }
+  return { format: 'b3', traceId, spanId: spanIdOf(headers.get('x-b3-spanid')), parentId, isSampled, isDebug }
 }
 
 function readJaeger(headers: Received): Caller | undefined {
@@ -168,13 +175,17 @@ function withIds(
   traceId: string | undefined,
   spanId: string | undefined,
   isSampled: boolean | undefined,
-  parentId?: string,
 ): Caller | undefined {
-  return traceId && spanId ? { format, traceId, spanId, parentId, isSampled } : undefined
+  return traceId && spanId ? { format, traceId, spanId, isSampled } : undefined
 }
 
-function withoutIds(format: FormatName, isSampled: boolean | undefined): Caller | undefined {
-  return isSampled === undefined ? undefined : { format, traceId: undefined, spanId: undefined, isSampled }
+function withoutIds(
+  format: FormatName,
+  isSampled: boolean | undefined,
+  isDebug: boolean,
+): Caller | undefined {
+  if (isSampled === undefined) return undefined
+  return { format, traceId: undefined, spanId: undefined, isSampled, isDebug }
 }
 
 /** B3 has `d` for a trace that is debugged. */

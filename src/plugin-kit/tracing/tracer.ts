@@ -2,13 +2,14 @@
 import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Random } from '../../base/random.ts'
-import type { Phases, PluginRequest, RequestTrace } from '../../plugin-api/plugin.ts'
+import type { Phases, PluginHeaders, PluginRequest, RequestTrace } from '../../plugin-api/plugin.ts'
 import { PerRequest } from '../per-request.ts'
 import type { Propagation } from './propagation.ts'
 import {
   type Caller,
   type FormatName,
   loggedId,
+  longId,
   type PassedTrace,
   readers,
   writers,
@@ -46,7 +47,12 @@ export class Trace implements PassedTrace, RequestTrace {
     this.#propagation = options.propagation
   }
 
+  get isDebug(): boolean {
+    return this.isSampled && this.caller?.isDebug === true
+  }
+
   passOn({ headers }: PluginRequest): void {
+    if (this.#hasForeignState(headers)) headers.remove('tracestate')
     for (const name of this.#propagation.clear) headers.remove(name)
     for (const format of this.#propagation.inject) writers[this.#resolve(format)](headers, this)
   }
@@ -55,6 +61,15 @@ export class Trace implements PassedTrace, RequestTrace {
     const { inject } = this.#propagation
     const formats = inject.length > 0 ? inject : (['preserve'] as const)
     return Object.fromEntries(formats.map((format) => loggedId(this.#resolve(format), this.id)))
+  }
+
+  /** A `tracestate` belongs to the `traceparent` that it came with, and must not join another trace (W3C Trace Context, 4.3). */
+  #hasForeignState(headers: PluginHeaders): boolean {
+    return (
+      headers.has('tracestate') &&
+      this.#propagation.inject.some((format) => this.#resolve(format) === 'w3c') &&
+      readers.w3c(headers)?.traceId !== longId(this.id)
+    )
   }
 
   #resolve(format: FormatName | 'preserve'): FormatName {

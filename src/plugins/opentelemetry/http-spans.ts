@@ -2,6 +2,7 @@
 import type { Row } from '../../base/json.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { clientCharsMax } from '../../plugin-kit/tracing/span-receiver.ts'
 import type { TimedAttempt, Timeline } from '../../plugin-kit/tracing/timeline.ts'
 import { longId } from '../../plugin-kit/tracing/trace-formats.ts'
 import type { RandomIds, Trace } from '../../plugin-kit/tracing/tracer.ts'
@@ -105,8 +106,10 @@ function routePathOf({ route, matchedPath = '' }: PluginRequest): string | undef
   return longest ?? paths.find((path) => path.startsWith('~')) ?? paths[0]
 }
 
+/** A long state is left out, since a cut one would be malformed. */
 function traceStateOf({ request, trace }: TracedRequest): string | undefined {
-  return trace.caller?.format === 'w3c' ? request.incoming.headers.all('tracestate').join(',') : undefined
+  const state = request.incoming.headers.all('tracestate').join(',')
+  return trace.caller?.format === 'w3c' && state.length <= clientCharsMax ? state : undefined
 }
 
 function nameOf(method: string): string {

@@ -94,11 +94,15 @@ export const opentelemetry = definePlugin({
   },
 })
 
+/** OTLP forbids a retry after any other status, and the refused batch would hold up all later ones. */
+const retriedStatuses = [429, 502, 503, 504]
+
 function sendSpans(host: PluginHost, tracer: Tracer<Config>): Phases<Config> {
   return sendRecords(
     host,
     (config: Config) => ({
       ...senderOptions(config.traces_endpoint as string, 'application/x-protobuf', withFormerNames(config)),
+      retriedStatuses,
       attributes: config.resource_attributes,
     }),
     (options) => {

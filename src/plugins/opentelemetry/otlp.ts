@@ -1,7 +1,8 @@
 // Encodes spans as the protobuf messages of OTLP (opentelemetry/proto/trace/v1/trace.proto). Encoded parts are texts with one
 // character for each byte, since the queue keeps texts, and a batch is then their concatenation.
+import { shortened } from '../../plugin-kit/tracing/span-receiver.ts'
 
-/** Numbers are whole and not negative. Undefined values are left out. */
+/** Numbers are whole and not negative. Undefined values are left out, and long texts are cut. */
 export type Attributes = Readonly<Record<string, string | number | undefined>>
 
 export interface Span {
@@ -49,7 +50,7 @@ function attributeFields(field: number, attributes: Attributes): string {
   let fields = ''
   for (const [key, value] of Object.entries(attributes)) {
     if (value === undefined) continue
-    const anyValue = typeof value === 'number' ? numberField(3, value) : textField(1, value)
+    const anyValue = typeof value === 'number' ? numberField(3, value) : textField(1, shortened(value))
     fields += bytesField(field, textField(1, key) + bytesField(2, anyValue))
   }
   return fields

@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import type { Row } from '../../base/json.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { clientCharsMax, shortened } from '../../plugin-kit/tracing/span-receiver.ts'
 import type { TimedAttempt, Timeline } from '../../plugin-kit/tracing/timeline.ts'
 import type { RandomIds, Trace } from '../../plugin-kit/tracing/tracer.ts'
 import { reservedTags, type ZipkinConfig } from './zipkin-fields.ts'
@@ -49,7 +50,7 @@ export function zipkinSpans(traced: Traced, ids: RandomIds): object[] {
 function nameOf({ request, config }: Traced): string {
   if (!request) return 'stream'
   const { method } = request.incoming
-  return config.http_span_name === 'method' ? method : `${method} ${clientUrl(request).path}`
+  return config.http_span_name === 'method' ? method : `${method} ${shortened(clientUrl(request).path)}`
 }
 
 function requestSpan(traced: Traced, name: string): SpanParts {
@@ -82,8 +83,8 @@ function requestTags(request: PluginRequest, { record, config }: Traced): Tags {
   return {
     ...clientTags(incoming.headers.all(config.tags_header)),
     'http.method': incoming.method,
-    'http.host': host.replace(/:\d+$/, ''),
-    'http.path': path,
+    'http.host': shortened(host.replace(/:\d+$/, '')),
+    'http.path': shortened(path),
     'http.protocol': `HTTP/${incoming.httpVersion}`,
     'http.status_code': status,
     error: status >= 500 || undefined,
@@ -92,9 +93,13 @@ function requestTags(request: PluginRequest, { record, config }: Traced): Tags {
   }
 }
 
+/** Takes the tags that end within the limit. A header has one character for each byte of UTF-8. */
 function clientTags(values: readonly string[]): Tags {
-  const pairs = values
-    .flatMap((value) => value.split(';'))
+  const all = `${values.join(';')};`
+  const whole = all.slice(0, all.lastIndexOf(';', clientCharsMax) + 1)
+  const pairs = Buffer.from(whole, 'latin1')
+    .toString()
+    .split(';')
     .map((pair) => pair.split('=').map((part) => part.trim()))
   const allowed = pairs.filter(([name, value]) => name && value && !reservedTags.includes(name))
   return Object.fromEntries(allowed.map(([name, ...value]) => [name, value.join('=')]))
