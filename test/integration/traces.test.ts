@@ -198,6 +198,14 @@ describe('traces', () => {
       expect([server.traceState, passed().tracestate]).deep.equal([undefined, `a=${long}`])
     })
 
+    it("have the client's User-Agent, and not the one that a plugin gives the service", async () => {
+      await addOtel()
+      await add('request-transformer', { replace: { headers: ['user-agent:secret'] } })
+      const { id } = await send('/orders', ['User-Agent', Buffer.from('tür').toString('latin1')])
+      const [server] = await spansOf(id, 2)
+      expect([server.attributes['user_agent.original'], passed()['user-agent']]).deep.equal(['tür', 'secret'])
+    })
+
     it('do not inherit the tracestate of a malformed or missing traceparent', async () => {
       await addOtel()
       for (const parent of [['traceparent', 'malformed'], []]) {

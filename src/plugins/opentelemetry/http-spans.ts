@@ -30,7 +30,7 @@ function requestSpan(traced: TracedRequest): Span {
   const { request, record, trace, timeline } = traced
   const { method, httpVersion } = request.incoming
   const { status } = record.response as { readonly status: number }
-  const { headers } = record.request as { readonly headers?: Readonly<Record<string, string>> }
+  const userAgent = request.incoming.headers.get('user-agent')
   const { scheme, host, path } = clientUrl(request)
   const [, address, port] = /^\[?(.*?)\]?(?::(\d{1,5}))?$/.exec(host) ?? []
   const route = routePathOf(request)
@@ -54,7 +54,7 @@ function requestSpan(traced: TracedRequest): Span {
       'server.port': port === undefined ? undefined : Number(port),
       'client.address': request.clientAddress,
       'network.protocol.version': httpVersion === '2.0' ? '2' : httpVersion,
-      'user_agent.original': headers?.['user-agent'],
+      'user_agent.original': userAgent && Buffer.from(userAgent, 'latin1').toString(),
       'error.type': status >= 500 ? String(status) : undefined,
       'kong.request.id': request.id,
       'kong.route': labelOf(request.route),
