@@ -2,6 +2,7 @@
 import type { Position } from '../base/stamp.ts'
 import type { Entity } from '../model/schema.ts'
 import { tableOf } from '../model/stored.ts'
+import { automaticActors } from '../reports/cluster-activity.ts'
 import type { Moment } from '../reports/configuration-change.ts'
 import type { HistoryEntry, HistoryPage } from '../reports/history.ts'
 import { type ChangeSearch, type FoundChange, searchChanges } from './change-search.ts'
@@ -20,9 +21,6 @@ export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'a
   /** Whether sessions, tokens and other writes of plugins and of the expiry count. */
   readonly showsAll: boolean
 }
-
-/** The actors of node/workers/row-writer.ts and node/agent/sweeper.ts. */
-const automaticActors = ['plugins', 'expiry']
 
 /** @throws {SubjectUnknown} {PastUnknown} {DatastoreAway} {DatastoreError} */
 export async function readHistory(sources: HistorySources, request: HistoryRequest): Promise<HistoryPage> {

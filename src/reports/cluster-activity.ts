@@ -74,6 +74,9 @@ export type Change = {
   readonly nodes: Readonly<Record<string, number>>
 }
 
+/** The actors of node/workers/row-writer.ts and node/agent/sweeper.ts. */
+export const automaticActors = ['plugins', 'expiry']
+
 export type ChangeList = Unanswered & {
   /** Newest first. */
   readonly data: readonly Change[]

@@ -590,8 +590,18 @@ describe('forms of the page', () => {
       expect((await stored('/routes/undone')).tags).to.deep.equal(['second'])
     })
 
+    it('are not offered for a node that has joined, or for the setup of the datastore', async () => {
+      const [joined] = (await stored('/cluster/events?since=0&entity=nodes&size=1')).data
+      for (const position of [joined.position, 0]) {
+        const page = await cluster.open(`/history?change=${position}`)
+        await page.getByRole('heading', { name: `Change ${position}`, exact: true }).waitFor()
+        expect(await link(page, 'Undo this change').count()).to.equal(0)
+      }
+    })
+
     it('are not offered to a token that can only read', async () => {
-      const page = await cluster.open('/history', readToken)
+      const change = await write('PATCH /routes/undone', { tags: ['third'] })
+      const page = await cluster.open(`/history?change=${change}`, readToken)
       await page.getByRole('heading', { name: /^Change \d+$/ }).waitFor()
       expect(await link(page, 'Undo this change').count()).to.equal(0)
     })

@@ -1,6 +1,11 @@
 // Every change that the log keeps. The chosen one stands above the list.
 import { useEffect, useState } from 'preact/hooks'
-import type { Change, ChangeList, ShownEvent } from '../../reports/cluster-activity.ts'
+import {
+  automaticActors,
+  type Change,
+  type ChangeList,
+  type ShownEvent,
+} from '../../reports/cluster-activity.ts'
 import { readFields, valueAt } from '../forms/schema.ts'
 import { kindOfTable, pathOf, plugins } from '../kinds.ts'
 import {
@@ -176,7 +181,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
               {first === position ? noun : counted(position - first + 1, 'row')}, <Time at={event.at} />
               {writer && `, through ${nodeName(writer)}`}
             </span>
-            {event.operation !== 'reset' && (
+            {events.some(isConfiguration) && (
               <ForWriters>
                 <span class="end">
                   <a class="button" href={href('/undo', { change: position })}>
@@ -220,6 +225,12 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
       </section>
     </>
   )
+}
+
+/** Nodes, migrations, the entities of Kong 0.8 and the sessions and tokens that plugins issue cannot be taken back. */
+function isConfiguration({ entity, actor }: ShownEvent): boolean {
+  if (kindOfTable(entity)) return true
+  return entity.startsWith('gateway_') && !automaticActors.includes(actor ?? '')
 }
 
 function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasHead: boolean }) {
