@@ -12,7 +12,7 @@ export interface AdminAccess {
 
 interface Question {
   readonly body?: object
-  /** Statuses besides 2xx whose body the caller reads. */
+  /** Statuses besides 2xx for which the caller reads the body. */
   readonly accepts?: readonly number[]
   readonly signal?: AbortSignal
 }

@@ -31,7 +31,7 @@ export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameO
 }
 
 /**
- * Also masks the values that may hold a secret, such as those of headers. The real rows tell which fields differ, and the
+ * Also masks the values that may hold a secret, such as header values. The real rows tell which fields differ, and the
  * masked ones give the values.
  */
 export function reportMaskedChange(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {

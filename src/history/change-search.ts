@@ -119,7 +119,7 @@ export async function findNewest(
 ): Promise<LoggedChange | undefined> {
   let { head: until } = await log.ends()
   for (let width = firstWindow; until > 0; until -= width, width *= windowGrowth) {
-    // The offset keeps Postgres from parsing more bodies than those up to the first match.
+    // The offset keeps Postgres from parsing the bodies that follow the first match.
     const [row] = await selectAbout<LogEvent>(
       log,
       [value],

@@ -2,7 +2,7 @@
 import type { Json, Row } from '../base/json.ts'
 import type { StoredRows } from '../declarative/matching.ts'
 
-/** The shipped plugins whose purpose is not to refuse requests. All others count as guards, also limits and custom ones. */
+/** The shipped plugins that are not meant to refuse requests. All others count as guards, also limits and custom ones. */
 export const harmlessPlugins: ReadonlySet<Json | undefined> = new Set([
   'correlation-id',
   'cors',

@@ -1,4 +1,4 @@
-// Compares the events of some changes with the stored rows: what has to be written to take them back, and which rows
+// Compares the events of some changes with the stored rows: which writes take the changes back, and which rows
 // prevent it. Nothing here reads or writes.
 import type { Row } from '../base/json.ts'
 import { differingFields } from '../declarative/comparison.ts'

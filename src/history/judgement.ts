@@ -35,7 +35,7 @@ export interface Comparison {
   readonly after: Responses
 }
 
-/** Fewer failures are no rise. A route that fails all of this many, and none of as many before, exceeds `evidenceMin`. */
+/** Fewer failures are no rise. This many failures in a row, after as many successes, exceed `evidenceMin`. */
 export const requestsMin = 10
 /** Chance alone reaches this value of the G-test once in 3 million times. A watch makes thousands of comparisons. */
 const evidenceMin = 25

@@ -8,7 +8,7 @@ import { impossible } from './undo-planner.ts'
 
 const everything = { change: undefined, since: undefined, until: undefined, actor: undefined, tags: [] }
 
-/** Returns the position of the first entry that the history of the entity shows, or why there is none. */
+/** Returns the position of the first entry that the history of the entity shows, or why it has no entry. */
 export async function findLastChange(
   sources: HistorySources,
   kind: string,

@@ -1,4 +1,4 @@
-// Says which change, and whose, has left a row in the way of an undo.
+// Names the change that has left a row in the way of an undo, and its author.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import { errorOf } from '../declarative/configuration.ts'

@@ -1,4 +1,4 @@
-// Tells what happened to rows as a plan does, field by field, but without any secret.
+// Reports the changes of rows as a plan does, field by field, but without any secret.
 import { nextTurn } from '../base/event-loop.ts'
 import type { Row } from '../base/json.ts'
 import { reportMaskedChange } from '../declarative/change-report.ts'

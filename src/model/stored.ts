@@ -34,7 +34,7 @@ export const configuredKinds = memoize((all: ReadonlyMap<string, Entity>): reado
   [...all.values()].filter(({ isIssued }) => !isIssued).map(({ name }) => name),
 )
 
-/** True for a row that a plugin has made among those of the configuration. */
+/** True for a row that a plugin has made in a table of the configuration. */
 export function isIssuedRow({ issuedTag }: Entity, { tags }: Row): boolean {
   return issuedTag !== undefined && Array.isArray(tags) && tags.includes(issuedTag)
 }

@@ -19,7 +19,7 @@ export function isStreamRoute({ protocols }: Row): boolean {
 }
 
 /**
- * A guard on a route or a service concerns their connections whatever its `protocols` say, because most guards can list only
+ * A guard on a route or a service concerns their connections regardless of its `protocols`, because most guards can list only
  * the protocols of HTTP. Connections have no consumer.
  */
 export function concernsStreams(

@@ -14,7 +14,7 @@ import { faultOfMetrics } from './metric-checks.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from './module-hooks.ts'
 import type { Plugin } from './plugin.ts'
 
-/** The parts of Troop itself whose names custom plugins can't take, and its loader of Lua. */
+/** Troop's loader of Lua, and Troop's own parts: custom plugins can't take their names. */
 export interface Shipped {
   /** For APIs. */
   readonly plugins: readonly Plugin[]

@@ -271,7 +271,7 @@ export interface PluginRequest {
   /** Sent upstream as is, one character per byte. `path` starts with `/`; `query` has no `?`. */
   path: string
   query: string | undefined
-  /** Values that replace those of the service for this request, such as `host` and `port`. APIs ignore them. */
+  /** Values that replace fields of the service for this request, such as `host` and `port`. APIs ignore them. */
   serviceChanges?: Row | undefined
   /** Change the request's log record before the first plugin gets it. */
   recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
@@ -570,7 +570,7 @@ export interface NodeAnswers {
 /** Answers `askAll`. The asking node can run another version of the plugin. Undefined arrives as null. */
 export type Answer = (params: JsonObject, host: AdminHost) => Json | undefined | Promise<Json | undefined>
 
-/** What a background job may use. The job runs on all nodes at once, which share its work through rows. */
+/** The tools of a background job. The job runs on all nodes at once, which share its work through rows. */
 export interface JobTools {
   /** The row of the configuration, as it is stored. */
   readonly plugin: Row

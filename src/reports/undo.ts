@@ -1,4 +1,4 @@
-// Changes that are to be taken back, and what that does, as the Admin API and the command line tell it. Members are only
+// Changes that are to be taken back, and the effect, as the Admin API and the command line report them. Members are only
 // ever added.
 import { z } from 'zod'
 import { configurationReport, configurationRequest } from './configuration-change.ts'

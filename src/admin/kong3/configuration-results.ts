@@ -1,4 +1,4 @@
-// The steps that the routes which apply files share with those which undo changes.
+// Steps shared by the routes that apply files and the routes that undo changes.
 import type { RouterContext } from '@koa/router'
 import type { ZodType } from 'zod'
 import type { ConfigurationResult } from '../../declarative/configuration-service.ts'

@@ -22,7 +22,7 @@ export const watchExitCodes = {
 export interface WatchReport {
   readonly outcome: keyof typeof watchExitCodes
   readonly watchedMs: number
-  /** The responses of the touched routes; null if none were judged. */
+  /** The responses of the touched routes; null if no route was judged. */
   readonly before: ResponseCounts | null
   readonly after: ResponseCounts | null
   readonly rises: readonly Rise[]

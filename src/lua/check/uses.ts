@@ -154,7 +154,7 @@ function memberOf(table: Reference | undefined, name: string | undefined): Refer
   return table && name !== undefined ? { ...table, names: [...table.names, name] } : undefined
 }
 
-/** The value of a string that has no escapes, as names have none. */
+/** The value of a string without escapes. Names do not need escapes. */
 function textOf(node: Node | undefined): string | undefined {
   return node?.type === 'StringLiteral' ? /^["']([^\\]*)["']$/.exec(node.raw)?.[1] : undefined
 }

@@ -1,4 +1,4 @@
-// The modules that `require` finds, besides those of the standard library and those for the schemas of plugins.
+// The modules that `require` finds, besides the standard library and the modules for the schemas of plugins.
 import type { LuaLibrary } from '../runtime/library.ts'
 import { cjsonModules } from './cjson.ts'
 import { jwtParser } from './jwt-parser.ts'

@@ -29,7 +29,7 @@ export class RedisSessions {
     this.#host = host
   }
 
-  /** Sends the commands in one piece, so that those of other requests cannot come between them. Never rejects. */
+  /** Sends the commands in one piece, so that the commands of other requests cannot come between them. Never rejects. */
   async run(settings: RedisSettings, commands: readonly (readonly string[])[]): Promise<RedisOutcome> {
     try {
       const client = await this.#clientFor(settings)

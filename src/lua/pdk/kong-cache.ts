@@ -1,5 +1,5 @@
 // `kong.cache`. Each worker keeps its own values, as tables of its Lua. An invalidation leaves a mark in the memory that
-// the node's workers share, and a value counts only as long as the marks are those from before it was loaded.
+// the node's workers share, and a value counts only as long as the marks have not changed since its load began.
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
 

@@ -1,4 +1,4 @@
-// `kong.service` changes where the request goes and what it says there, and reads the service's own response.
+// `kong.service` changes the destination and the content of the upstream request, and reads the service's own response.
 import type { Row } from '../../base/json.ts'
 import { withoutParameter } from '../../plugin-kit/query.ts'
 import { LuaFault } from '../runtime/errors.ts'

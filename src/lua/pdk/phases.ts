@@ -1,4 +1,4 @@
-// Runs the phases of Kong's Lua in those of Troop's plugins:
+// Runs the phases of Kong's Lua in the phases of Troop's plugins:
 //
 //   rewrite, access   the phases of the same names
 //   headers           `response` and `header_filter`, and then `body_filter` for each piece of the body

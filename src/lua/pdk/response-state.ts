@@ -50,7 +50,7 @@ export class ResponseState implements Fields {
     return this.#head
   }
 
-  /** Adds the fields of earlier phases. As in nginx, those of the upstream come in addition, and an answer's own win. */
+  /** Adds the fields of earlier phases. As in nginx, they join the upstream's fields, but yield to an answer's fields. */
   begin(head: PluginResponse): void {
     // An error page takes the place of a held response whose body has failed.
     if (this.#head === head) return

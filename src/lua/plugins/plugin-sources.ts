@@ -98,7 +98,7 @@ function requiredBy(file: LuaFile): Set<string> {
   return new Set(Array.isArray(uses) ? uses.flatMap(({ module }) => module ?? []) : [])
 }
 
-/** The modules of an installed Kong need nginx, so only those of plugins are taken from its tree. */
+/** The modules of an installed Kong need nginx, so only the modules of plugins are taken from its tree. */
 async function readLibrary(module: string, roots: readonly string[]): Promise<LuaFile | undefined> {
   if (/^kong[./](?!plugins[./])/.test(module)) return undefined
   const stem = module.replaceAll('.', '/')

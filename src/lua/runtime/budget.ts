@@ -6,7 +6,7 @@ import type { LuaBound } from './errors.ts'
 export interface LuaBounds {
   /** Per call. Work that the host does for Lua, such as matching a pattern, is counted as instructions too. */
   readonly instructions: number
-  /** Processor time per call. It ends loops whose few instructions each move much data. Waiting does not count. */
+  /** Processor time per call. It ends loops that move much data with few instructions. Waiting does not count. */
   readonly cpuMs: number
   /** Per runtime. An instance starts with 16 MB, so a lower bound acts like that size. */
   readonly memoryBytes: number

@@ -68,7 +68,7 @@ type Exports = CApi & {
   stackRestore(pointer: number): void
 }
 
-// TypeScript declares this global only together with those of a browser.
+// TypeScript declares this global only together with the globals of a browser.
 declare const WebAssembly: {
   Module: { new (bytes: Uint8Array): object; imports(module: object): { module: string; name: string }[] }
   Instance: new (module: object, imports: object) => { exports: unknown }

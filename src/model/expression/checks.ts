@@ -1,4 +1,4 @@
-// What a write says about an expression.
+// The errors and warnings that a write reports for an expression.
 import { warnOfEscapes } from '../path-escapes.ts'
 import { faultOfLinearRegex } from '../regex.ts'
 import { comparisonsOf, type Expression } from './expression.ts'

@@ -15,7 +15,7 @@ export interface ValueRegex {
   match(value: string): RegexMatch
 }
 
-/** Anchored expressions run like those of `paths`, so that routes which differ in their beginning alone share one program. */
+/** Anchored expressions run like regexes in `paths`, so that routes which differ only in their beginning share one program. */
 export function valueRegexOf(regex: string): ValueRegex {
   const anchored = regex.startsWith('^') ? new PathRegex(PathRegex.mark + regex.slice(1)) : undefined
   // Without a beginning, the anchor may belong to the first alternative alone.

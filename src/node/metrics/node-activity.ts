@@ -84,7 +84,7 @@ const question = z.object({
   id: z.string().exactOptional(),
   /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
   withServiceErrors: z.boolean().exactOptional(),
-  /** The start of the time whose responses are counted. */
+  /** The start of the period in which responses are counted. */
   sinceMs: z.number().exactOptional(),
 })
 export type ActivityQuestion = z.infer<typeof question>

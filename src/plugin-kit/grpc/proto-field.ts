@@ -4,7 +4,7 @@ import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
 
-/** Makes of a file what the plugin needs. @throws {Error} with the file and the reason */
+/** Reads a .proto file into the plugin's own form. @throws {Error} with the file and the reason */
 type Reader<T> = (path: string) => Promise<T>
 
 export const protoNeeded = 'transcoding requests require a .proto file defining the service'

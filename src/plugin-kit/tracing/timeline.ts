@@ -31,7 +31,7 @@ interface Recorded {
   readonly tries?: readonly { ip: string; port: number; balancer_start_ns: number; code?: number }[]
 }
 
-/** @param times  undefined for a connection, whose record has whole milliseconds */
+/** @param times  undefined for a connection, because its record has whole milliseconds */
 export function timelineOf(record: LogRecord, times: RequestTimes | undefined): Timeline {
   const { started_at, latencies, tries = [], upstream_status = '' } = record as unknown as Recorded
   const { startedAt = 0, sentAt, headAt, endedAt = latencies?.session ?? 0 } = times ?? {}

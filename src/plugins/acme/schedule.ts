@@ -28,7 +28,7 @@ export function renewalTimeMs(certificate: Renewable, thresholdDays: number, adv
   if (advice) {
     // The serial number stands in for chance, so that each question and each node finds the same moment.
     const share = createHash('sha256').update(certificate.serial).digest().readUInt32BE() / 2 ** 32
-    // The last sixth is left for repetitions, whatever the advice is.
+    // The last sixth is left for repetitions, even against the issuer's advice.
     return Math.min(advice.fromMs + share * (advice.toMs - advice.fromMs), certificate.toMs - lifeMs / 6)
   }
   const leftMs = lifeMs < 10 * dayMs ? lifeMs / 2 : Math.max(lifeMs / 3, thresholdDays * dayMs)

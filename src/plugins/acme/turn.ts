@@ -116,7 +116,7 @@ export class Turn {
   }
 }
 
-/** Creates the row if the name has none. The transaction must have the name as its subject. */
+/** Creates the name's row if it is missing. The transaction must have the name as its subject. */
 export async function orderOf(rows: JobRows, host: string): Promise<OrderRow> {
   return ((await rows.read(orders, { host })) ?? (await rows.insert(orders, { host }))) as OrderRow
 }

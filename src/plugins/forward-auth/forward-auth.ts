@@ -80,7 +80,7 @@ export const forwardAuth = definePlugin({
         clientFields.set(request, fieldsOf(decision, forClient))
         if (!isApproved) return refusal(decision)
         approve(request, decision, config.upstream_headers)
-        // A cache must not give the response to a caller of whom the service could think otherwise.
+        // A cache must not give the response to a caller that the service could judge differently.
         request.callerToken = JSON.stringify([
           request.callerToken,
           config.request_headers.map((name) => headers[name.toLowerCase()]),

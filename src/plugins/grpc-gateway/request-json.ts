@@ -49,7 +49,7 @@ export function fieldsAlong(type: Type, name: string): Field[] | undefined {
   return fields
 }
 
-/** Numbers keep their text, since those of JavaScript would round a 64-bit integer. */
+/** Numbers keep their text, since JavaScript's numbers would round a 64-bit integer. */
 function parseBody(body: Buffer): unknown {
   const { rawJSON } = JSON as unknown as { rawJSON(source: string): unknown }
   const keepDigits = (_name: string, value: unknown, { source = '' }: { source?: string } = {}) =>

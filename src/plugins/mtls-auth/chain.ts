@@ -58,7 +58,7 @@ const knownExtensions: readonly string[] = Object.values(extensionIds)
 function faultOf(certificate: X509Certificate, depth: number, chain: Chain): string | undefined {
   const { modulusLength = rsaBitsMin } = certificate.publicKey.asymmetricKeyDetails ?? {}
   if (modulusLength < rsaBitsMin) return `has a key of ${modulusLength} bits`
-  // The last certificate is trusted because it is configured, whatever its signature is.
+  // The last certificate is trusted because it is configured, so its signature does not matter.
   if (depth < chain.length - 1 && !hasStrongSignature(certificate)) return 'has a weak signature'
   // Despite its name, this property has the extended key usage.
   if (certificate.keyUsage?.includes(clientAuthentication) === false) return 'is not meant for clients'

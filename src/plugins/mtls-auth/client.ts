@@ -1,4 +1,4 @@
-// Finds out who the client of a connection is, once for each connection and set of authorities.
+// Identifies the client of a connection, once for each connection and set of authorities.
 import { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 import { describeError } from '../../base/errors.ts'

@@ -1,4 +1,4 @@
-// Decides what a request is: a logout, the end of a sign-in, a caller with a session or a token, or a stranger.
+// Classifies a request as a logout, the end of a sign-in, a caller with a session or a token, or an unauthenticated caller.
 import { memoize } from '../../base/memoize.ts'
 import {
   type AccessTools,

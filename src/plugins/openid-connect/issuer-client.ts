@@ -21,7 +21,7 @@ export interface Grant extends Caller {
 
 type Call<Result> = (library: typeof Library, client: Library.Configuration) => Result | Promise<Result>
 
-/** Without any leeway, an issuer whose clock is a second ahead could sign nobody in. */
+/** Without any leeway, every sign-in would fail if the issuer's clock were a second ahead. */
 const leewayMinSeconds = 30
 
 /** All methods throw {IssuerAway} or {GrantRefused}. */

@@ -26,7 +26,7 @@ const wellKnown = '/.well-known/openid-configuration'
 /** Bounds the documents that outlive their configurations. */
 const issuersMax = 1000
 
-/** With a shared secret, anybody could sign by the text of a public key. */
+/** Algorithms with a shared secret are left out: an attacker could use the text of a public key as the secret. */
 const algorithms = algorithmNames.filter((name) => publicKeyKind(name) !== undefined)
 
 export class Issuers {

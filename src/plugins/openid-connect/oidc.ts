@@ -1,4 +1,4 @@
-// Translates configurations of the community plugin `oidc`, by Nokia and Revomatico, to those of openid-connect.
+// Translates configurations of the community plugin `oidc`, by Nokia and Revomatico, to configurations of openid-connect.
 import type { Json, JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, integer, list, notForConsumers, record, required, text } from '../../model/fields.ts'

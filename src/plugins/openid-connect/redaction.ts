@@ -29,6 +29,6 @@ function edit(
   change: (headers: Headers) => void,
 ): void {
   const changeSide = (record: LogRecord) => change((record[side] as { headers: Headers }).headers)
-  // Other edits, such as those of Lua code, may remove the headers from the record.
+  // Other edits, such as edits by Lua code, may remove the headers from the record.
   request.recordEdits = [changeSide, ...(request.recordEdits ?? [])]
 }

@@ -107,7 +107,7 @@ export function isAtRedirectUri(request: PluginRequest, settings: Settings): boo
   )
 }
 
-/** Scripts and images cannot show the issuer's page. Clients other than browsers do not say what they load. */
+/** Scripts and images cannot show the issuer's page. Clients other than browsers do not send `Sec-Fetch-Dest`. */
 export function canShowPage({ headers }: PluginRequest): boolean {
   return ['document', 'iframe', 'frame'].includes(headers.get('sec-fetch-dest') ?? 'document')
 }

@@ -48,7 +48,7 @@ export class StreamInbound implements Inbound {
   readonly #logThrottle: LogThrottle
   readonly #counters: ProxyCounters
   readonly #server: Server
-  /** It does not listen, but gets the sockets whose TLS ends here. */
+  /** This server does not listen, but gets the sockets on which the node terminates TLS. */
   readonly #tlsServer: TlsServer | undefined
   readonly #proxyProtocol: ProxyProtocol | undefined
   readonly #sockets = new Set<Socket>()

@@ -75,7 +75,7 @@ export function createTlsServer(http: https.ServerOptions, options: TlsOptions, 
   return server
 }
 
-/** A client whose protocols include none of these is refused. Node's own list lacks HTTP/1.0. */
+/** A client that offers only other protocols is refused. Node's own list lacks HTTP/1.0. */
 function protocolsOf({ http2 = true }: TlsOptions): string[] {
   return [...(http2 ? ['h2'] : []), 'http/1.1', 'http/1.0']
 }

@@ -33,7 +33,7 @@ export interface ActiveStreamDeps
     ActiveRequestDeps,
     'clock' | 'logger' | 'logThrottle' | 'upstreamFailures' | 'counters' | 'outbound'
   > {
-  /** @throws {NotFresh}, and {LookupUnavailable} when the catalog can't tell what is configured */
+  /** @throws {NotFresh}, and {LookupUnavailable} when the catalog can't look up the configuration */
   readonly match: (stream: IncomingStream) => StreamMatch
 }
 

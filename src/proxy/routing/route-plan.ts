@@ -15,7 +15,7 @@ export interface RoutePlan {
   readonly plugins: readonly Row[]
   /** Those that run. */
   readonly chain: Chain
-  /** The configurations for all routes whose plugins have the phase `rewrite`. */
+  /** The configurations that apply to all routes, of plugins with the phase `rewrite`. */
   readonly rewrites: readonly PluginStep[]
   /** What an API with the same host, path and upstream would be, for plugins that know only APIs. */
   readonly api: Row

@@ -1,4 +1,4 @@
-// Takes changes back: /config/undo/plan says what would happen, and /config/undo does it.
+// Takes changes back: /config/undo/plan returns the plan, and /config/undo applies it.
 import type { RouterContext } from '@koa/router'
 import { undoRefusal } from '../../../declarative/configuration.ts'
 import { createRun, type ServiceOptions } from '../../../declarative/configuration-service.ts'
