@@ -54,6 +54,14 @@ describe('node with few file descriptors', () => {
     await until(() => clients.some(({ closed }) => closed))
   }
 
+  /** Adds clients until `path` gets 503: a probe that was open during a flood gives its descriptor back afterwards. */
+  function exhaust(path: string): Promise<void> {
+    return until(async () => {
+      await flood(1)
+      return (await status(path)) === 503
+    })
+  }
+
   function leave(): void {
     for (const { socket } of clients) socket.destroy()
   }
@@ -103,8 +111,8 @@ describe('node with few file descriptors', () => {
     await addTarget()
     expect(await status('/pool')).to.equal(200)
     await flood(200)
-    await until(async () => (await status()) === 503)
-    expect(await status('/pool')).to.equal(503)
+    await exhaust('/')
+    await exhaust('/pool')
     await node.logged(/"exhausted".*raise `ulimit -n`.*"an upstream fails"/)
     leave()
     await until(async () => (await status()) === 200)

@@ -101,7 +101,12 @@ describe('node', () => {
         calls++
       }
     })()
-    for (const marks of [['fragile', 'other'], ['fragile'], ['fragile', 'other']]) await reload(marks)
+    for (const marks of [['fragile', 'other'], ['fragile'], ['fragile', 'other']]) {
+      const before = calls
+      await reload(marks)
+      // A reload can be quicker than a request.
+      await until(() => calls > before + 3)
+    }
     ending = true
     await traffic
     agent.destroy()
