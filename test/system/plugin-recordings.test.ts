@@ -149,6 +149,8 @@ function comparable(lines: string): string {
     (name === 'user-agent' && String(value).startsWith('lua-resty-http/'))
   const records = lines
     .replace(/<id \d+>/g, '<id>')
+    // The program takes a random decimal id for a hexadecimal one if it happens to have 16 digits.
+    .replace(/(?<="x-datadog-parent-id":"|"x-cloud-trace-context":"\w+\/)<16>/g, '<number>')
     // It has no letter case.
     .replace(/%[\da-f]{2}/g, (code) => code.toUpperCase())
     // The version that receivers assume.
