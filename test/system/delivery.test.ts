@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
-import { NodeProcess } from '../support/node-process.ts'
+import { NodeProcess, patientCluster } from '../support/node-process.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
 /** So long that no read of the head takes part. */
@@ -36,7 +36,7 @@ describe('change delivery to other nodes', () => {
 
   it('delivers a change by push without notifications', async () => {
     await group.silence()
-    const [one, two] = await pair({ heartbeat_interval: never, ack_timeout: '10s' })
+    const [one, two] = await pair({ ...patientCluster, heartbeat_interval: never })
     await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 2)
     for (let i = 0; i < 20; i++) {
       const written = await addApi(i % 2 ? one : two, `api-${i}`)

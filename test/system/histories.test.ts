@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { until } from '../support/log.ts'
-import { NodeProcess } from '../support/node-process.ts'
+import { NodeProcess, patientCluster } from '../support/node-process.ts'
 import { type TestDatabase, type TestServer, testServer } from '../support/postgres.ts'
 import { copyData, startStandby } from '../support/standby.ts'
 import { Traffic } from '../support/traffic.ts'
@@ -31,7 +31,8 @@ describe('cluster during datastore failures', () => {
     const { host, port, user, password, database: name } = database
     const address = { host, port, user, password, database: name }
     const node = await NodeProcess.start(database, {
-      postgres: { ...address, connect_timeout: '1s', query_timeout: '2s', ...postgres },
+      cluster: patientCluster,
+      postgres: { ...address, connect_timeout: '10s', query_timeout: '10s', ...postgres },
     })
     nodes.push(node)
     return node

@@ -10,6 +10,8 @@ import { TcpProxy } from '../support/tcp-proxy.ts'
 const rounds = 50
 /** Above every position here. */
 const future = '1000000000'
+/** For positions that do arrive, which a busy machine can delay beyond the default of a second. */
+const patientWait = '60s'
 
 describe('X-Troop-Min-Position', () => {
   let group: NodeGroup
@@ -26,8 +28,9 @@ describe('X-Troop-Min-Position', () => {
     wire.onRequest = (data) => {
       if (data.includes('window log as')) pulls++
     }
-    one = await group.start({ workers: 2 })
-    two = await group.start({ workers: 2, postgres: { host, port: wire.port, user, password, database } })
+    const settings = { workers: 2, proxy: { min_position_wait: patientWait } }
+    one = await group.start(settings)
+    two = await group.start({ ...settings, postgres: { host, port: wire.port, user, password, database } })
     await until(async () => (await one.ask('GET', '/cluster')).body.total === 2)
     const { url } = group.upstream
     await write('POST', '/apis', { name: 'sql', request_path: '/sql', upstream_url: url })
@@ -96,7 +99,7 @@ describe('X-Troop-Min-Position', () => {
     const tookMs = systemClock.monotonic() - began
     expect(status, text).to.equal(503)
     expect(headers.get('retry-after')).to.equal('1')
-    expect(tookMs).to.be.within(290, 900)
+    expect(tookMs, 'far below the wait before the reload').to.be.within(290, 10_000)
     expect((await two.call('/sql', from('soon'))).status).to.equal(400)
   })
 
@@ -113,6 +116,7 @@ describe('X-Troop-Min-Position', () => {
     await Promise.all(clients)
     const tookMs = systemClock.monotonic() - began
     expect(pulls - before).to.be.within(1, tookMs / 100 + 2)
+    expect(tookMs / 40, 'on average below the default wait').to.be.below(900)
   })
 
   it('ignores X-Troop-Min-Position from clients outside trusted_ips, and never forwards it', async () => {

@@ -10,7 +10,7 @@ describe('session on three nodes', () => {
 
   before(async () => {
     group = await NodeGroup.make()
-    for (let i = 0; i < 3; i++) await group.start({ workers: 2, cluster: { ack_timeout: '5s' } })
+    for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
     const [one] = group.nodes as [NodeProcess]
     await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 3)
     const write = async (path: string, body: JsonObject) => {

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
-import { NodeProcess } from '../support/node-process.ts'
+import { NodeProcess, patientCluster } from '../support/node-process.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
 const maxStalenessMs = 3000
@@ -23,7 +23,8 @@ describe('node with cluster.max_staleness', () => {
   const start = async (autoJoin: boolean) => {
     group = await NodeGroup.make()
     wire = await TcpProxy.to(group.database.host, group.database.port)
-    const cluster = { ...settings.cluster, 'auto-join': autoJoin, ack_timeout: autoJoin ? '10s' : '1s' }
+    const limits = autoJoin ? patientCluster : { ack_timeout: '1s' }
+    const cluster = { ...settings.cluster, ...limits, 'auto-join': autoJoin }
     one = await group.start({ ...settings, cluster })
     cut = await NodeProcess.start({ ...group.database, port: wire.port }, { ...settings, cluster })
     group.nodes.push(cut)
