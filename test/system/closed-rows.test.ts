@@ -7,6 +7,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
 import { troopProgram } from '../support/bundle.ts'
+import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess } from '../support/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../support/released-checkout.ts'
@@ -72,6 +73,8 @@ describe('a datastore of 0.2.0 with rows that cannot run', () => {
   })
 
   it('names the rows in the Admin API, the log, troop status, explain and the metrics', async () => {
+    // The start waits only briefly for the check of the rows, whose findings all appear at once.
+    await until(async () => (await problems()).length > 0)
     const found = await problems()
     expect(found.map(({ entity, name, closes }) => `${entity} ${name} ${closes}`)).to.have.members([
       'routes admin true',

@@ -5,6 +5,8 @@ import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
+import { freePort } from '../support/free-port.ts'
+import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 
@@ -46,7 +48,7 @@ describe('services and routes of a cluster', () => {
 
   describe('with upstreams', () => {
     const servers: Server[] = []
-    async function serve(port = 0): Promise<string> {
+    async function serve(port: number): Promise<string> {
       const server = createServer(async (request, response) => {
         for await (const _ of request);
         // Longer than a write that does not wait for it.
@@ -55,7 +57,7 @@ describe('services and routes of a cluster', () => {
       })
       await once(server.listen(port, '127.0.0.1'), 'listening')
       servers.push(server)
-      return `127.0.0.1:${(server.address() as AddressInfo).port}`
+      return `127.0.0.1:${port}`
     }
 
     /** As a deployment does it: at once, whatever is still open. */
@@ -74,7 +76,7 @@ describe('services and routes of a cluster', () => {
     })
 
     it('lose no request when targets are restarted one by one', async () => {
-      const targets = await Promise.all(Array.from({ length: 10 }, () => serve()))
+      const targets = await Promise.all(Array.from({ length: 10 }, async () => serve(await freePort())))
       await write(0, 'POST', '/upstreams', { name: 'pool' })
       for (const [turn, target] of targets.entries())
         await write(turn, 'POST', '/upstreams/pool/targets', { target })
@@ -99,6 +101,8 @@ describe('services and routes of a cluster', () => {
         await write(turn, 'DELETE', `/upstreams/pool/targets/${target}`)
         await restart(target)
         await write(turn + 1, 'POST', '/upstreams/pool/targets', { target })
+        // The writes can outrun the clients.
+        await until(() => sent > 10 * (turn + 1))
       }
       isDone = true
       await Promise.all(clients)
@@ -107,7 +111,7 @@ describe('services and routes of a cluster', () => {
     })
 
     it('hold a verdict by hand on every node, and on one that starts later', async () => {
-      const target = await serve()
+      const target = await serve(await freePort())
       await write(0, 'POST', '/upstreams', {
         name: 'marked',
         healthchecks: { passive: { unhealthy: { tcp_failures: 9 } } },
