@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import type { Upstream } from '../../src/testing/upstream.ts'
+import { freeAddress } from '../support/free-port.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
@@ -49,11 +50,12 @@ describe('nodes with a common datastore', () => {
   }
 
   it('registers nodes with an address, and counts them until they leave [contract 74, 123]', async () => {
-    const second = await join({ cluster: { advertise: '10.1.2.3:7946' } })
+    const advertise = await freeAddress()
+    const second = await join({ cluster: { advertise } })
     expect(await counted()).to.equal(2)
     const [row] = await database.query('select * from nodes order by life desc limit 1')
-    expect(row).to.include({ cluster_listening_address: '10.1.2.3:7946', status: 'alive' })
-    expect(row.name).to.match(/_10\.1\.2\.3:7946_[0-9a-f]{32}$/)
+    expect(row).to.include({ cluster_listening_address: advertise, status: 'alive' })
+    expect(row.name).to.match(new RegExp(`_${advertise}_[0-9a-f]{32}$`))
     second.signal('SIGTERM')
     expect(await second.ended()).to.equal(0)
     const [left] = await database.query('select status from nodes where name = $1', [row.name])
