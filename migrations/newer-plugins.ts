@@ -12,6 +12,7 @@ const names = [
   'oidc',
   'opentelemetry',
   'zipkin',
+  'acme',
 ]
 
 const plugins: readonly NewerRows[] = names.map((name) => ({

@@ -192,6 +192,7 @@ describe('nodes that are too old for some rows', () => {
     'oidc',
     'opentelemetry',
     'zipkin',
+    'acme',
   ])
     it(`prevent the plugin ${plugin}, and may return when its last row is gone`, async () => {
       const addPlugin = (name: string) =>
