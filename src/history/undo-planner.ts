@@ -15,6 +15,7 @@ import { nameOfRange, type UndoRange } from '../reports/undo.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
 import { rewindTable } from './change-search.ts'
 import { type Inverse, invert } from './inverse.ts'
+import { withoutIssuing } from './issued-changes.ts'
 import { describeObstacles } from './obstacles.ts'
 import { findOpenings, restoresAccess } from './openings.ts'
 
@@ -43,10 +44,11 @@ export class UndoPlanner implements UndoPlanning {
   }
 
   async plan(range: UndoRange, { stored, position: head }: Snapshot): Promise<UndoPlan | ReportedError[]> {
-    const changes = await this.#read(range, head)
-    if (!Array.isArray(changes)) return [changes]
+    const logged = await this.#read(range, head)
+    if (!Array.isArray(logged)) return [logged]
+    const changes = withoutIssuing(logged, this.#entities)
     const events = changes.flatMap((change) => change.events)
-    const unfit = this.#findUnfit(changes, range)
+    const unfit = this.#findUnfit(logged, range)
     if (unfit) return [unfit]
 
     const { changeLog, model, clock } = this.#options

@@ -7,11 +7,13 @@ import type { Database } from '../../src/database/database.ts'
 import { migrateUp } from '../../src/database/migrate.ts'
 import { ChangeLog } from '../../src/history/change-log.ts'
 import { harmlessPlugins } from '../../src/history/guards.ts'
+import { gatewayTables } from '../../src/model/stored.ts'
 import { migrationModules } from '../../src/node/host/datastore.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
 import type { UndoReport } from '../../src/reports/undo.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
+import { certificate, certificateKey } from '../support/certificate.ts'
 import { type GatewayAdmin, patientDatabase, startGatewayAdmin } from '../support/gateway-admin.ts'
 import { openDatabase } from '../support/log.ts'
 import { testDatabase } from '../support/postgres.ts'
@@ -79,6 +81,27 @@ describe('undo', () => {
     errors.map(({ message }) => message.replace(/ at \d{4}-\S+Z/, '').replace('admin-api 127.0.0.1', 'X'))
 
   beforeEach(() => apply(shop))
+
+  it('keeps a certificate that acme has got meanwhile, unless its name had another one before', async () => {
+    const pair = { cert: certificate, key: certificateKey }
+    const tags = ['managed-by-acme']
+    const issue = (name: string) =>
+      new PostgresStore(database).write('plugins', async (rows) => {
+        const { id = null } = await rows.insert(gatewayTables.certificates, { ...pair, tags })
+        await rows.insert(gatewayTables.snis, { name, certificate: id, tags })
+      })
+    await write('POST', '/certificates', { ...pair, snis: ['own.test'] })
+    const position = await write('DELETE', '/snis/own.test')
+    await issue('own.test')
+    await issue('new.test')
+    expect(reasons(await undo({ position, until: await head() }))).to.deep.equal([])
+    const names = await run('select name, tags is null as own from gateway_snis order by name')
+    await run('delete from gateway_snis; delete from gateway_certificates')
+    expect(names).to.deep.equal([
+      { name: 'new.test', own: false },
+      { name: 'own.test', own: true },
+    ])
+  })
 
   it('plans without writing, then writes the plan as one change', async () => {
     const before = await exported()
