@@ -118,9 +118,10 @@ describe('acme with pebble', function () {
   it("orders once for three nodes by the manual's example, and each answers the challenge without any route", async () => {
     const page = await readFile(join(root, 'docs/plugins/acme.md'), 'utf8')
     const example = /```yaml\n([^`]*)api_uri: .*\n```/.exec(page)?.[1]
-    await apply(`_format_version: "3.0"\n${example}api_uri: ${pebble.directory}\n`)
+    // The default key of 4096 bits can take many seconds.
+    await apply(`_format_version: "3.0"\n${example}api_uri: ${pebble.directory}\n    rsa_key_size: 2048\n`)
     const { publicKey } = await served('shop.example.com', await pebble.root(0))
-    expect(publicKey.asymmetricKeyDetails?.modulusLength).to.equal(4096)
+    expect(publicKey.asymmetricKeyDetails?.modulusLength).to.equal(2048)
     expect(pebble.orders).to.equal(1)
     expect(answers[0]).to.have.length(3)
     for (const text of answers.flat()) expect(text).to.match(/^[\w-]{43}\.[\w-]{43}$/)
@@ -197,18 +198,27 @@ describe('acme with pebble', function () {
     let killed: Promise<void> | undefined
     const kill = async () => {
       const ordering = await poll(() => logs(/^(?=.*ordering a certificate).*crash\.test/m))
+      const [order] = await group.database.query(
+        "select holder from gateway_acme_orders where host = 'crash.test'",
+      )
       ordering.signal('SIGKILL')
+      await ordering.ended()
+      // This spares the test the 20 seconds of the dead node's hold.
+      await group.database.query('update gateway_acme_orders set due_at = 0 where holder = $1', [
+        order?.holder,
+      ])
       nodes = nodes.filter((node) => node !== ordering)
     }
     onChallenge = () => {
       killed ??= kill()
       return killed
     }
-    await configure({ domains: [] })
     const before = pebble.orders
     // The response to this write would be lost if its node were killed first.
     await configure({ domains: ['crash.test'] }).catch(() => undefined)
     await poll(() => nodes.length === 2)
+    // The request starts a round, which is otherwise up to ten seconds away.
+    await admin('PATCH', '/acme')
     await served('crash.test', await pebble.root(0))
     await poll(() => logs(/^(?=.*resuming the order).*crash\.test/m))
     expect(pebble.orders).to.equal(before + 1)
@@ -217,7 +227,8 @@ describe('acme with pebble', function () {
   it('goes on from the stored configuration on a node that starts again, alone', async () => {
     for (const node of nodes) node.signal('SIGTERM')
     await Promise.all(nodes.map((node) => node.ended()))
-    nodes = nodes.slice(0, 1)
+    // The killed node is the one to start. It has never left, so another node would wait for it.
+    nodes = group.nodes.filter((node) => !nodes.includes(node))
     await nodes[0]?.revive()
     const ca = await pebble.root(0)
     const old = await served('crash.test', ca)
