@@ -582,6 +582,7 @@ class Node implements RunningNode {
     this.#jobs = new PluginJobs({
       ...this.#services,
       agent: this.#agent,
+      database: this.#database,
       hosts: this.#pluginHosts,
       plugins: () => this.#plugins,
       config: () => this.#config,

@@ -582,6 +582,8 @@ export interface JobTools {
   readonly vaults: VaultValues
   /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
   readonly authorities: string | undefined
+  /** Asks Postgres for its time, in milliseconds since 1970. Nodes agree on it even if their own clocks differ. */
+  datastoreTime(): Promise<number>
   /** Returns the rows of a table that the node has in memory, such as routes and certificates. */
   rows(table: Table): readonly Row[]
   /** Reads all rows of a table from Postgres. */

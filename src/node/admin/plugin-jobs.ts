@@ -1,10 +1,12 @@
 // Runs the background job of each plugin for as long as it has a configuration for all routes.
 import { isDeepStrictEqual } from 'node:util'
+import { sql } from 'kysely'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import type { Config } from '../../config/config.ts'
+import type { Database } from '../../database/database.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { JobFailure, JobRows, JobTools, Plugin, Transacted } from '../../plugin-api/plugin.ts'
@@ -18,6 +20,7 @@ import type { PluginHosts } from './plugin-hosts.ts'
 
 export interface PluginJobsDeps {
   readonly agent: Pick<Agent, 'catalog' | 'events' | 'store' | 'cluster' | 'publish'>
+  readonly database: Pick<Database, 'primary'>
   readonly hosts: Pick<PluginHosts, 'hostOf'>
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
@@ -147,6 +150,7 @@ export class PluginJobs {
       random,
       vaults,
       authorities: authorities(),
+      datastoreTime: () => this.#datastoreTime(),
       rows: (table) => agent.catalog.rows(table),
       list: (table) => this.#list(table),
       transact: (subject, work) => this.#transact(`job ${plugin.name} ${subject}`, work),
@@ -155,6 +159,12 @@ export class PluginJobs {
         job.failures = failures.slice(0, problemsMax)
       },
     }
+  }
+
+  async #datastoreTime(): Promise<number> {
+    const query = sql<{ ms: number }>`select (extract(epoch from clock_timestamp()) * 1000)::float8 as ms`
+    const { rows } = await query.execute(this.#deps.database.primary)
+    return Number(rows[0]?.ms)
   }
 
   async #list(table: Table): Promise<readonly Row[]> {

@@ -34,7 +34,7 @@ export function wantedNames(config: Domains, { routes, known, own }: NameSources
   const isOpen = config.allow_any_domain || listed.some((entry) => entry.includes('*'))
   const routed = (isOpen ? routes() : [])
     .flatMap(namesOf)
-    .filter((name) => !own.has(name.replace(/^[^.]*/, '*')))
+    .filter((name) => !own.has(name.replace(/^[^.]*/, '*')) && !own.has(name.replace(/[^.]*$/, '*')))
   return new Set([...listed, ...routed, ...known].filter((name) => !own.has(name) && isAllowed(config, name)))
 }
 

@@ -47,7 +47,7 @@ export class Issuer {
       const result = await this.#send(`${renewalInfo.replace(/\/$/, '')}/${certificateId}`)
       const { start, end } = jsonOf(result).suggestedWindow as { start: string; end: string }
       const [fromMs, toMs] = [Date.parse(start), Date.parse(end)]
-      return fromMs <= toMs ? { fromMs, toMs, askAgainMs: this.retryAfterMs(result) } : undefined
+      return fromMs < toMs ? { fromMs, toMs, askAgainMs: this.retryAfterMs(result) } : undefined
     } catch {
       return undefined
     }
@@ -74,7 +74,8 @@ export class Issuer {
       return locationOf(await this.post(newOrder, { ...plain, replaces }))
     } catch (error) {
       // The certificate can be replaced already, or be one of another account or issuer.
-      if (error instanceof IssuerRefusal && error.type !== 'rateLimited') return this.order(name)
+      if (error instanceof IssuerRefusal && error.type !== 'rateLimited' && error.retryAfterMs === 0)
+        return this.order(name)
       throw error
     }
   }

@@ -1,5 +1,6 @@
 // Keeps all wanted names supplied with certificates. Each node runs a keeper, and takes the names that are due, one at a
 // time (turn.ts).
+import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { gatewayTables } from '../../model/stored.ts'
@@ -18,7 +19,7 @@ import {
   isManaged,
   parseCertificate,
 } from './stored-certificates.ts'
-import { basisOf, challenges, isDue, orderOf, orders, Turn } from './turn.ts'
+import { atOnce, basisOf, challenges, isDue, orderOf, orders, Turn } from './turn.ts'
 
 /** The rows of orders create no events, so each node reads them this often. */
 const pollMs = 10_000
@@ -32,9 +33,19 @@ export class Keeper {
   readonly #tools: JobTools
   readonly #deps: RenewalDeps
   #waking = new AbortController()
+  /** Turns the monotonic time into that of Postgres. Each round measures it before any time is compared. */
+  #offsetMs: number
 
   constructor(host: AdminHost, tools: JobTools) {
-    const { clock, logger } = host
+    const { clock: own, logger } = host
+    this.#offsetMs = own.now() - own.monotonic()
+    // A node whose own clock is wrong would take the turns of others, or put a renewal off until it is too late.
+    const clock: Clock = {
+      now: () => Math.floor(own.monotonic() + this.#offsetMs),
+      monotonic: () => own.monotonic(),
+      after: (delayMs, call) => own.after(delayMs, call),
+      sleep: (delayMs, signal) => own.sleep(delayMs, signal),
+    }
     const client = new HttpClient({ clock, authorities: tools.authorities })
     this.#host = host
     this.#tools = tools
@@ -87,6 +98,7 @@ export class Keeper {
   async #round(): Promise<void> {
     const { clock, config } = this.#deps
     const tools = this.#tools
+    this.#offsetMs = (await tools.datastoreTime()) - clock.monotonic()
     const rows = (await tools.list(orders)) as readonly OrderRow[]
     const served = certificatesByName(tools)
     const { managed = [], own = [] } = Object.groupBy(served, ([, row]) =>
@@ -106,7 +118,8 @@ export class Keeper {
       isDue(byHost.get(name), basisOf(tools.plugin, served.get(name)?.cert), clock.now()),
     )
     await this.#serveOne(due)
-    await this.#forget(rows.filter(({ host }) => !names.has(host)))
+    // The row of a name with a certificate stays, since it knows the issuer.
+    await this.#forget(rows.filter(({ host }) => !names.has(host) && !served.has(host)))
   }
 
   /** The next round follows at once, and reports the outcome. */
@@ -131,7 +144,7 @@ export class Keeper {
   async #makeDue(host: string, values: Partial<OrderRow>): Promise<void> {
     await this.#tools.transact(host, async (rows) => {
       const order = await orderOf(rows, host)
-      const due_at = order.holder === null ? this.#deps.clock.now() : order.due_at
+      const due_at = order.holder === null ? atOnce : order.due_at
       await rows.update(orders, { host }, () => ({ ...order, ...values, due_at }))
     })
     this.#waking.abort()
@@ -145,11 +158,11 @@ export class Keeper {
     while (!signal.aborted && clock.monotonic() - startMs < requestLimitMs) {
       await clock.sleep(pauseMs, signal)
       const order = (await writer.read(orders, { host })) as OrderRow | null
-      if (!order || order.holder !== null || order.due_at <= clock.now()) continue
+      if (!order || order.holder !== null || order.due_at === atOnce || order.is_requested) continue
       if (order.error !== null) throw new Refusal(502, `failed to update certificate: ${order.error}`)
       const isApplied =
         order.basis === basisOf(this.#tools.plugin, certificatesByName(this.#tools).get(host)?.cert)
-      if (!order.is_requested && isApplied) return true
+      if (isApplied) return true
     }
     return false
   }
@@ -163,6 +176,7 @@ export class Keeper {
 
 function failureOf({ host, error, failures, holder, due_at }: OrderRow): JobFailure {
   const time = new Date(due_at).toISOString().replace(/\.\d+/, '')
-  const next = holder === null ? `the next attempt is at ${time}` : 'the next attempt is under way'
+  const isWaiting = holder === null && due_at !== atOnce
+  const next = isWaiting ? `the next attempt is at ${time}` : 'the next attempt is under way'
   return { subject: host, count: failures, reason: `no new certificate for ${host}: ${error}; ${next}` }
 }

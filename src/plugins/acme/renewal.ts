@@ -16,7 +16,7 @@ import {
   type Renewable,
   renewalTimeMs,
 } from './schedule.ts'
-import { parseCertificate, storeCertificate } from './stored-certificates.ts'
+import { certificateFor, storeCertificate } from './stored-certificates.ts'
 import { basisOf, type Turn } from './turn.ts'
 
 export interface RenewalDeps extends Pick<AdminHost, 'clock' | 'logger'> {
@@ -55,7 +55,7 @@ export class Renewal {
   #presentCertificate(): X509Certificate | undefined {
     const { order, certificate } = this.#turn
     const isOfOther = order.issued_by !== null && order.issued_by !== this.#deps.config.api_uri
-    return isOfOther ? undefined : parseCertificate(certificate?.cert)
+    return isOfOther ? undefined : certificateFor(order.host, certificate)
   }
 
   /** Returns the time of the next turn, or undefined if the certificate is to be renewed now. */
@@ -63,6 +63,8 @@ export class Renewal {
     const { config, clock, tools } = this.#deps
     const { is_requested, url } = this.#turn.order
     if (is_requested || url) return undefined
+    // The issuer must not be asked about a certificate that has expired (RFC 9773, 4.3).
+    if (certificate.validToDate.getTime() <= clock.now()) return undefined
     const id = certificateId(certificate)
     const advice = id === undefined ? undefined : await this.#issuer.advice(id)
     tools.signal.throwIfAborted()

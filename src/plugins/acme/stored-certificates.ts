@@ -27,7 +27,10 @@ export async function readCertificate(rows: JobRows, name: string): Promise<Row 
   return (sni && (await rows.read(certificates, { id: String(sni.certificate) }))) ?? undefined
 }
 
-/** A renewal keeps the id of the row. @throws if the operator has given the name a certificate meanwhile */
+/**
+ * A renewal keeps the id of the row. A row whose certificate is for another name stays, since that name needs it.
+ * @throws if the operator has given the name a certificate meanwhile
+ */
 export async function storeCertificate(
   rows: JobRows,
   name: string,
@@ -36,15 +39,22 @@ export async function storeCertificate(
 ): Promise<void> {
   const stored = await readCertificate(rows, name)
   const values = { cert: pair.certificate, key: pair.key, updated_at: Math.floor(nowMs / 1000) }
-  if (!stored) {
+  if (!stored || (isManaged(stored) && !certificateFor(name, stored))) {
     const { id = null } = await rows.insert(certificates, { ...values, tags: [acmeTag] })
-    await rows.insert(snis, { name, certificate: id, tags: [acmeTag] })
+    if (stored) await rows.update(snis, { name }, (current) => ({ ...current, certificate: id }))
+    else await rows.insert(snis, { name, certificate: id, tags: [acmeTag] })
     return
   }
   await rows.update(certificates, { id: String(stored.id) }, (current) => {
     if (!isManaged(current)) throw new Error('the name has got a certificate of your own meanwhile')
     return { ...current, ...values, cert_alt: null, key_alt: null }
   })
+}
+
+/** Returns the certificate of a row if it is valid for the name. A server name can be led to any row. */
+export function certificateFor(name: string, row: Row | undefined): X509Certificate | undefined {
+  const certificate = parseCertificate(row?.cert)
+  return certificate?.checkHost(name) ? certificate : undefined
 }
 
 /** Returns undefined if the text is no certificate, such as a reference to a vault. */

@@ -1,6 +1,5 @@
 // One node's turn at a name. The node holds the name's row by moving its `due_at` ahead. If the node dies, the row falls
-// due and another node takes it. Each write checks the holder, so clocks that differ can move a takeover, but never let
-// two nodes write.
+// due and another node takes it. Each write checks the holder, so a node that was only slow cannot write afterwards.
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
@@ -13,6 +12,9 @@ import { isManaged, readCertificate } from './stored-certificates.ts'
 
 export const orders = tableOf(acmeOrders)
 export const challenges = tableOf(acmeChallenges)
+
+/** The `due_at` of a name that does not wait. */
+export const atOnce = 0
 
 /** A name waits this long for a node that has died. */
 const holdMs = 20_000
@@ -27,7 +29,9 @@ export function basisOf(plugin: Row, pem: unknown): string {
 }
 
 export function isDue(order: OrderRow | null | undefined, basis: string, nowMs: number): boolean {
-  return !order || order.due_at <= nowMs || (order.holder === null && order.basis !== basis)
+  if (!order || order.due_at <= nowMs) return true
+  // A request can arrive during a turn that orders nothing.
+  return order.holder === null && (order.is_requested || order.basis !== basis)
 }
 
 export class Turn {
@@ -102,7 +106,7 @@ export class Turn {
   /** Lets another node go on at once. The challenge stays, as the issuer may be checking it. */
   async handOver(): Promise<void> {
     this.#ended.abort()
-    await this.save({ holder: null, due_at: this.#clock.now() })
+    await this.save({ holder: null, due_at: atOnce })
   }
 
   async #hold(): Promise<void> {

@@ -1,10 +1,13 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
+import type { Row } from '../../../src/base/json.ts'
+import type { AdminHost, JobRows, JobTools } from '../../../src/plugin-api/plugin.ts'
 import type { HttpCall } from '../../../src/plugin-kit/http-client.ts'
 import type { AcmeConfig } from '../../../src/plugins/acme/acme-fields.ts'
 import { IssuerRefusal } from '../../../src/plugins/acme/errors.ts'
 import { wantedNames } from '../../../src/plugins/acme/host-names.ts'
 import { Issuer } from '../../../src/plugins/acme/issuer.ts'
+import { Keeper } from '../../../src/plugins/acme/keeper.ts'
 import {
   backoffMs,
   certificateId,
@@ -13,6 +16,8 @@ import {
   renewalTimeMs,
 } from '../../../src/plugins/acme/schedule.ts'
 import { makeKey } from '../../../src/plugins/acme/signing.ts'
+import { storeCertificate } from '../../../src/plugins/acme/stored-certificates.ts'
+import { basisOf } from '../../../src/plugins/acme/turn.ts'
 import { certificate } from '../../support/certificate.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 
@@ -57,10 +62,15 @@ describe('the schedule of acme', () => {
 describe('the names of acme', () => {
   const routes = () => [
     { hosts: ['A.apps.test:8443', '*.apps.test', 'xapps.test', 'localhost', '10.0.0.1', 'a.wild.test'] },
+    { hosts: ['mine.test'] },
     { snis: ['own.apps.test', 'b.apps.test'] },
     { snis: ['through.apps.test'], protocols: ['tls_passthrough'] },
   ]
-  const sources = { routes, known: ['old.apps.test'], own: new Set(['own.apps.test', '*.wild.test']) }
+  const sources = {
+    routes,
+    known: ['old.apps.test'],
+    own: new Set(['own.apps.test', '*.wild.test', 'mine.*']),
+  }
 
   it('are the listed ones, and those of routes and certificates that a wildcard covers', () => {
     const names = wantedNames({ domains: ['Shop.test', '*.apps.test'] }, sources)
@@ -70,6 +80,73 @@ describe('the names of acme', () => {
   it("never include addresses, wildcards or the names of the operator's certificates", () => {
     const names = wantedNames({ allow_any_domain: true }, sources)
     expect([...names]).to.have.members(['a.apps.test', 'xapps.test', 'b.apps.test', 'old.apps.test'])
+  })
+})
+
+describe('the keeper of acme', () => {
+  const plugin = { config: { domains: ['a.test'], api_uri: 'http://127.0.0.1:1' } }
+
+  /** Runs one round on a node whose clock is a year ahead, and returns the names that it tries to write. */
+  async function takenWith(values: Row, served: readonly Row[] = []): Promise<string[]> {
+    const clock = new ManualClock()
+    clock.advance(365 * dayMs)
+    const order = { host: 'a.test', holder: null, error: null, basis: basisOf(plugin, null), ...values }
+    const taken: string[] = []
+    const stopping = new AbortController()
+    clock.sleep = async () => stopping.abort()
+    const tools = {
+      ...{
+        plugin,
+        config: plugin.config,
+        signal: stopping.signal,
+        watch() {},
+        report() {},
+        rows: () => served,
+      },
+      datastoreTime: async () => dayMs,
+      list: async () => [order],
+      async transact(subject: string) {
+        taken.push(subject)
+        return {}
+      },
+    }
+    await new Keeper({ clock } as unknown as AdminHost, tools as unknown as JobTools).run()
+    return taken
+  }
+
+  it("goes by the time of Postgres, whatever the node's clock says", async () => {
+    expect(await takenWith({ due_at: dayMs + 1, holder: 'other' })).to.deep.equal([])
+    expect(await takenWith({ due_at: dayMs, holder: 'other' })).to.deep.equal(['a.test'])
+  })
+
+  it('follows a request that has arrived during the last turn', async () => {
+    expect(await takenWith({ due_at: 2 * dayMs })).to.deep.equal([])
+    expect(await takenWith({ due_at: 2 * dayMs, is_requested: true })).to.deep.equal(['a.test'])
+  })
+
+  it('forgets a name that has left the configuration, but not the issuer of its certificate', async () => {
+    const gone = { host: 'gone.test', due_at: 0 }
+    const served = [{ id: 'c', certificate: 'c', name: gone.host, tags: ['managed-by-acme'] }]
+    expect(await takenWith(gone)).to.include(gone.host)
+    expect(await takenWith(gone, served)).to.not.include(gone.host)
+  })
+
+  it('does not overwrite the certificate of another name that a server name leads to', async () => {
+    const stored = { id: 'old', certificate: 'old', cert: certificate, tags: ['managed-by-acme'] }
+    const writes: string[] = []
+    const rows: Omit<JobRows, 'remove'> = {
+      read: async () => stored,
+      async insert({ name }) {
+        writes.push(`insert ${name}`)
+        return { id: 'new' }
+      },
+      async update({ name }, _where, revise) {
+        writes.push(`update ${name} ${revise(stored).certificate}`)
+        return stored
+      },
+    }
+    await storeCertificate(rows as JobRows, 'alias.invalid', { certificate: '', key: '' }, 0)
+    expect(writes).to.deep.equal(['insert gateway_certificates', 'update gateway_snis new'])
   })
 })
 
@@ -108,6 +185,12 @@ describe('the client of acme', () => {
     )
     expect(await issuer.order('a.test', 'id')).to.equal(`${origin}/1`)
     expect(payloads.map((payload) => 'replaces' in payload)).to.deep.equal([true, true, false])
+  })
+
+  it('does not order again at once if the issuer asks for a pause', async () => {
+    const { issuer, payloads } = await signedIn([503, {}, { 'retry-after': ['60'] }], [201, {}])
+    expect(await issuer.order('a.test', 'id').catch((error) => error)).to.include({ retryAfterMs: 60_000 })
+    expect(payloads).to.have.length(1)
   })
 
   it("stops at a limit, with the issuer's wait", async () => {
