@@ -29,12 +29,14 @@ const marking = definePlugin({
   phases: { headers: (response, { header }) => response.headers.set(header, '1') },
 })
 
+const callerId = '00000000-0000-4000-8000-000000000001'
+
 const knownCaller = definePlugin({
   name: 'known-caller',
   priority: 2000,
   phases: {
     access(request) {
-      request.consumer = { id: 'caller' }
+      request.consumer = { id: callerId }
       return undefined
     },
   },
@@ -496,7 +498,7 @@ describe('requests through routes and services', () => {
       gateway.add('plugins', { name, enabled: true, config: { text }, ...scope })
     const marked = async () => JSON.parse((await get('/a')).body).headers['x-mark']
     plugin('mark', { route: route.id as string }, 'route')
-    const ofConsumer = plugin('mark', { consumer: 'caller' }, 'consumer')
+    const ofConsumer = plugin('mark', { consumer: callerId }, 'consumer')
     expect(await marked()).equal('route')
     plugin('known-caller', {})
     expect(await marked()).equal('consumer')
