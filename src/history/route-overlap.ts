@@ -16,6 +16,8 @@ export const matchingFields = [
 
 /** Whether `winner` can take requests that would go to `loser` without it. */
 export function canShadow(winner: Row, loser: Row): boolean {
+  // Routes with an expression win over all others. Two states of one route do not compete.
+  if (loser.expression && !winner.expression && winner.id !== loser.id) return false
   if (!somePair(winner, loser, 'protocols', (one, other) => isWeb(one) === isWeb(other))) return false
   if (!somePair(winner, loser, 'hosts', isSameHost)) return false
   if (!somePair(winner, loser, 'methods', (one, other) => one === other)) return false

@@ -303,6 +303,17 @@ describe('undo', () => {
       ])
     })
 
+    it('an open route with an expression beside a guarded route, but not the reverse', async () => {
+      const expression = `expression: 'http.path == "/other"'`
+      await withRoutes(guarded, `{ name: debug, ${expression} }`)
+      expect(await openingsOf(await withRoutes(guarded))).to.deep.equal([
+        'guard: route debug can take requests of route admin, and lacks its key-auth',
+      ])
+      const first = `{ name: first, ${expression}, plugins: [{ name: key-auth }] }`
+      await withRoutes(first, '{ name: plain, paths: [/other] }')
+      expect(await openingsOf(await withRoutes(first))).to.deep.equal([])
+    })
+
     it('a route that goes back to a service without the guard', async () => {
       await write('POST', '/services', { name: 'safe', host: 'safe.test' })
       await write('POST', '/services/safe/plugins', { name: 'jwt' })
