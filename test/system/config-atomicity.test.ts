@@ -245,5 +245,6 @@ ${consumersOf(name, consumers)}`
     expect(await count('undone')).to.be.oneOf([0, 50])
     expect((await undo(other, position, { timeout_ms: 0 })).status).to.equal(200)
     expect(await count('undone')).to.equal(0)
+    await node.revive()
   })
 })

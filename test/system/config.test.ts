@@ -52,7 +52,7 @@ describe('configuration files', () => {
       output
         .replaceAll(path, 'kong.yml')
         .replace(/in \d+ ms/, 'in 9 ms')
-        .replace(/: npm .*troop -- undo \d+( -\S+ \S+)?/, ': troop undo 7')
+        .replace(/: (?:npm .*troop --|troop) undo \d+( -\S+ \S+)?/, ': troop undo 7')
     return { code, stdout: shorten(stdout), stderr: shorten(stderr) }
   }
 
