@@ -70,7 +70,8 @@ describe('page of a cluster', () => {
     const page = await cluster.open('/routes', readToken)
     const refused: string[] = []
     page.on('response', (response) => void (response.status() === 403 && refused.push(response.url())))
-    const writing = /^(Add|New|Save|Delete|Discard|Apply|Change|Turn|add|remove|drain)\b|delete it/
+    const writing =
+      /^(Add|New|Save|Delete|Discard|Apply|Change(?! \d)|Turn|Undo|add|remove|drain)\b|delete it/
     for (const [view, text] of [
       ['/routes', '/orders'],
       ['/routes/orders?remove=true&name=other', '1. http-log'],
