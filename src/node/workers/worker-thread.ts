@@ -49,6 +49,8 @@ const collectLimitMs = 1000
 const activityLimitMs = 500
 /** Interrupts wait for JavaScript: a thread that takes longer blocks outside of it. */
 const interruptLimitMs = 1000
+/** A profile begins with a list of all compiled code, which takes over a second on a busy machine. */
+const profileStartLimitMs = 3000
 /** Enough for tens of samples. */
 const profileMs = 50
 
@@ -170,7 +172,7 @@ export class WorkerThread implements WatchedThread {
   /** The functions that it executes; undefined if it has ended or blocks outside of JavaScript. */
   async stack(): Promise<readonly string[] | undefined> {
     try {
-      const profile = await this.#limit(this.#thread.startCpuProfile(), interruptLimitMs, 'show its stack')
+      const profile = await this.#limit(this.#thread.startCpuProfile(), profileStartLimitMs, 'show its stack')
       await this.#clock.sleep(profileMs)
       return stackOf(await this.#limit(profile.stop(), interruptLimitMs, 'show its stack'))
     } catch {
