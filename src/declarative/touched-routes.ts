@@ -35,7 +35,7 @@ function reachedIds(plan: Changes): ReadonlySet<unknown> {
   const servicesByHost = Map.groupBy(rowsOf(plan, 'services'), ({ host }) => host)
   const upstreamNames = new Map(rowsOf(plan, 'upstreams').map(({ id, name }) => [id, name]))
   const servicesOf = (upstream: Row[string] | undefined) =>
-    (servicesByHost.get(upstream) ?? []).map(({ id }) => id)
+    upstream === undefined ? [] : (servicesByHost.get(upstream) ?? []).map(({ id }) => id)
   const idsOf = (kind: string, row: Row): readonly unknown[] => {
     if (kind === 'routes' || kind === 'services') return [row.id]
     if (kind === 'plugins') return [row.route ?? row.service ?? everywhere]

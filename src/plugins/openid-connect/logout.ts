@@ -82,6 +82,6 @@ export class Logout {
 /** The missing nonce and the event tell it from an ID token (Back-Channel Logout, 2.6). */
 function isLogoutToken({ events, nonce, aud, iat, sid, sub }: JsonObject, settings: Settings): boolean {
   const hasEvent = isObject(events) && isObject(events[logoutEvent])
-  const isForClient = [aud].flat().includes(clientIdOf(settings))
+  const isForClient = [aud].flat<unknown[]>().includes(clientIdOf(settings))
   return hasEvent && isForClient && nonce === undefined && isTime(iat) && Boolean(sid || sub)
 }
