@@ -70,7 +70,7 @@ export async function askAdmin(
   }
 }
 
-/** Returns the error of a node whose log lacks something. That is an answer, and no failure of the Admin API. */
+/** Parses the error for a position or an entity that the log lacks. It is a regular answer of the Admin API. */
 function absenceIn(text: string): TroopError | undefined {
   if (!/^\{"code":"(past|subject)-unknown"/.test(text)) return undefined
   const { code, message } = JSON.parse(text) as { code: string; message: string }

@@ -1,4 +1,4 @@
-// Finds the routes whose responses a plan can alter.
+// Finds the routes that can respond differently after a plan is applied.
 import type { Row } from '../base/json.ts'
 import type { TouchedRoute } from '../reports/configuration-change.ts'
 import type { Change, Plan } from './plan.ts'

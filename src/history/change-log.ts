@@ -20,7 +20,7 @@ export interface WholeChange extends ChangeHead {
 }
 
 export interface LogEnds {
-  /** The log has every event after this position, so it is the oldest one whose configuration is known. */
+  /** The log has every event after this position, so no earlier configuration can be restored. */
   readonly oldest: Position
   /** Time of the oldest event that is kept. */
   readonly oldestAtMs: number
@@ -96,7 +96,7 @@ export class ChangeLog {
   }
 
   /**
-   * For a query whose index may yield many events. With less memory, Postgres would remember only their pages, and parse
+   * For index scans that may yield many events. With less memory, Postgres would remember only their pages, and parse
    * all bodies there again. It would also compile the query, which takes longer than running it.
    */
   selectMany<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
@@ -114,7 +114,7 @@ export function headOf(event: LoggedChange, last: Position): ChangeHead {
 }
 
 /**
- * Selects the last position whose event `probe` meets a condition that holds for all events up to it. Positions have no
+ * Selects the position of the last event `probe` that meets a condition, which all earlier events meet. Positions have no
  * gaps, so a binary search needs no further index.
  */
 function lastWhere(condition: RawBuilder<unknown>): RawBuilder<Position> {

@@ -64,7 +64,7 @@ export class Guards {
     return [...new Map(widestFirst.map((guard) => [guard.name, guard])).values()]
   }
 
-  /** Returns the other guards of the same name whose scope includes that of `plugin`. */
+  /** Returns the other configurations of this guard plugin that cover the scope of `plugin`. */
   overriddenBy(plugin: Row): readonly Row[] {
     const { route, service, consumer } = plugin
     const isForAllRoutes = consumer && !route && !service

@@ -21,7 +21,7 @@ export interface HistorySources {
 const rowsMax = 5000
 
 /**
- * Returns the ids of the rows whose history is that of the entity. The index of the log leads from them to their parts.
+ * Returns the row ids that make up an entity's history. The log's index also finds the child rows by these ids.
  * @param kind  `route` or `routes`
  * @param name  or id
  * @throws {SubjectUnknown}

@@ -5,7 +5,7 @@ import { loadExpressions, loadLuaPlugins, loadPluginCheck } from './parts.ts'
 import type { PluginReport } from './plugins/plugin-check.ts'
 import { snippetPlugin } from './snippets/snippet-plugin.ts'
 
-/** Makes a plugin whose configuration is Lua for each phase. */
+/** Makes a plugin that is configured with Lua snippets for each phase. */
 export function defineSnippetPlugin(name: string, priority: number): Plugin {
   return snippetPlugin(name, priority)
 }

@@ -68,7 +68,7 @@ const reportedError = z.object({
 })
 export type ReportedError = z.infer<typeof reportedError>
 
-/** A route whose responses a change can alter. */
+/** A route that can respond differently after a change. */
 const touchedRoute = z.object({
   id: z.string(),
   name: z.string().nullable(),

@@ -55,7 +55,7 @@ export abstract class ApplyingCommand extends TroopCommand {
   protected override printer = new Printer(process.stderr, true)
   /** Operations on existing entities that need a confirmation. */
   protected readonly asksAbout: readonly ('update' | 'delete')[] = ['delete']
-  /** The advice after a commit whose outcome is unknown. */
+  /** The hint for the error `outcome-unknown`. */
   protected retry = 'Run the command again. It applies only what is missing.'
 
   /** @param subject  names the files */

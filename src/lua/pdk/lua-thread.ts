@@ -22,7 +22,7 @@ export class LuaThread implements ThreadServices {
     this.dictionary = new SharedDictionary(this.options.sharedMemory, host.clock)
   }
 
-  /** A runtime whose memory stays full is replaced, so references must be kept by their runtime. */
+  /** The runtime is replaced if its memory stays full, so references must be kept by their runtime. */
   get runtime(): LuaRuntime<PdkContext> {
     if (this.#runtime && !this.#runtime.exhausted) return this.#runtime
     if (this.#runtime)

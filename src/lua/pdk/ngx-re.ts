@@ -1,4 +1,4 @@
-// `ngx.re` on RE2, whose time is linear in the subject. A pattern that RE2 cannot run raises an error. nginx would return
+// `ngx.re` on RE2, which matches in linear time. A pattern that RE2 cannot run raises an error. nginx would return
 // nil and a message, which a guard takes for "no match".
 import type { RE2JS } from 're2js'
 import { describeError } from '../../base/errors.ts'

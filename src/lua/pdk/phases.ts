@@ -77,7 +77,7 @@ class PhaseRunner<Config> {
     config: Config,
     tools: AccessTools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
-    // A request whose later phases cannot run must not reach the upstream.
+    // If Lua is disabled, the response phases would fail, so the request must not reach the upstream.
     if (phase === 'access') this.#thread.requireEnabled(this.#owner)
     const state = stateOf(request)
     state.tools = tools

@@ -52,7 +52,7 @@ export class ResponseState implements Fields {
 
   /** Adds the fields of earlier phases. As in nginx, they join the upstream's fields, but yield to an answer's fields. */
   begin(head: PluginResponse): void {
-    // An error page takes the place of a held response whose body has failed.
+    // If the body of a buffered response fails, an error page replaces the response.
     if (this.#head === head) return
     this.#head = head
     for (const { name, values } of this.#early.values()) {

@@ -25,7 +25,7 @@ export function patternFunctions(instance: LuaInstance): Record<string, NativeFu
   }
 }
 
-/** One call, whose first two arguments are the subject and the pattern. */
+/** One call of a pattern function. Its first two arguments are the subject and the pattern. */
 class Search {
   readonly #instance: LuaInstance
   readonly #L: Thread

@@ -39,7 +39,7 @@ export class Keeper {
   constructor(host: AdminHost, tools: JobTools) {
     const { clock: own, logger } = host
     this.#offsetMs = own.now() - own.monotonic()
-    // A node whose own clock is wrong would take the turns of others, or put a renewal off until it is too late.
+    // With a wrong local clock, a node would take the leases of other nodes, or put a renewal off until it is too late.
     const clock: Clock = {
       now: () => Math.floor(own.monotonic() + this.#offsetMs),
       monotonic: () => own.monotonic(),

@@ -28,7 +28,7 @@ export async function readCertificate(rows: JobRows, name: string): Promise<Row 
 }
 
 /**
- * A renewal keeps the id of the row. A row whose certificate is for another name stays, since that name needs it.
+ * A renewal keeps the id of the row. A certificate for another server name is not overwritten, since that name needs it.
  * @throws if the operator has given the name a certificate meanwhile
  */
 export async function storeCertificate(

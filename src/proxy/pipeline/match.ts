@@ -52,7 +52,7 @@ export interface Match {
   /** The upstream gets a length with each body that can be buffered (`request_buffering` of a route). */
   readonly buffersRequest?: boolean
   readonly dialect: Dialect
-  /** The plugins whose phase `rewrite` runs, also if the match has an `answer`. */
+  /** The plugins that run in the phase `rewrite`, also if the match has an `answer`. */
   readonly rewrites?: readonly PluginStep[]
   /**
    * Returns the request that the first plugin sees.

@@ -1,5 +1,5 @@
-// Decides by the server name whether a TLS client is asked for its certificate. That is only a courtesy to the clients of other
-// names, whose browsers would show a dialog: plugins check each request, whichever name its connection has.
+// Decides by the server name whether a TLS client is asked for its certificate. This only spares browsers the certificate
+// dialog on other server names. Plugins check each request, regardless of the server name of its connection.
 import { isIP } from 'node:net'
 import { comparedName } from '../../base/host-name.ts'
 import type { JsonObject, Row } from '../../base/json.ts'

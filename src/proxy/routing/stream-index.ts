@@ -51,7 +51,7 @@ export class StreamIndex {
     }
   }
 
-  /** @param isServed  returns false for a route whose service is disabled */
+  /** @param isServed  returns false if the route's service is disabled */
   match(stream: StreamAttributes, isServed: (route: Route) => boolean): Route | null {
     let best: StreamCandidate | undefined
     for (const key of new Set([stream.serverName ?? anyKey, stream.destination.port, anyKey]))
