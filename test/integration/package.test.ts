@@ -22,9 +22,9 @@ describe('npm package', () => {
 
       await run('npm', ['run', 'prepare'], { cwd: checkout })
       await run('npm', ['pack', '--ignore-scripts', '--pack-destination', dir], { cwd: checkout })
-      await run('tar', ['xf', join(dir, 'troop-0.3.0.tgz'), '-C', installed, '--strip-components=1'])
+      await run('tar', ['xf', join(dir, 'troop-0.4.0.tgz'), '-C', installed, '--strip-components=1'])
       const { stdout } = await run(process.execPath, [join(installed, 'dist', 'src', 'bin.js'), 'version'])
-      expect(stdout).to.equal('troop version: 0.3.0\n')
+      expect(stdout).to.equal('troop version: 0.4.0\n')
       const { packageFile } = await import(join(installed, 'dist', 'src', 'base', 'os', 'version.js'))
       expect(await readdir(packageFile('dist/page/'))).to.include.members(['page.js', 'page.css'])
     } finally {

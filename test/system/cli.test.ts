@@ -79,7 +79,7 @@ describe('command line', () => {
   })
 
   it('prints its version [contract 129]', async () => {
-    const expected = { code: 0, stdout: 'troop version: 0.3.0\n', stderr: '' }
+    const expected = { code: 0, stdout: 'troop version: 0.4.0\n', stderr: '' }
     expect(await line.run(['version'])).to.deep.equal(expected)
     expect(await line.run(['--version'])).to.deep.equal(expected)
   })
