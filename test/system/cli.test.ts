@@ -148,7 +148,7 @@ describe('command line', () => {
     it('returns from start when the node serves, and refuses a second node [contract 122, 124, 128]', async () => {
       const started = await line.troop('start')
       expect(started, started.stdout).to.include({ code: 0 })
-      expect(started.stdout).to.match(/^\[INFO\] troop 0\.3\.0\n\[INFO\] Using configuration: .*troop\.yml\n/)
+      expect(started.stdout).to.match(/^\[INFO\] troop 0\.4\.0\n\[INFO\] Using configuration: .*troop\.yml\n/)
       expect(started.stdout).to.match(/\[OK\] Started\n$/)
       const { status } = await line.status()
       expect((await fetch(`http://${status.listeners.admin_api_listen}/`)).status).to.equal(200)
