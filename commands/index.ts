@@ -13,6 +13,7 @@ import { ConfigDbImport } from './config/db-import.ts'
 import { ConfigDiff } from './config/diff.ts'
 import { ConfigExport } from './config/export.ts'
 import { ConfigFromApis } from './config/from-apis.ts'
+import { ConfigImport } from './config/import.ts'
 import { ConfigValidate } from './config/validate.ts'
 import { Dev } from './dev.ts'
 import { Explain } from './explain.ts'
@@ -46,6 +47,7 @@ export const commands = {
   'config:apply': ConfigApply,
   'config:validate': ConfigValidate,
   'config:export': ConfigExport,
+  'config:import': ConfigImport,
   'config:diff': ConfigDiff,
   'config:from-apis': ConfigFromApis,
   'config:db-import': ConfigDbImport,

@@ -1,18 +1,26 @@
+import { readdir } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
 import { Flags } from '@oclif/core'
-import { askAdmin, withQuery } from '../../src/cli/admin-client.ts'
+import { type AdminAccess, askAdmin, withQuery } from '../../src/cli/admin-client.ts'
 import { momentFlag, requireHistory } from '../../src/cli/config/moment.ts'
 import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+import { loadConfig } from '../../src/config/config.ts'
+import { workingDirAt } from '../../src/node/host/working-dir.ts'
+
+/** A copy is exported whole, and from this machine. */
+const notForCopies = ['tags', 'at', 'format', 'admin']
 
 export class ConfigExport extends TroopCommand {
   static override summary = 'Write the configuration as a file'
   static override description =
-    'With all secrets. "troop config apply" accepts it. The same configuration gives the same bytes, so it can live in git. A token that can only read gets masks in place of secrets, and that file cannot be applied.'
+    'With all secrets. "troop config apply" accepts it. The same configuration gives the same bytes, so it can live in git. A token that can only read gets masks in place of secrets, and that file cannot be applied. With --copy it needs neither Postgres nor a running node, and the file has all rows with their ids, for "troop config import".'
   static override examples = [
     'troop config export -o kong.yml',
     'troop config export --tags team-a',
     'troop config export --at 2h',
+    'troop config export --copy -o gateway.yml',
   ]
   static override flags = {
     output: outputFlag,
@@ -23,6 +31,15 @@ export class ConfigExport extends TroopCommand {
       default: 'kong',
       description: 'who is to read it, besides Troop',
     }),
+    copy: Flags.boolean({
+      description: "read the local copy of this machine's node",
+      exclusive: notForCopies,
+    }),
+    'copy-dir': Flags.string({
+      helpValue: '<folder>',
+      description: 'read the local copy in this folder, which has rows.db',
+      exclusive: notForCopies,
+    }),
     admin: adminFlag,
     config: configFlag,
   }
@@ -30,18 +47,53 @@ export class ConfigExport extends TroopCommand {
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(ConfigExport)
-    const admin = await this.findAdmin(flags)
-    const { format, tags, at } = flags
-    if (at !== undefined) await requireHistory(admin)
-    const { config } = (await askAdmin(admin, withQuery('/config', { format, tags, at }))).body as {
-      config: string
-    }
-    if (!hasEntities(config)) this.printer.line('warn', 'The file has no entities.')
+    const { format, tags, at, 'copy-dir': copyDir } = flags
+    const text =
+      flags.copy || copyDir !== undefined
+        ? await this.#readCopy(flags.config, copyDir)
+        : await this.#askNode(await this.findAdmin(flags), { format, tags, at })
+    if (!hasEntities(text)) this.printer.line('warn', 'The file has no entities.')
+    await writeConfig(text, flags.output, this.callerDir)
+  }
+
+  async #askNode(admin: AdminAccess, query: Readonly<Record<string, unknown>>): Promise<string> {
+    if (query.at !== undefined) await requireHistory(admin)
+    const { body, headers } = await askAdmin(admin, withQuery('/config', query))
+    const { config } = body as { config: string }
+    const position = headers.get('X-Troop-Copy-Position')
+    if (position !== null)
+      this.printer.line(
+        'warn',
+        `Postgres is away: the file is from the node's local copy, at position ${position}.`,
+        ['To replace a lost database, export with --copy: that file has all rows and their ids.'],
+      )
     if (/^_secrets_masked:/m.test(config))
       this.printer.line(
         'warn',
         'The token can only read, so the secrets are masked and the file cannot be applied.',
       )
-    await writeConfig(config, flags.output, this.callerDir)
+    return config
+  }
+
+  async #readCopy(configPath: string | undefined, given: string | undefined): Promise<string> {
+    const loaded = await loadConfig({ path: configPath })
+    const { path, copyDir } = workingDirAt(loaded.config.working_dir)
+    const folder = given === undefined ? copyDir : resolve(this.callerDir, given)
+    if (given === undefined) await this.#nameCopiesSetAside(join(path, 'copy-set-aside'))
+    const { exportCopy } = await import('../../src/node/host/copy-export.ts')
+    const { text, summary, otherRows, warnings } = await exportCopy(folder, loaded)
+    this.printer.line('ok', `The copy in ${folder}: ${summary}`)
+    if (otherRows)
+      this.printer.line('info', `Only "troop config import" writes the rows under _rows: ${otherRows}`)
+    for (const warning of warnings) this.printer.line('warn', warning)
+    return text
+  }
+
+  /** The node's present copy may be that of an empty database. */
+  async #nameCopiesSetAside(parent: string): Promise<void> {
+    const names = await readdir(parent).catch(() => [])
+    const flags = names.sort().map((name) => `--copy-dir ${join(parent, name)}`)
+    if (flags.length > 0)
+      this.printer.line('warn', 'The node has set earlier copies aside. To read one, use:', flags)
   }
 }

@@ -19,6 +19,7 @@ interface Question {
 
 interface Reply {
   readonly status: number
+  readonly headers: Headers
   readonly body: unknown
 }
 
@@ -60,11 +61,11 @@ export async function askAdmin(
   } catch (error) {
     throw new AdminFailed(url, describeError(error), codeOf((error as Error).cause))
   }
-  const { status } = response
+  const { status, headers: received } = response
   if (!response.ok && !accepts.includes(status))
     throw absenceIn(text) ?? new AdminFailed(url, `${status} ${text.trim()}`, status)
   try {
-    return { status, body: JSON.parse(text) }
+    return { status, headers: received, body: JSON.parse(text) }
   } catch {
     throw new AdminFailed(url, 'its answer is not JSON', 404)
   }

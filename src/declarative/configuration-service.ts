@@ -16,6 +16,7 @@ import {
   type Applied,
   type ConfigurationOptions,
   type ConvertedFile,
+  type CopiedFile,
   GatewayConfiguration,
 } from './configuration.ts'
 import { errorFields } from './error-fields.ts'
@@ -35,6 +36,7 @@ export interface ConfigurationService {
   /** See `GatewayConfiguration.undo`. */
   undo(request: UndoRequest & UndoRange, actor?: string): Promise<ConfigurationResult>
   export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean, at?: Moment): Promise<string>
+  exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile>
   exportApis(): Promise<ConvertedFile>
   /** The errors of a file in its own form, as Kong reports them. */
   errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
@@ -82,6 +84,7 @@ export function serviceOf(configuration: GatewayConfiguration): ConfigurationSer
     apply: async (...args) => resultOf(await configuration.apply(...args)),
     undo: async (...args) => resultOf(await configuration.undo(...args)),
     export: (...args) => configuration.export(...args),
+    exportCopy: (...args) => configuration.exportCopy(...args),
     exportApis: () => configuration.exportApis(),
     errorFields: async (...args) => errorFields(configuration.kinds, ...args),
   }

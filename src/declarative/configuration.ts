@@ -29,16 +29,18 @@ import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
 import { reportChange, reportMaskedChange } from './change-report.ts'
 import { readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
-import { type FileFault, FileInvalid, NotInFile, NotSupported } from './errors.ts'
+import { type FileFault, FileInvalid, NotInFile, NotSupported, RowsLeftOut } from './errors.ts'
 import { exportGateway } from './export.ts'
 import { maskEntries, maskStored } from './masked-files.ts'
 import type { StoredRows } from './matching.ts'
 import { describeOmissions } from './omissions.ts'
+import { insertOtherRows, type OtherRows } from './other-rows.ts'
 import { placeOf } from './places.ts'
 import { type Change, type Conflict, type Plan, planChanges, type Scope, writesOf } from './plan.ts'
 import { hashSecrets } from './secrets.ts'
 import { touchedRoutes } from './touched-routes.ts'
 import type { Snapshot, UndoPlanning } from './undo-plan.ts'
+import { importLimits } from './values.ts'
 
 export interface ConfigurationOptions extends ModelContext {
   readonly store: Store
@@ -46,6 +48,10 @@ export interface ConfigurationOptions extends ModelContext {
   readonly apis?: ApiSource
   readonly undoPlanner?: UndoPlanning | undefined
   readonly rewind?: Rewind
+  /** For an import: the logged tables of both models and of plugins, in the order that references need. */
+  readonly tables?: readonly Table[]
+  /** For `exportCopy`: reads the node's local copy. */
+  readonly readCopy?: () => Promise<Snapshot>
 }
 
 /** Returns the configuration as it was at an earlier moment. */
@@ -67,6 +73,9 @@ interface ConvertedRows {
 /** For each statement. The commit of 20,000 rows takes about 2.5 s of computing. */
 const statementLimitMs = 20_000
 
+/** An import has no bound on its rows, and nobody else writes meanwhile. */
+const importLimitMs = 30 * 60_000
+
 export interface Applied<Report = ConfigurationReport> {
   readonly report: Report
   /** Undefined if nothing was written. */
@@ -78,16 +87,24 @@ export interface ConvertedFile {
   readonly notes: readonly ReportedError[]
 }
 
+export interface CopiedFile {
+  readonly config: string
+  /** Of the local copy. */
+  readonly position: Position
+}
+
 type Stored = Map<string, Row[]>
 
 interface PlanScope extends Pick<Scope, 'created'> {
   readonly isMasked?: boolean
   readonly at?: Moment | undefined
+  readonly isImport?: boolean
 }
 
 interface MadePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
   readonly position: Position
   readonly warnings: ReportedError[]
+  readonly otherRows: OtherRows
 }
 
 interface ReportedPlan
@@ -98,6 +115,8 @@ interface ReportedPlan
 
 interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
   readonly actor: string
+  /** For each statement. Default: `statementLimitMs`. */
+  readonly timeoutMs?: number
 }
 
 type Work = (rows: StoreTransaction, writeAll: () => Promise<void>) => Promise<void>
@@ -120,6 +139,16 @@ export class GatewayConfiguration {
   ): Promise<string> {
     const { stored } = await this.#read(isMasked, at)
     return exportGateway({ entities: this.#options.model.entities, stored, tags, format, isMasked })
+  }
+
+  /** Like `export`, from the local copy. */
+  async exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile> {
+    const { model, readCopy } = this.#options
+    assert(readCopy, 'this process has no local copy')
+    const { entities } = model
+    const { stored: rows, position } = await readCopy()
+    const stored = isMasked ? maskStored(entities, rows) : rows
+    return { config: exportGateway({ entities, stored, tags, format, isMasked }), position }
   }
 
   async exportApis(): Promise<ConvertedFile> {
@@ -153,6 +182,30 @@ export class GatewayConfiguration {
       : applied
   }
 
+  /**
+   * Like `apply`, for a file of any size, and with the rows under `_rows`. The report counts these as created.
+   * @param isForced  whether the datastore may have rows already
+   */
+  async import(request: ConfigurationRequest, actor: string, isForced = false): Promise<Applied> {
+    const { store, tables = [] } = this.#options
+    const stored = isForced ? 0 : await store.count(...tables)
+    if (stored > 0) return { report: refusal([notEmpty(stored)]) }
+    const made = await this.#plan(request, { isImport: true })
+    if (Array.isArray(made)) return { report: refusal(made) }
+    const unknown = [...made.otherRows.keys()].filter((name) => !tables.some((table) => table.name === name))
+    if (unknown.length > 0) return { report: refusal([unknownTables(unknown)]) }
+    let inserted = 0
+    const authorship = { ...request, actor, timeoutMs: importLimitMs }
+    const applied = await this.#commit(made, writesOf(made), authorship, async (rows, writeAll) => {
+      await writeAll()
+      inserted = await insertOtherRows(rows, tables, made.otherRows)
+    })
+    const { report, written } = applied
+    return written && inserted > 0
+      ? { written, report: { ...report, outcome: 'saved', create: report.create + inserted } }
+      : applied
+  }
+
   /** @param actor  undefined to plan the undo and write nothing */
   async undo(request: UndoRequest & UndoRange, actor?: string): Promise<Applied<UndoReport>> {
     const { undoPlanner } = this.#options
@@ -174,7 +227,7 @@ export class GatewayConfiguration {
   async #commit(
     made: ReportedPlan,
     writes: readonly Change[],
-    { actor, message, planned_at: since = made.position }: Authorship,
+    { actor, message, planned_at: since = made.position, timeoutMs = statementLimitMs }: Authorship,
     work: Work = (_, writeAll) => writeAll(),
   ): Promise<Applied> {
     const changes = writes.map(({ kind, before, after }): RowChange => {
@@ -186,7 +239,7 @@ export class GatewayConfiguration {
     // Not after the commit: the nodes need the processor then, and other writes wait for them.
     const planned = this.#report(made)
     try {
-      const options = { timeoutMs: statementLimitMs, message }
+      const options = { timeoutMs, message }
       const written = await this.#options.store.write(
         actor,
         (rows) => work(rows, () => writeAll(rows)),
@@ -214,24 +267,29 @@ export class GatewayConfiguration {
   /** @returns  errors if the files cannot be applied */
   async #plan(
     request: ConfigurationRequest,
-    { created, isMasked = false, at }: PlanScope,
+    { created, isMasked = false, at, isImport = false }: PlanScope,
   ): Promise<MadePlan | ReportedError[]> {
     const { clock, random } = this.#options
-    const model = isMasked ? this.#options.model.withoutFileChecks() : this.#options.model
+    // An import may run on another machine than the nodes, which have the files that plugins read.
+    const model = isMasked || isImport ? this.#options.model.withoutFileChecks() : this.#options.model
     const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
     const { environment, env, skip_unknown: skipsUnknown } = request
-    const read = await readGateway(files, { model, environment, fillsAll: env }).catch((error) => {
-      if (error instanceof FileInvalid) return { entries: [], errors: [error], warnings: [], omissions: [] }
+    const limits = isImport ? importLimits : undefined
+    const read = await readGateway(files, { model, environment, fillsAll: env, limits }).catch((error) => {
+      if (error instanceof FileInvalid) return error
       throw error
     })
-    const { entries } = read
+    if (read instanceof FileInvalid) return [errorOf(read.toJSON())]
+    const { entries, otherRows } = read
     const isSkipped = (error: FileFault) => skipsUnknown && error instanceof NotSupported
     const errors = read.errors.filter((error) => !isSkipped(error))
     if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
     // The datastore answers the others below.
-    const found = read.warnings.filter((warning) => !(warning instanceof NotInFile))
+    const found = read.warnings.filter(
+      (warning) => !(warning instanceof NotInFile || (isImport && warning instanceof RowsLeftOut)),
+    )
     const [first] = files
-    if (entries.length === 0) {
+    if (entries.length === 0 && !(isImport && otherRows.size > 0)) {
       const message = 'there are no entities in what was read, so nothing was deleted either'
       return [errorOf({ code: 'file-invalid', message, file: first?.name ?? null })]
     }
@@ -267,7 +325,13 @@ export class GatewayConfiguration {
     const told = warnings.map((fault) => errorOf(fault.toJSON()))
     if (compared > 0 && seconds > 0) told.push(slow)
     if (masked > 0) told.push(notCompared(masked))
-    return { ...plan, position, warnings: told, ...(request.list_routes && { routes: touchedRoutes(plan) }) }
+    return {
+      ...plan,
+      position,
+      otherRows,
+      warnings: told,
+      ...(request.list_routes && { routes: touchedRoutes(plan) }),
+    }
   }
 
   /** @param at  default: now */
@@ -360,6 +424,22 @@ function isStorableValue(value: Json): boolean {
   if (!isObject(value)) return (value as readonly Json[]).every(isStorableValue)
   for (const name in value) if (!isStorable(name) || !isStorableValue(value[name] as Json)) return false
   return true
+}
+
+function notEmpty(rows: number): ReportedError {
+  return errorOf({
+    code: 'datastore-not-empty',
+    message: `the database has ${rows} ${rows === 1 ? 'entity' : 'entities'} already`,
+    hint: 'an old file can bring back revoked keys: "troop config apply" shows its changes first, and --force imports it all the same',
+  })
+}
+
+function unknownTables(names: readonly string[]): ReportedError {
+  return errorOf({
+    code: 'not-supported',
+    message: `_rows has rows of ${names.join(', ')}, but no loaded plugin has such a table`,
+    hint: 'add the plugin to custom_plugins, or delete its rows from the file',
+  })
 }
 
 function notCompared(count: number): ReportedError {

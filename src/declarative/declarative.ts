@@ -12,13 +12,14 @@ import { checkEqualRoutes } from './equal-routes.ts'
 import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
 import { headerFields, readHeader } from './header.ts'
 import { refuseOmissions } from './omissions.ts'
+import { type OtherRows, readOtherRows } from './other-rows.ts'
 import { checkPathPatterns } from './path-patterns.ts'
 import { type Environment, Placeholders } from './placeholders.ts'
 import { type Member, membersOf, merge } from './places.ts'
 import { Report } from './report.ts'
 import { checkStandIns } from './stand-ins.ts'
 import { checkUpstreamHosts } from './upstream-hosts.ts'
-import { type InputFile, readValues } from './values.ts'
+import { type FileLimits, type InputFile, nodeLimits, readValues } from './values.ts'
 
 /** Takes about 20 ms. A node has other things to do meanwhile. */
 const entriesAtOnce = 200
@@ -28,6 +29,8 @@ export interface ReadOptions {
   readonly environment: Environment
   /** Whether `$X` and `${X}` are filled from the environment, besides decK's `${{ env "DECK_X" }}`. */
   readonly fillsAll?: boolean
+  /** Default: `nodeLimits`. */
+  readonly limits?: FileLimits | undefined
 }
 
 export interface GatewayFiles {
@@ -38,19 +41,20 @@ export interface GatewayFiles {
   readonly warnings: readonly FileFault[]
   /** What the errors with the code `not-supported` are about, each use on its own. */
   readonly omissions: readonly Omission[]
+  readonly otherRows: OtherRows
 }
 
 /** @param files  several are one gateway */
 export async function readGateway(
   files: readonly InputFile[],
-  { model, environment, fillsAll = false }: ReadOptions,
+  { model, environment, fillsAll = false, limits = nodeLimits }: ReadOptions,
 ): Promise<GatewayFiles> {
   const report = new Report()
   const placeholders = new Placeholders(environment, fillsAll)
   const allKinds = [...configuredKinds(model.entities), ...otherKinds]
-  const roots = files.flatMap((file) => readRoot(file, allKinds, placeholders, report))
+  const roots = files.flatMap((file) => readRoot(file, allKinds, placeholders, report, limits))
 
-  const collector = new EntryCollector(model, report)
+  const collector = new EntryCollector(model, report, limits)
   const shared = roots.reduce<JsonObject>((all, { value }) => merge(all, value as JsonObject, true), {})
   for (const root of roots) {
     const value = merge(root.value as JsonObject, shared, true)
@@ -72,8 +76,10 @@ export async function readGateway(
   checkClosedStreams(entries, model, report)
   checkStandIns(entries, report)
   for (const fault of refuseOmissions(omissions)) report.addFault(fault)
+  const otherRows = readOtherRows(roots, report)
   const { faults } = report
   return {
+    otherRows,
     entries,
     omissions,
     errors: faults.filter((fault) => !(fault instanceof FileWarning)),
@@ -87,9 +93,10 @@ function readRoot(
   kinds: readonly string[],
   placeholders: Placeholders,
   report: Report,
+  limits: FileLimits,
 ): Member[] {
   try {
-    const root = readValues(file, placeholders, report)
+    const root = readValues(file, placeholders, report, limits)
     const purpose = otherPurpose(root.value, kinds)
     if (purpose === undefined) return [root]
     const hint = purpose === settings ? `to check these: troop check -c ${file.name}` : undefined

@@ -9,7 +9,7 @@ import type { Entry, Omission } from './entry.ts'
 import type { Header } from './header.ts'
 import { type Member, mapOf, membersOf, merge } from './places.ts'
 import type { Report } from './report.ts'
-import { entitiesMax } from './values.ts'
+import { type FileLimits, importHint } from './values.ts'
 
 /** Entities of Kong and decK that the model lacks, or that plugins make. */
 export const otherKinds: readonly string[] = [
@@ -33,12 +33,14 @@ export class EntryCollector {
   readonly entries: Entry[] = []
   readonly omissions: Omission[] = []
   readonly #report: Report
+  readonly #entitiesMax: number
   readonly #entities: ReadonlyMap<string, Entity>
   /** For each entity those that can stand in it, with the field that refers to it. */
   readonly #children: ReadonlyMap<string, ReadonlyMap<string, string>>
 
-  constructor(model: GatewayModel, report: Report) {
+  constructor(model: GatewayModel, report: Report, { entitiesMax }: FileLimits) {
     this.#report = report
+    this.#entitiesMax = entitiesMax
     this.#entities = new Map([...model.entities].filter(([, { isIssued }]) => !isIssued))
     this.#children = childrenOf(this.#entities)
   }
@@ -62,8 +64,9 @@ export class EntryCollector {
     parent?: readonly [field: string, parent: Entry],
   ): void {
     // One more than can be: the others are not looked at.
-    if (this.entries.length > entitiesMax) return
-    if (this.entries.length === entitiesMax) this.#report.add(item, `more than ${entitiesMax} entities`)
+    if (this.entries.length > this.#entitiesMax) return
+    if (this.entries.length === this.#entitiesMax)
+      this.#report.add(item, `more than ${this.#entitiesMax} entities`, importHint)
     const source = { ...item, value: this.#withDefaults(entity.name, item.value as JsonObject, header) }
     const { name } = source.value
     const isNamed = entity.variants?.by === 'name' && typeof name === 'string'

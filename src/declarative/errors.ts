@@ -95,6 +95,18 @@ export class NotFilled extends FileWarning {
   }
 }
 
+/** Only an import writes the rows under `_rows`. */
+export class RowsLeftOut extends FileWarning {
+  constructor(counts: string, place: FaultPlace) {
+    super(
+      'rows-left-out',
+      `_rows is left out: ${counts}`,
+      place,
+      '"troop config import" writes these rows, too',
+    )
+  }
+}
+
 export class FileMissing extends TroopError {
   constructor(message: string, hint?: string) {
     super('file-missing', message, { hint })

@@ -9,6 +9,7 @@ import { configuredKinds, isIssuedRow } from '../model/stored.ts'
 import { fieldsOf, withoutDefaults } from './comparison.ts'
 import { isCredential } from './entry.ts'
 import type { StoredRows } from './matching.ts'
+import { type OtherRows, sectionOf } from './other-rows.ts'
 
 export interface ExportOptions {
   readonly entities: ReadonlyMap<string, Entity>
@@ -21,6 +22,9 @@ export interface ExportOptions {
   readonly keepsConsumers?: boolean
   /** Whether the rows have masks in place of their secrets. */
   readonly isMasked?: boolean
+  /** Whether the file is to replace a lost database. It then has the certificates of acme, and all ids and times of creation. */
+  readonly isBackup?: boolean
+  readonly otherRows?: OtherRows
 }
 
 /** decK refuses some of them without the default values, and takes these for changes of the others. */
@@ -41,10 +45,10 @@ const parentFields: Readonly<Record<string, readonly string[]>> = {
 }
 
 export function exportGateway(options: ExportOptions): string {
-  const { entities, stored, tags, format, keepsConsumers, isMasked } = options
+  const { entities, stored, tags, format, keepsConsumers, isMasked, isBackup = false, otherRows } = options
   const kinds = configuredKinds(entities)
   const isChosen = (kind: string, row: Row) =>
-    tags.length > 0 ? hasTags(row, tags) : !isIssuedRow(entities.get(kind) as Entity, row)
+    tags.length > 0 ? hasTags(row, tags) : isBackup || !isIssuedRow(entities.get(kind) as Entity, row)
   const chosen = new Map(
     kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => isChosen(kind, row))]),
   )
@@ -80,7 +84,7 @@ export function exportGateway(options: ExportOptions): string {
         (entity.key !== undefined && row[entity.key] !== null)
       const isMentioned =
         kind === 'consumers' &&
-        (keepsConsumers || withOwnHash.has(row.id) || configurations.includes(row.id as string))
+        (isBackup || keepsConsumers || withOwnHash.has(row.id) || configurations.includes(row.id as string))
       const references = Object.entries(entity.fields).filter(([name, field]) => field.reference && row[name])
       const parents = references.filter(([name]) => possibleParents.includes(name))
       const [[parentField = '', { reference = '' } = {}] = []] = parents.length === 1 ? parents : []
@@ -90,8 +94,9 @@ export function exportGateway(options: ExportOptions): string {
       const usual = complete.includes(kind) ? {} : fieldsOf(entity, row)
       const fields = withoutDefaults(usual, own(entity, row))
       const item: Record<string, Json> = {
-        ...((!isNamed || isMentioned) && { id: row.id as string }),
+        ...((isBackup || !isNamed || isMentioned) && { id: row.id as string }),
         ...(kind === 'services' ? withUrl(fields, row) : fields),
+        ...(isBackup && { created_at: row.created_at ?? null }),
         ...expiryOf(row),
         ...Object.fromEntries(
           outer.map(([name, field]) => {
@@ -118,7 +123,10 @@ export function exportGateway(options: ExportOptions): string {
   const marked = [...chosen].flatMap(([kind, rows]) =>
     rows.flatMap((row) => findPlaceholderSecrets(entities.get(kind) as Entity, row)),
   )
-  return yamlOf({ ...header, ...lists }, new Set(marked.map(({ text }) => text)))
+  return yamlOf(
+    { ...header, ...lists, ...(otherRows && sectionOf(otherRows)) },
+    new Set(marked.map(({ text }) => text)),
+  )
 }
 
 const placeholderStart = '${{'

@@ -39,6 +39,8 @@ export const headerFields: Fields = {
   _plugin_configs: map,
   _workspace: text({ eq: 'default', fault: new Fault('plugin', 'this gateway has no other than default') }),
   _konnect: map,
+  // See other-rows.ts.
+  _rows: map,
   // The id of a cluster of Kong's.
   parameters: { type: 'array' },
 }

@@ -26,12 +26,31 @@ export interface InputFile {
   readonly bytes: Uint8Array
 }
 
-/** Reading them takes 3 s, and blocks the thread. */
-export const entitiesMax = 20_000
-/** More than so many entities with all fields have. */
-const bytesMax = 16 * 2 ** 20
-/** Aliases of aliases can stand for any number of values. */
-const valuesMax = 4_000_000
+export interface FileLimits {
+  readonly entitiesMax: number
+  readonly bytesMax: number
+  readonly valuesMax: number
+}
+
+/** For files that a node reads. */
+export const nodeLimits: FileLimits = {
+  // Reading them takes 3 s, and blocks the thread.
+  entitiesMax: 20_000,
+  // More than so many entities with all fields have.
+  bytesMax: 16 * 2 ** 20,
+  // Aliases of aliases can stand for any number of values.
+  valuesMax: 4_000_000,
+}
+
+export const importHint = '"troop config import" writes a larger file to a new database'
+
+/** For an import, which has a process of its own and must take a gateway of any size. */
+export const importLimits: FileLimits = {
+  entitiesMax: Number.POSITIVE_INFINITY,
+  bytesMax: 256 * 2 ** 20,
+  valuesMax: 64_000_000,
+}
+
 /** Aliases of a long text can stand for any amount of it. A plan has all of it in one string, which V8 limits to 512 MB. */
 const charactersMax = 256 * 2 ** 20
 
@@ -39,23 +58,37 @@ const charactersMax = 256 * 2 ** 20
  * @param report  gets the faults that do not keep the rest from being read
  * @throws {FileInvalid}
  */
-export function readValues({ name, bytes }: InputFile, placeholders: Placeholders, report: Report): Member {
-  if (bytes.length > bytesMax) throw new FileInvalid(`${name} is larger than 16 MB`, { file: name })
+export function readValues(
+  { name, bytes }: InputFile,
+  placeholders: Placeholders,
+  report: Report,
+  limits = nodeLimits,
+): Member {
+  if (bytes.length > limits.bytesMax)
+    throw new FileInvalid(
+      `${name} is larger than ${limits.bytesMax / 2 ** 20} MB`,
+      { file: name },
+      limits === nodeLimits ? importHint : undefined,
+    )
   const text = decodeText(bytes)
   if (text === undefined) throw new FileInvalid(`${name} is neither UTF-8 nor UTF-16`, { file: name })
   const marked = placeholders.mark(text.replace(/\r\n?/g, '\n'))
   const file: TextFile = { name, lines: new LineIndex(marked) }
-  const [root = scalarAt(0, '', true), second] = parse(marked, file)
+  const [root = scalarAt(0, '', true), second] = parse(marked, file, limits)
   if (second) report.add({ file, offset: second.offset }, 'a second document begins here, and one is read')
-  return new ValueReader(file, placeholders, report).read(root)
+  return new ValueReader(file, placeholders, report, limits).read(root)
 }
 
 /** @returns  the documents with content */
-function parse(text: string, file: TextFile): SyntaxNode[] {
+function parse(text: string, file: TextFile, { entitiesMax }: FileLimits): SyntaxNode[] {
   // Many more are refused before they are parsed. Maps in lists can be something else than entities.
   const maps = text.match(/^ *- [^:\n]+:(?: |$)|[[,]\s*\{/gm) ?? []
   if (maps.length > 3 * entitiesMax)
-    throw new FileInvalid(`${file.name} has more than ${entitiesMax} entities`, { file: file.name })
+    throw new FileInvalid(
+      `${file.name} has more than ${entitiesMax} entities`,
+      { file: file.name },
+      importHint,
+    )
   const plain = parsePlainYaml(text)
   return plain ? [plain] : parseLibraryYaml(text, file)
 }
@@ -71,12 +104,14 @@ class ValueReader {
   readonly #file: TextFile
   readonly #placeholders: Placeholders
   readonly #report: Report
+  readonly #limits: FileLimits
   readonly #anchors = new Map<string, Anchored>()
   /** Both count an anchor again for each of its aliases. */
   #values = 0
   #characters = 0
 
-  constructor(file: TextFile, placeholders: Placeholders, report: Report) {
+  constructor(file: TextFile, placeholders: Placeholders, report: Report, limits: FileLimits) {
+    this.#limits = limits
     this.#file = file
     this.#placeholders = placeholders
     this.#report = report
@@ -166,6 +201,7 @@ class ValueReader {
   }
 
   #count(values: number, characters: number, offset: number): void {
+    const { bytesMax, valuesMax } = this.#limits
     const wasSmall = this.#characters <= bytesMax
     this.#values += values
     this.#characters += characters

@@ -4,7 +4,7 @@ import type { Row } from '../base/json.ts'
 import { idOf } from '../catalog/apply.ts'
 import { keyOfRow } from '../catalog/keys.ts'
 import type { Table } from '../tables/define.ts'
-import type { EntityShape, RowWrite, StoredCopy } from './copy-storage.ts'
+import type { CopyStorage, EntityShape, RowWrite, StoredCopy } from './copy-storage.ts'
 
 /** Rows without events can't be kept correct, so they are not copied. */
 export function loggedOf(entities: Iterable<Table>): readonly Table[] {
@@ -38,6 +38,22 @@ export function findMissingColumn({ lookups }: Table, row: Row): string | undefi
   if (!Object.hasOwn(row, 'id')) return 'id'
   for (const { by } of lookups) for (const column of by) if (!Object.hasOwn(row, column)) return column
   return undefined
+}
+
+/** A page blocks the thread for a few milliseconds. */
+const pageRows = 1000
+
+/** Yields the rows of a table in the order of their ids, beginning behind `start`. */
+export async function* readPages(
+  storage: Pick<CopyStorage, 'page'>,
+  table: string,
+  start: string | null = null,
+): AsyncGenerator<readonly Row[]> {
+  for (let after: string | null | undefined = start; after !== undefined; ) {
+    const rows = await storage.page(table, after, pageRows)
+    yield rows.map(({ image }) => JSON.parse(image) as Row)
+    after = rows[pageRows - 1]?.id
+  }
 }
 
 export function toWrite({ name, lookups }: Table, row: Row): RowWrite {

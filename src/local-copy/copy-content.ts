@@ -13,7 +13,7 @@ import { cacheKey, type Query } from '../catalog/keys.ts'
 import type { RowChange } from '../event-log/event.ts'
 import { CommitQueue } from './commit-queue.ts'
 import { findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
-import type { CopyStorage, StoredCopy } from './copy-storage.ts'
+import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { TableCopy } from './table-copy.ts'
 
@@ -84,6 +84,10 @@ export class CopyContent {
     return this.#isStoredComplete && this.#tables.values().every(({ isComplete }) => isComplete)
   }
 
+  get stamp(): Stamp {
+    return this.#stamp
+  }
+
   get rows(): number {
     return this.#rows
   }
@@ -140,6 +144,23 @@ export class CopyContent {
       return { value: images.map((image) => JSON.parse(image) as Row).sort(byCreation), stamp }
     })
     return table.isComplete ? found : undefined
+  }
+
+  /**
+   * Like `find`, for any read of an entity. A failure leaves the copy in place: the damage may lie in a row that no request needs.
+   * @throws {CopyUnusable}
+   */
+  async read<T>(name: string, read: (storage: CopyReads) => Promise<T>): Promise<T> {
+    const table = this.#tables.get(name)
+    const requireComplete = () => {
+      if (!table?.isComplete || this.#isClosed()) throw new CopyUnusable(`the local copy lacks ${name}`)
+    }
+    requireComplete()
+    await this.#queue.settled
+    requireComplete()
+    const result = await read(this.#options.storage)
+    requireComplete()
+    return result
   }
 
   /** Reads in the background the tables that are incomplete or doubted, unless that is under way. */

@@ -39,6 +39,8 @@ export interface RowWrite {
   readonly row: { readonly image: string; readonly keys: readonly string[] } | null
 }
 
+export type CopyReads = Pick<CopyStorage, 'find' | 'page'>
+
 /** Calls take effect in the order in which they are made. Each may reject, or take any time. */
 export interface CopyStorage {
   /** Returns the state of the last commit, or undefined if there is no copy. It changes nothing. */

@@ -4,12 +4,12 @@
 // Commits lag behind the applied position, so a lookup waits for the commits before it. If the storage fails, the node
 // goes on without a copy, and fills a new one later.
 import { backoffMs } from '../base/backoff.ts'
-import { type Clock, type Timer, waitAtMost } from '../base/clock.ts'
+import { type Clock, type Timer, waitAtMost, withTimeout } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
-import type { Stamp, Stamped } from '../base/stamp.ts'
+import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import type { CatalogCopy, CopySource, ScannedCopy } from '../catalog/catalog-copy.ts'
 import type { Query } from '../catalog/keys.ts'
 import type { RowChange } from '../event-log/event.ts'
@@ -17,7 +17,7 @@ import type { TakeRows } from '../store/store.ts'
 import type { Table } from '../tables/define.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import { CopyContent } from './copy-content.ts'
-import type { CopyStorage, StoredCopy } from './copy-storage.ts'
+import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
 export interface CopyOptions {
@@ -52,6 +52,9 @@ const refillDelay = { initialMs: 1000, maxMs: 300_000 }
 /** A stop waits this long for the last commits. A copy that misses them may be too old for a start without Postgres. */
 const stopLimitMs = 5000
 
+/** A read of the Admin API waits this long for the disk, as it would for Postgres. */
+const readLimitMs = 5000
+
 export class LocalCopy implements CatalogCopy {
   readonly #options: LocalCopyOptions
   readonly #listeners = new Set<(completeId: string | undefined) => void>()
@@ -72,6 +75,11 @@ export class LocalCopy implements CatalogCopy {
   /** The copy's id while every logged entity is complete, also on the disk. */
   get completeId(): string | undefined {
     return this.#completeId
+  }
+
+  /** The position that reads reach. Undefined without a copy. */
+  get position(): Position | undefined {
+    return this.#content?.stamp.position
   }
 
   get status(): CopyStatus {
@@ -165,6 +173,13 @@ export class LocalCopy implements CatalogCopy {
     })
     await waitAtMost(clock, limitMs, answered)
     return found
+  }
+
+  /** Runs `read` on the committed rows of an entity. @throws {CopyUnusable} unless the entity is complete */
+  async read<T>({ name }: Table, read: (storage: CopyReads) => Promise<T>): Promise<T> {
+    if (!this.#content) throw new CopyUnusable('there is no local copy')
+    const stalled = () => new CopyUnusable('the disk of the local copy does not answer')
+    return withTimeout(this.#options.clock, readLimitMs, this.#content.read(name, read), stalled)
   }
 
   /** Ends the fill, and waits for the commit of all that is applied. Open requests can still look up rows. */

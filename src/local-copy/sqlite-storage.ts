@@ -13,6 +13,8 @@ interface Thread {
   readonly rpc: ThreadRpc<SqliteFile>
 }
 
+export const rowsFile = 'rows.db'
+
 /** Closing moves the last commits from SQLite's log into its main file. They are durable without that. */
 const closeLimitMs = 2000
 
@@ -24,7 +26,7 @@ export class SqliteStorage implements CopyStorage {
 
   /** @param folder  gets the files `rows.db` and `rows.db-wal`. Other files in it are left alone. */
   constructor(folder: string, clock: Clock) {
-    this.#path = join(folder, 'rows.db')
+    this.#path = join(folder, rowsFile)
     this.#clock = clock
   }
 

@@ -54,6 +54,7 @@ import {
   adminListeners,
   pageUrl,
 } from './admin/admin-apis.ts'
+import { copyViewOf } from './admin/copy-view.ts'
 import { explain } from './admin/explain.ts'
 import { lostChangesFile } from './admin/lost-changes-file.ts'
 import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
@@ -197,6 +198,7 @@ class Node implements RunningNode {
     customPlugins: this.#proxySetup.config.custom_plugins,
     pluginDir: this.#proxySetup.pluginDir,
     pluginVersions: this.#proxySetup.pluginVersions,
+    workingDir: this.#config.working_dir,
     apiTimeouts: {
       connect_timeout: this.#config['proxy.connect_timeout'],
       write_timeout: this.#config['proxy.send_timeout'],
@@ -799,6 +801,7 @@ class Node implements RunningNode {
         upstreams: () => this.#activity?.upstreams() ?? [],
         clock,
       }),
+      copy: copyViewOf(this.#agent),
       rowSearch: new PostgresRowSearch(this.#database),
       changeLog: new ChangeLog(this.#database),
       log: this.#agent.events,

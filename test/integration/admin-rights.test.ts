@@ -146,7 +146,14 @@ describe('rights at the Admin API', () => {
       // The children are asked nothing, so they never connect.
       const database = { host: '127.0.0.1', port: 0, user: 'troop', database: 'troop' }
       const apiTimeouts = { connect_timeout: 1, write_timeout: 1, read_timeout: 1 }
-      const setup = { database, customPlugins: [], pluginDir: '.', pluginVersions: {}, apiTimeouts }
+      const setup = {
+        database,
+        customPlugins: [],
+        pluginDir: '.',
+        pluginVersions: {},
+        apiTimeouts,
+        workingDir: '.',
+      }
       const children = new ConfigurationProcesses(() => setup)
       void children.run(() => new Promise(() => {}), true)
       expect(await children.run(async () => 'done').finally(() => children.stop())).to.equal('done')

@@ -16,6 +16,7 @@ import {
   routerOf,
   serveRobots,
 } from '../server/admin-server.ts'
+import { type CopyReadOptions, withCopyReads } from '../server/copy-reads.ts'
 import { badRequest } from '../server/errors.ts'
 import { needsToken } from '../server/guard.ts'
 import { withSpecification } from '../server/openapi.ts'
@@ -47,6 +48,7 @@ export interface GatewayAdminOptions
     Omit<EntityApiOptions, 'model' | 'activity'>,
     Omit<NodeInformation, 'plugins'>,
     EventSources,
+    CopyReadOptions,
     Pick<ServiceOptions, 'runApart'>,
     Pick<ModelOptions, 'plugins'> {
   /** Knows the entities of both models and of plugins: events are about all of them. */
@@ -85,9 +87,11 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
   const routes = [
     ...informationRoutes(options),
     ...schemaRoutes(model),
-    ...entityRoutes(new EntityApi({ ...options, model }), entities),
-    ...upstreamHealthRoutes({ ...options, model }),
-    ...tagRoutes(store, options.rowSearch, entities.values()),
+    ...withCopyReads({ ...options, model }, (source) => [
+      ...entityRoutes(new EntityApi(source), entities),
+      ...upstreamHealthRoutes(source),
+      ...tagRoutes(source.store, source.rowSearch, entities.values()),
+    ]),
     ...configurationRoutes({
       ...options,
       model,

@@ -6,6 +6,7 @@ import type { Middleware } from 'koa'
 import { type Address, formatAddress, isLoopback } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
+import { copyHeader } from './copy-reads.ts'
 import { AdminExposed, forbidden, unauthorized } from './errors.ts'
 import { KnownTokens } from './known-tokens.ts'
 import { limitToReading, rightsHeader } from './rights.ts'
@@ -42,7 +43,7 @@ const localOnly =
 const methods = 'GET,HEAD,PUT,PATCH,POST,DELETE'
 const requestHeaders =
   'Content-Type, Authorization, Kong-Admin-Token, If-Match, If-None-Match, Last-Event-ID, X-Request-ID, X-Troop-Wait'
-const replyHeaders = `ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-Troop-Lagging, X-Troop-Warning, ${rightsHeader}`
+const replyHeaders = `ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-Troop-Lagging, X-Troop-Warning, ${copyHeader}, ${rightsHeader}`
 
 /**
  * Refuses foreign hosts and origins (403) and wrong tokens (401). A token proves that no foreign page sends the request, so

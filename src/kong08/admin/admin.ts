@@ -13,6 +13,7 @@ import {
   serveRobots,
 } from '../../admin/server/admin-server.ts'
 import { hasBody } from '../../admin/server/body.ts'
+import { type CopyReadOptions, withCopyReads } from '../../admin/server/copy-reads.ts'
 import { AdminError, noContentType } from '../../admin/server/errors.ts'
 import { needsToken } from '../../admin/server/guard.ts'
 import { withSpecification } from '../../admin/server/openapi.ts'
@@ -35,11 +36,16 @@ import { entitySchemas } from './entity-schemas.ts'
 import { PluginShapes } from './plugin-shapes.ts'
 import { apiRoutes } from './routes/apis.ts'
 import { consumerRoutes } from './routes/consumers.ts'
-import { collectionRoutes } from './routes/entity-routes.ts'
+import { collectionRoutes, type RouteTools } from './routes/entity-routes.ts'
 import { informationRoutes } from './routes/information.ts'
 import { pluginRoutes } from './routes/plugins.ts'
 
-export interface Kong08AdminOptions extends AdminServerOptions, CrudOptions, EventSources, Information {
+export interface Kong08AdminOptions
+  extends AdminServerOptions,
+    CrudOptions,
+    EventSources,
+    Information,
+    CopyReadOptions {
   /** In the order in which responses list them. */
   readonly plugins: readonly Plugin[]
   readonly cache: ApiCache
@@ -92,7 +98,7 @@ const description = [
 ].join('\n')
 
 function createRoutes(options: Kong08AdminOptions): readonly Route[] {
-  const { store, plugins, version } = options
+  const { plugins, version } = options
   const shapes = new PluginShapes(plugins)
   const pluginTables = plugins.flatMap(({ entities }) => entities)
   const pluginEntities = pluginTables.filter((table) => !isForRoutes(table))
@@ -102,14 +108,17 @@ function createRoutes(options: Kong08AdminOptions): readonly Route[] {
     shapes,
     ...(options.otherConfigurations ?? []),
   )
-  const tools = { store, crud: createCrud(options, redaction) }
+  const readingStore = (routesOf: (tools: RouteTools) => readonly Route[]) =>
+    withCopyReads(options, (source) => routesOf({ store: source.store, crud: createCrud(source, redaction) }))
   const routes = [
-    ...informationRoutes(tools, options, plugins, entities),
+    ...readingStore((tools) => informationRoutes(tools, options, plugins, entities)),
     ...probeRoutes(options),
-    ...apiRoutes(tools, shapes),
-    ...consumerRoutes(tools, plugins, shapes),
-    ...pluginEntities.flatMap((entity) => collectionRoutes(tools, entity)),
-    ...pluginRoutes(tools, plugins, shapes),
+    ...readingStore((tools) => [
+      ...apiRoutes(tools, shapes),
+      ...consumerRoutes(tools, plugins, shapes),
+      ...pluginEntities.flatMap((entity) => collectionRoutes(tools, entity)),
+      ...pluginRoutes(tools, plugins, shapes),
+    ]),
     ...cacheRoutes(withApiTable(options.cache)),
     ...clusterRoutes(options.cluster),
     ...eventRoutes(options, redaction),

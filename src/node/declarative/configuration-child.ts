@@ -15,7 +15,9 @@ import { copyTokens } from '../../kong08/conversion/tokens.ts'
 import { GatewayModel } from '../../model/model.ts'
 import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { PostgresStore } from '../../store/postgres-store.ts'
+import { readConfiguredRows } from '../host/copy-export.ts'
 import { pluginTypes, shippedParts } from '../host/plugins.ts'
+import { workingDirAt } from '../host/working-dir.ts'
 import type { ChildMethods, ConfigurationSetup } from './configuration-processes.ts'
 
 async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
@@ -29,7 +31,8 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const undoPlanner = new UndoPlanner({ changeLog, model, clock })
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
   const options = { model, clock, random, store, rewind, undoPlanner, apis: { convert, copyTokens } }
-  return serviceOf(new GatewayConfiguration(options))
+  const readCopy = () => readConfiguredRows(workingDirAt(setup.workingDir).copyDir, model.entities)
+  return serviceOf(new GatewayConfiguration({ ...options, readCopy }))
 }
 
 // Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8 flags.
@@ -42,6 +45,7 @@ const methods: ChildMethods = {
   apply: async (...args) => (await service).apply(...args),
   undo: async (...args) => (await service).undo(...args),
   export: async (...args) => (await service).export(...args),
+  exportCopy: async (...args) => (await service).exportCopy(...args),
   exportApis: async () => (await service).exportApis(),
   errorFields: async (...args) => (await service).errorFields(...args),
 }

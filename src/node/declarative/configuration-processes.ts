@@ -17,6 +17,7 @@ export interface ConfigurationSetup {
   readonly pluginDir: string
   readonly pluginVersions: PluginVersions
   readonly apiTimeouts: Timeouts
+  readonly workingDir: string
 }
 
 /** The RPC methods of the child process, configuration-child.ts. */
@@ -93,7 +94,10 @@ class ConfigurationProcess {
     // Calls after the end fail as well, which `rpc.abort` would not see to.
     const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
     rpc.notify('open', setup)
-    const remote = rpc.forward(['plan', 'apply', 'undo', 'export', 'exportApis', 'errorFields'], untilEnd)
+    const remote = rpc.forward(
+      ['plan', 'apply', 'undo', 'export', 'exportCopy', 'exportApis', 'errorFields'],
+      untilEnd,
+    )
     this.service = {
       ...remote,
       apply: (...args) => remote.apply(...args).catch(doubtOutcome),

@@ -158,7 +158,10 @@ export function entitiesOf(plugins: readonly Plugin[]): readonly Table[] {
 }
 
 /** Returns the names of plugins that the datastore has configurations of, and that are not among `plugins`. */
-export async function findMissingPlugins(plugins: readonly Plugin[], store: Store): Promise<string[]> {
+export async function findMissingPlugins(
+  plugins: readonly Plugin[],
+  store: Pick<Store, 'distinct'>,
+): Promise<string[]> {
   const missingIn = async (entity: Table, loaded: readonly Plugin[]) => {
     const configured = await store.distinct(entity, 'name')
     return configured.filter((name) => !loaded.some((plugin) => plugin.name === name))

@@ -5,7 +5,7 @@ import { GatewayModel } from '../../model/model.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import { PostgresStore } from '../../store/postgres-store.ts'
 import type { SystemServices } from './datastore.ts'
-import { pluginTypes } from './plugins.ts'
+import { entitiesOf, pluginTypes } from './plugins.ts'
 
 export function openConfiguration(
   database: Database,
@@ -13,5 +13,6 @@ export function openConfiguration(
   { clock, random }: SystemServices,
 ): GatewayConfiguration {
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
-  return new GatewayConfiguration({ model, clock, random, store: new PostgresStore(database) })
+  const tables = entitiesOf(plugins).filter(({ logged = true }) => logged)
+  return new GatewayConfiguration({ model, clock, random, tables, store: new PostgresStore(database) })
 }

@@ -1,7 +1,7 @@
 // The bar above all views, and the notices about what does not answer.
 import { useRef, useState } from 'preact/hooks'
 import { kindOfPath, listedKinds, upstreams } from '../kinds.ts'
-import { denial } from '../state/admin-client.ts'
+import { copyPosition, denial } from '../state/admin-client.ts'
 import {
   agreeing,
   cluster,
@@ -166,7 +166,7 @@ export function Notices() {
         </p>
       </div>
     )
-  if (!isDatastoreAway.value) return null
+  if (!isDatastoreAway.value && copyPosition.value === undefined) return null
   return (
     <div class="notice" role="alert">
       <h2 class="fail">× The datastore does not answer.</h2>
@@ -174,6 +174,9 @@ export function Notices() {
         Nodes go on with what they have: change {cluster.value?.head}. Nothing can be changed now. Asked again
         every 2 s.
       </p>
+      {copyPosition.value !== undefined && (
+        <p>This page reads from the local copy of its node, as of change {copyPosition.value}.</p>
+      )}
     </div>
   )
 }

@@ -53,6 +53,9 @@ export const token = signal(sessionStorage.getItem(tokenKey) ?? '')
 /** Set while the Admin API wants a token, or another one. */
 export const denial = signal<RequestFailed | undefined>(undefined)
 
+/** Set once the node has answered from its local copy, until the datastore is back. */
+export const copyPosition = signal<number | undefined>(undefined)
+
 export function setToken(text: string): void {
   if (text === '') sessionStorage.removeItem(tokenKey)
   else sessionStorage.setItem(tokenKey, text)
@@ -93,6 +96,8 @@ export async function open(method: string, path: string, options: RequestOptions
   const body = options.body ? JSON.stringify(options.body) : null
   const init = { method, headers, body, signal: options.signal ?? null, cache: 'no-store' } as const
   const response = await fetch(adminUrl + path, init).catch(() => Promise.reject(new RequestFailed(0)))
+  const position = response.headers.get('X-Troop-Copy-Position')
+  if (position !== null) copyPosition.value = Number(position)
   if (response.ok) {
     learnRights(response.headers)
     return response

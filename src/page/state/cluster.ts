@@ -1,7 +1,7 @@
 // The state of the cluster, which all views share. One event stream reports changes and failures at once; polls bring the numbers.
 import { batch, computed, effect, signal } from '@preact/signals'
 import type { MemberDetails, MemberList, MemberState, ShownEvent } from '../../reports/cluster-activity.ts'
-import { asFailure, denial, read, request, token } from './admin-client.ts'
+import { asFailure, copyPosition, denial, read, request, token } from './admin-client.ts'
 import { after, now, Repeater } from './clock.ts'
 import { readEvents } from './event-stream.ts'
 import { clearNames, updateName } from './names.ts'
@@ -85,11 +85,19 @@ function watchHealth(): Repeater {
       answeredAt = now.peek()
       isDatastoreAway.value = !body.datastore.reachable
       cutOffSince.value = undefined
+      if (body.datastore.reachable) leaveCopy()
     } catch (error) {
       if (asFailure(error).isPassing) cutOffSince.value = answeredAt
     }
     return pollMs
   })
+}
+
+/** The views may show rows of the local copy, which the datastore can have changed since. */
+function leaveCopy(): void {
+  if (copyPosition.peek() === undefined) return
+  copyPosition.value = undefined
+  reloadViews()
 }
 
 function watchEvents(onEnd: () => void): Repeater {

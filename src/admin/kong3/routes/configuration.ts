@@ -3,6 +3,7 @@
 import type { RouterContext } from '@koa/router'
 import { isObject, type Json } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
+import type { CopiedFile } from '../../../declarative/configuration.ts'
 import {
   type Ask,
   type ConfigurationResult,
@@ -13,6 +14,7 @@ import {
 import { describeFault } from '../../../declarative/errors.ts'
 import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
 import { readBody } from '../../server/body.ts'
+import { type CopyReadOptions, copyHeader, orFromCopy } from '../../server/copy-reads.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
@@ -73,7 +75,9 @@ const refused = 'The files have errors, which are in `errors`; nothing was chang
 /** A file has up to 16 MB, and escapes in JSON can double that. */
 const bodyBytesMax = 40 * 2 ** 20
 
-export function configurationRoutes(options: ServiceOptions & DeliveryOptions): readonly Route[] {
+export function configurationRoutes(
+  options: ServiceOptions & DeliveryOptions & CopyReadOptions,
+): readonly Route[] {
   const run = createRun(options)
   const readerPlans = new ReaderPlans(run, options.clock)
 
@@ -88,6 +92,25 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
     const result = await run(lengthOf(asked), (service) => service.apply(asked, actorOf(ctx)))
     return deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms })
   }
+
+  const exportStored = async (ctx: RouterContext): Promise<void> => {
+    const { tags, format } = parseSelection(ctx)
+    const at = parseMoment('at', queryOf(ctx).at)
+    const ask: Ask<string> = (service) => service.export(tags, format, isReader(ctx), at)
+    const config = await run(at === undefined ? 0 : Number.POSITIVE_INFINITY, ask, isReader(ctx))
+    send(ctx, 200, { config })
+  }
+
+  // Always in a process of its own: during an outage, requests need this thread for their lookups.
+  const exportCopy = async (ctx: RouterContext): Promise<void> => {
+    const { tags, format } = parseSelection(ctx)
+    const ask: Ask<CopiedFile> = (service) => service.exportCopy(tags, format, isReader(ctx))
+    const { config, position } = await run(Number.POSITIVE_INFINITY, ask, isReader(ctx))
+    ctx.set(copyHeader, String(position))
+    send(ctx, 200, { config })
+  }
+
+  const exportPresent = orFromCopy(options.copy, exportStored, exportCopy)
 
   return [
     {
@@ -127,15 +150,8 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
         200: jsonResponse('The file', objectOf({ config: text })),
         404: 'The log does not have `at`',
       },
-      async handle(ctx) {
-        const { tags = '', format = 'kong' } = queryOf(ctx)
-        if (format !== 'kong' && format !== 'deck') throw badRequest('format: expected kong or deck')
-        const chosen = tags.split(',').filter(Boolean)
-        const at = parseMoment('at', queryOf(ctx).at)
-        const ask: Ask<string> = (service) => service.export(chosen, format, isReader(ctx), at)
-        const config = await run(at === undefined ? 0 : Number.POSITIVE_INFINITY, ask, isReader(ctx))
-        send(ctx, 200, { config })
-      },
+      // The copy has no past.
+      handle: (ctx) => (queryOf(ctx).at === undefined ? exportPresent(ctx) : exportStored(ctx)),
     },
     {
       method: 'get',
@@ -181,6 +197,12 @@ export function configurationRoutes(options: ServiceOptions & DeliveryOptions): 
       },
     },
   ]
+}
+
+function parseSelection(ctx: RouterContext): { tags: readonly string[]; format: 'kong' | 'deck' } {
+  const { tags = '', format = 'kong' } = queryOf(ctx)
+  if (format !== 'kong' && format !== 'deck') throw badRequest('format: expected kong or deck')
+  return { tags: tags.split(',').filter(Boolean), format }
 }
 
 function isOn(parameter: string | undefined): boolean {

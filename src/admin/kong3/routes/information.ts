@@ -4,6 +4,7 @@ import type { JsonObject } from '../../../base/json.ts'
 import { kongVersion } from '../../../base/os/version.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import type { Store } from '../../../store/store.ts'
+import { type CopyReadOptions, withCopyReads } from '../../server/copy-reads.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { jsonResponse, pathParameter, type Route, type Schema } from '../../server/route.ts'
@@ -11,7 +12,7 @@ import type { Information } from '../../server/routes/information.ts'
 import { kongSettings } from '../kong-settings.ts'
 import { queryOf } from '../listing.ts'
 
-export interface NodeInformation extends Information {
+export interface NodeInformation extends Information, CopyReadOptions {
   /** A UUID. */
   readonly nodeId: string
   readonly store: Store
@@ -20,7 +21,7 @@ export interface NodeInformation extends Information {
 
 export function informationRoutes(node: NodeInformation): readonly Route[] {
   return [
-    textRoute('/', 'What this node is', () => describeNode(node)),
+    ...withCopyReads(node, (source) => [textRoute('/', 'What this node is', () => describeNode(source))]),
     statusRoute(node),
     textRoute('/timers', 'Pending timers of this node', async () => ({
       worker: { id: 0, count: node.health().workers.wanted },

@@ -1,0 +1,45 @@
+import { Args, Flags } from '@oclif/core'
+import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
+import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+import { contentsOf, readFiles } from '../../src/declarative/input-files.ts'
+import { configurationRequest } from '../../src/reports/configuration-change.ts'
+
+export class ConfigImport extends TroopCommand {
+  static override summary = 'Write a file to a new database, without a node'
+  static override description =
+    'For a lost database. It creates the tables, and writes a file of any size in one transaction, straight to the datastore that the configuration names. Running nodes follow by themselves. It deletes nothing.'
+  static override examples = ['troop config import gateway.yml -c troop.yml']
+  static override args = {
+    file: Args.string({
+      required: true,
+      ignoreStdin: true,
+      description: 'from "troop config export --copy"',
+    }),
+  }
+  static override flags = {
+    force: Flags.boolean({ description: 'write to a database that has entities already' }),
+    config: configFlag,
+  }
+
+  override async run(): Promise<void> {
+    const { args, flags } = await this.parse(ConfigImport)
+    const request = configurationRequest.parse(
+      contentsOf(await readFiles([args.file], this.callerDir), false),
+    )
+    const loaded = await this.loadConfiguration(flags.config)
+    const { withSchema } = await import('../../src/cli/schema.ts')
+    const { report } = await withSchema(loaded, async (schema) => {
+      this.printer.line('info', `Importing into ${schema.description}`)
+      await schema.migrate((line) => this.printer.step(line))
+      return (await schema.configuration()).import(request, 'troop config import', flags.force)
+    })
+    printFaults(this.printer, report.warnings)
+    if (report.errors.length === 0) {
+      this.printer.line('ok', `Imported: ${report.create} created, ${report.update} updated`)
+      return
+    }
+    const isUnknown = report.outcome === 'unknown'
+    process.exitCode = isUnknown ? 4 : 1
+    printErrors(this.printer, report.errors, args.file, isUnknown ? '' : 'Not imported: ')
+  }
+}

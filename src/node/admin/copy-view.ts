@@ -1,0 +1,15 @@
+// The local copy as the Admin APIs read it.
+import type { CopyView } from '../../admin/server/copy-reads.ts'
+import { CopyStore } from '../../local-copy/copy-store.ts'
+import type { Agent } from '../agent/agent.ts'
+
+export function copyViewOf(agent: Agent): CopyView | undefined {
+  const { copy } = agent
+  return (
+    copy && {
+      store: new CopyStore((entity, read) => copy.read(entity, read)),
+      position: () => copy.position,
+      isDatastoreAway: () => agent.isAway(),
+    }
+  )
+}
