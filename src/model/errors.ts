@@ -4,6 +4,7 @@ import type { Json, JsonObject } from '../base/json.ts'
 import { takesNoMask } from '../tables/masks.ts'
 import { takesNoReference } from '../tables/reference-text.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
+import { isMalformed } from './regex.ts'
 
 export interface ErrorResponse {
   readonly status: number
@@ -71,7 +72,8 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
   'url-encoding': (value) => `invalid url-encoded value: '${value}'`,
   'route-path-start': () => 'should start with: / (fixed path) or ~/ (regex path)',
   'route-path-form': (normal) => `non-normalized path, consider use '${normal}' instead`,
-  'route-regex': (regex, reason) => `invalid regex: '${regex}' (PCRE returned: ${reason})`,
+  'route-regex': (regex, reason) =>
+    `invalid regex: '${regex}' (${isMalformed(regex, reason) ? 'PCRE returned' : 'Troop cannot run it'}: ${reason})`,
   'not-with-expression': (field) => `cannot set '${field}' with 'expression'`,
   'priority-without-expression': () => "cannot set 'priority' without 'expression'",
   'route-expression': (reason) => `Router Expression failed validation: ${reason}`,

@@ -4,59 +4,84 @@ import QuickLRU from 'quick-lru'
 import type { RE2JS } from 're2js'
 import { describeError } from '../base/errors.ts'
 import { loadRe2 } from '../base/packages.ts'
+import { withSmallCounts } from './regex-counts.ts'
 import { findOtherMeaning, withUnicodeClasses } from './regex-dialect.ts'
 
+interface Program {
+  readonly program: RE2JS
+  /** True if the program is right only for texts up to the length that it was compiled for. */
+  readonly hasLargeCounts: boolean
+}
+
 /** A program, or the reason why there is none. */
-type Compiled = RE2JS | string
+type Compiled = Program | string
 
 /** By their text: 18 KB and 0.2 ms each. QuickLRU keeps up to twice its size. */
-const asciiPrograms = new QuickLRU<string, Compiled>({ maxSize: 500 })
-const unicodePrograms = new QuickLRU<string, RE2JS>({ maxSize: 50 })
+const usualPrograms = new QuickLRU<string, Compiled>({ maxSize: 500 })
+const rarePrograms = new QuickLRU<string, Compiled>({ maxSize: 50 })
+
+/** Nearly all paths and values of headers are shorter than the first length, and all are shorter than the second. */
+const usualLength = 512
+const lengthMax = 65_535
 
 /** Says why the router can't run `regex`. */
 export function faultOfProgram(regex: string): string | undefined {
-  const compiled = compileOnce(regex)
+  const compiled = usualProgram(regex)
   return typeof compiled === 'string' ? compiled : undefined
 }
 
 /**
  * Returns the program that searches `text`; undefined if `regex` has a fault.
  * Programs in which `\d`, `\w` and `\s` know all of Unicode are larger and slower, so they serve only text outside ASCII.
+ * Likewise, a large count is written out only for a text that is long enough to exceed it.
  */
 export function regexProgram(regex: string, text: string): RE2JS | undefined {
-  const compiled = compileOnce(regex)
-  if (typeof compiled === 'string') return undefined
-  if (!/[^ -~]/.test(text)) return compiled
-  let program = unicodePrograms.get(regex)
-  if (!program) {
-    program = programOf(withUnicodeClasses(regex))
-    unicodePrograms.set(regex, program)
+  const usual = usualProgram(regex)
+  if (typeof usual === 'string') return undefined
+  const isAscii = !/[^ -~]/.test(text)
+  const isLong = usual.hasLargeCounts && text.length > usualLength
+  if (isAscii && !isLong) return usual.program
+  const length = isLong ? 2 ** Math.ceil(Math.log2(text.length)) : usualLength
+  const key = `${isAscii} ${length} ${regex}`
+  let rare = rarePrograms.get(key)
+  if (rare === undefined) {
+    rare = compile(isAscii ? regex : withUnicodeClasses(regex), length)
+    rarePrograms.set(key, rare)
   }
-  return program
+  return typeof rare === 'string' ? undefined : rare.program
 }
 
-/** `.` matches a line end too. Otherwise `/admin/%0A` would get past the plugins of `~/admin/.+`. */
-function programOf(regex: string, engine = loadRe2().RE2JS): RE2JS {
-  return engine.compile(regex, engine.DOTALL)
-}
-
-function compileOnce(regex: string): Compiled {
-  let compiled = asciiPrograms.get(regex)
+function usualProgram(regex: string): Compiled {
+  let compiled = usualPrograms.get(regex)
   if (compiled === undefined) {
-    compiled = findOtherMeaning(regex) ?? compile(regex)
-    asciiPrograms.set(regex, compiled)
+    compiled = findOtherMeaning(regex) ?? compile(regex, usualLength)
+    usualPrograms.set(regex, compiled)
   }
   return compiled
 }
 
-function compile(regex: string): Compiled {
+/** @param length  of the longest text that the program must be right for */
+function compile(regex: string, length: number): Compiled {
   // A failure to load the engine must not be cached as a fault of the expression.
   const engine = loadRe2().RE2JS
+  // `.` matches a line end too. Otherwise `/admin/%0A` would get past the plugins of `~/admin/.+`.
+  const programOf = (text: string) => engine.compile(text, engine.DOTALL)
   try {
-    return programOf(regex, engine)
+    return { program: programOf(regex), hasLargeCounts: false }
   } catch (error) {
-    const reason = describeError(error).replace(/^error parsing regexp: /, '')
-    if (!reason.startsWith('invalid repeat count')) return reason.replace(/: `\(\?s\).*`$/s, '')
-    return `${reason}: repetitions are limited to 1000, nested ones multiplied; + or * has no limit`
+    if (!reasonOf(error).startsWith('invalid repeat count')) return reasonOf(error)
   }
+  try {
+    // An expression is refused at once if it is too large for the longest text.
+    withSmallCounts(regex, lengthMax)
+    return { program: programOf(withSmallCounts(regex, length)), hasLargeCounts: true }
+  } catch (error) {
+    return reasonOf(error)
+  }
+}
+
+function reasonOf(error: unknown): string {
+  return describeError(error)
+    .replace(/^error parsing regexp: /, '')
+    .replace(/: `\(\?s\).*`$/s, '')
 }

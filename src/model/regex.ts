@@ -11,6 +11,15 @@ export function faultOfRegex(regex: string): string | undefined {
   }
 }
 
+/**
+ * True if PCRE refuses `regex` too, as far as that can be told without it.
+ * @param reason  RE2's. Its other reasons are limits, or syntax that it lacks.
+ */
+export function isMalformed(regex: string, reason: string): boolean {
+  const ofSyntax = /^(missing|unexpected|trailing|duplicate|invalid (repeat count|character class range))/
+  return ofSyntax.test(reason) && faultOfRegex(regex) !== undefined
+}
+
 /** What `regex` uses that linear time rules out. */
 export function faultOfLinearRegex(regex: string): string | undefined {
   const escaped = regex.replace(/\\[^1-9k]/gs, '')

@@ -91,10 +91,10 @@ describe('a datastore of 0.2.0 with rows that cannot run', () => {
       expect(node.output).to.include(`"id":"${id}"`)
       expect(status).to.include(id)
     }
-    expect(status).to.match(/Closed: routes admin .*repetitions are limited to 1000/)
+    expect(status).to.match(/Closed: routes admin .*repetitions are limited to 70000/)
     expect(status).to.match(/custom_plugins: .*broken by an update/)
     const explained = await node.askGateway('POST', '/explain', { url: 'http://localhost/shop/admin/users' })
-    expect(explained.body.message).to.match(/^route admin .*\{1,2048\}\$ cannot run/)
+    expect(explained.body.message).to.match(/^route admin .*\{1,300\}\$ cannot run/)
     const { text } = await node.askGateway('GET', '/metrics')
     expect(text).to.include(`troop_closed_rows ${found.filter(({ closes }) => closes).length}\n`)
     expect(text).to.match(/^troop_certificate_expiry_timestamp_seconds\{entity="certificates".*\} \d{10}$/m)
@@ -137,7 +137,7 @@ async function fill(node: NodeProcess, url: string): Promise<void> {
   }
   await post('/services', { name: 'shop', url })
   await route('shop', { paths: ['/shop'] })
-  await route('admin', { paths: ['~/shop/admin/[^/]{1,2048}$', '/shop/staff'] }, 'key-auth')
+  await route('admin', { paths: ['~/shop/admin/(?:[^/]{1,300}){1,300}$', '/shop/staff'] }, 'key-auth')
   await route('files', { paths: ['~/files/.*'], regex_priority: -1 })
   await route('secret', { paths: ['~/files/secret/\\d+'], regex_priority: 10 }, 'key-auth')
   await route('gate', { paths: ['/gate'] }, 'porter')

@@ -17,8 +17,10 @@ async function write(input: JsonObject): Promise<string | string[]> {
 
 describe('the patterns of a route', () => {
   const refused = {
-    '[^/]{1,2048}$': 'repetitions are limited to 1000',
-    '(?:[a-z]{1,255}\\.){1,5}': 'repetitions are limited to 1000',
+    '(?:[a-z]{1,255}\\.){1,500}': 'repetitions are limited to 70000',
+    'a{2000,1500}': 'invalid repeat count',
+    'a{1,2000}+': 'invalid repeat count',
+    'a{2000}{2}': 'invalid repeat count',
     '(?x) a': 'Perl syntax',
     '\\p{Letter}': 'invalid character class',
     'a\\Z': 'invalid escape',
@@ -44,6 +46,25 @@ describe('the patterns of a route', () => {
   it('may have brackets and dashes that mean the same in Kong', async () => {
     for (const regex of ['[\\w\\[\\]]+', '[^[]', '[a-z_-]--', '[[:alpha:]-]', '[+--]', 'a++', '\\\\<'])
       expect(await write({ paths: [`~/${regex}`] }), regex).to.deep.equal([])
+  })
+
+  it('may have counts up to those of PCRE', async () => {
+    for (const regex of [
+      '[^/]{1,2048}$',
+      '(?:[a-z]{1,255}\\.){1,5}',
+      '(.{0,65535})/(.{1,65535})',
+      'a{1001}',
+    ]) {
+      expect(await write({ paths: [`~/${regex}`] }), regex).to.deep.equal([])
+      expect(await write({ headers: { v: [`~*${regex}`] } }), regex).to.deep.equal([])
+    }
+  })
+
+  it('are blamed on PCRE only if PCRE refuses them too', async () => {
+    for (const regex of ['(', '[1-', 'a{3,2}', '[z-a]', 'a)'])
+      expect(await write({ paths: [`~/${regex}`] }), regex).to.include('(PCRE returned: ')
+    for (const regex of ['(?:a{300}){300}', '(?x) a', 'a\\Z', '\\h', '(?>a)', '\\<a', '[a&&b]', 'a?+'])
+      expect(await write({ paths: [`~/${regex}`] }), regex).to.include('(Troop cannot run it: ')
   })
 
   it('get a warning if no path can match them', async () => {

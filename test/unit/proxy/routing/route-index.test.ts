@@ -193,7 +193,7 @@ describe('RouteIndex', () => {
     const open = makeRoute('2', { paths: ['/'] })
     for (const path of [
       '~/shop(?=/)',
-      '~/shop/[^/]{1,2048}$',
+      '~/shop/(?:[^/]{1,300}){1,300}$',
       '~/shop(?x) / 7',
       '~/shop/[[0-4]567]',
       '~/shop/\\N{7}',
@@ -202,7 +202,7 @@ describe('RouteIndex', () => {
       expect(match([dead, open])?.route, path).equal(dead)
       expect(match([dead, open], { uri: '/cart' })?.route, path).equal(open)
     }
-    const dead = makeRoute('1', { paths: ['/'], headers: { v: ['~*^.{1,2048}$'] } })
+    const dead = makeRoute('1', { paths: ['/'], headers: { v: ['~*^(?:.{1,300}){1,300}$'] } })
     expect(match([dead, open])?.route).equal(dead)
     expect(match([dead, open], { headers: {} })?.route).equal(open)
   })

@@ -1,0 +1,57 @@
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { HeaderRegex } from '../../../src/model/header-regex.ts'
+import { PathRegex } from '../../../src/model/path-regex.ts'
+
+describe('a regular expression with large counts', () => {
+  it('matches up to its count, and no further', () => {
+    const regex = new PathRegex('~/a/[^/]{1,2048}$')
+    for (const char of ['x', 'é']) {
+      const found = [0, 1, 512, 513, 2047, 2048, 2049, 5000].map((n) => regex.matches(`/a/${char.repeat(n)}`))
+      expect(found).to.deep.equal([false, true, true, true, true, true, false, false])
+    }
+    const header = new HeaderRegex('~*^\\Qab\\E{1500,}$')
+    expect([1499, 1500].map((n) => header.matches(`A${'B'.repeat(n)}`))).to.deep.equal([false, true])
+  })
+
+  it('matches and captures like the engine of JavaScript', () => {
+    const atoms = {
+      a: 'a',
+      '[a\\]]': ']',
+      '\\x{61}': 'a',
+      '(a|b)': 'b',
+      '(?<n>ab)': 'ab',
+      '(?:(a)b{1,3})': 'abb',
+    }
+    const size = fc.constantFrom(0, 1, 333, 999, 1000, 1001, 2000)
+    const cases = fc.record({
+      atom: fc.constantFrom(...Object.entries(atoms)),
+      least: size,
+      more: fc.option(size),
+      laziness: fc.constantFrom('', '?'),
+      end: fc.constantFrom('', '$'),
+      off: fc.integer({ min: -1, max: 1 }),
+      isAtMost: fc.boolean(),
+    })
+    const property = fc.property(
+      cases,
+      ({ atom: [atom, unit], least, more, laziness, end, off, isAtMost }) => {
+        const source = `/(${atom}{${least},${more === null ? '' : least + more}}${laziness})(c?)${end}`
+        const path = `/${unit.repeat(Math.max(0, least + (isAtMost ? (more ?? 1500) : 0) + off))}c`
+        const expected = new RegExp(`^${source.replace('\\x{61}', 'a')}`).exec(path)
+        const regex = new PathRegex(`~${source}`)
+        expect(regex.fault).to.equal(undefined)
+        expect(regex.matches(path)).to.equal(expected !== null)
+        if (expected)
+          expect({ ...regex.match(path).captures }).to.deep.equal(
+            withoutAbsent({ ...[...expected], ...expected.groups }),
+          )
+      },
+    )
+    fc.assert(property, { numRuns: 100, seed: 40 })
+  })
+})
+
+function withoutAbsent(groups: object): object {
+  return Object.fromEntries(Object.entries(groups).filter(([, text]) => text !== undefined))
+}
