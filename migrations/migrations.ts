@@ -15,6 +15,7 @@ import * as datastoreIdentity from './datastore-identity.ts'
 import * as gateway from './gateway.ts'
 import * as history from './history.ts'
 import * as hostCollation from './host-collation.ts'
+import { deferringLogIndexes } from './log-indexes.ts'
 import * as luaFields from './lua-fields.ts'
 import * as mtlsCredentials from './mtls-credentials.ts'
 import * as newerPlugins from './newer-plugins.ts'
@@ -39,9 +40,7 @@ export const coreMigrations: Readonly<Record<string, Migration>> = {
 export const datastoreMigrations: Readonly<Record<string, Migration>> = {
   '0001_datastore_identity': datastoreIdentity,
   '0002_host_collation': hostCollation,
-  // A module is one transaction, and this index can take a minute. Among the gateway's migrations, it would keep their
-  // tables locked against readers for that long.
-  '0003_history': history,
+  '0003_history': deferringLogIndexes(history),
 }
 
 export const gatewayMigrations: Readonly<Record<string, Migration>> = {

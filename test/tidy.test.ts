@@ -77,6 +77,16 @@ describe('the repository', () => {
     expect(wrong).to.deep.equal([])
   })
 
+  it('creates no index of the log in a migration: migrations/log-indexes.ts says why', () => {
+    const build =
+      /\bindex\b[^`;]*?\bon\s+(only\s+)?"?events\b|\.on\('events'\)|alter table "?events\b[^`;]*\b(unique|primary key|exclude)\b/i
+    const allowed = ['migrations/history.ts', 'migrations/log-indexes.ts']
+    const wrong = sources.filter(
+      ({ path, text }) => !allowed.includes(path) && build.test(withoutComments(text)),
+    )
+    expect(wrong.map(({ path }) => path)).to.deep.equal([])
+  })
+
   it('leaves nothing to do later in a comment', () => {
     expect(linesWith(/\b(TODO|FIXME|XXX)\b/, () => true, 'with comments')).to.deep.equal([])
   })

@@ -8,7 +8,11 @@ export class MigrationsUp extends TroopCommand {
     const { flags } = await this.parse(MigrationsUp)
     const loaded = await this.loadConfiguration(flags.config)
     const { withSchema } = await import('../../src/cli/schema.ts')
-    await withSchema(loaded, (schema) => schema.migrate((line) => this.printer.line('info', line)))
+    const report = (line: string) => this.printer.line('info', line)
+    await withSchema(loaded, async (schema) => {
+      await schema.migrate(report)
+      await schema.index(report)
+    })
     this.printer.line('ok', 'Schema up to date')
   }
 }

@@ -6,6 +6,7 @@ import { silentLogger } from '../base/logger.ts'
 import { systemRandom } from '../base/random.ts'
 import type { LoadedConfig } from '../config/config.ts'
 import { Database } from '../database/database.ts'
+import { buildLogIndexes } from '../database/log-indexes.ts'
 import {
   listMigrations,
   type ModuleMigrations,
@@ -25,6 +26,8 @@ export interface Schema {
   list(): Promise<ModuleMigrations[]>
   /** @param report  called with a line for each step */
   migrate(report: (line: string) => void): Promise<void>
+  /** Builds the missing indexes of the log, unless a node is doing that. */
+  index(report: (line: string) => void): Promise<void>
   /** @param report  called with a line for each blocking session */
   reset(report: (line: string) => void): Promise<void>
   /** The entities in the tables, once the migrations have run. */
@@ -48,6 +51,11 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
       description: datastore.description,
       list: () => listMigrations(database.primary, migrationModules(plugins)),
       migrate: (report) => migrateDatastore(database, plugins, services, report),
+      index: async (report) => {
+        const onBuilding = (name: string) => report(`Building the index ${name}; writes go on meanwhile`)
+        const outcome = await buildLogIndexes(database, { clock: systemClock, onBuilding })
+        if (outcome === 'busy') report('Another session works on the log; the nodes complete its indexes')
+      },
       reset: (report) =>
         resetDatabase(database.primary, systemClock, {
           blocked: (session) => report(`Waiting for session ${session}, which holds tables to drop`),

@@ -32,6 +32,9 @@ const pauseMs = 4000
 /** lock_not_available and deadlock_detected: nothing changed, and a retry can succeed. */
 const blockedStates = ['55P03', '40P01']
 
+/** Begins the statements of log-indexes.ts. */
+export const buildMark = '/* troop: index of the log */'
+
 /** Schema changes may take long. */
 const settings = { statement_timeout: 0, lock_timeout: lockTimeoutMs }
 
@@ -68,7 +71,7 @@ export async function exclusively<T>(
 }
 
 /** Returns undefined if another session has the lock. The log requires READ COMMITTED. */
-function tryExclusively<T>(
+export function tryExclusively<T>(
   db: AnyDatabase,
   act: (trx: AnyDatabase) => Promise<T>,
 ): Promise<{ value: T } | undefined> {
@@ -115,6 +118,7 @@ export async function whenUnlocked<T>(
       if (!isBlocked(error)) throw error
       // Within a transaction, pg_stat_activity stays as it was first read.
       await sql`rollback to savepoint attempt; select pg_stat_clear_snapshot()`.execute(trx)
+      if (await cancelBuild(trx)) continue
       const blocker = await oldestUser(trx)
       if (clock.monotonic() > deadline) {
         throw new MigrationFailed(
@@ -131,6 +135,18 @@ export async function whenUnlocked<T>(
       if (signal?.aborted) throw new WaitInterrupted(`session ${blocker}, which holds tables of troop`)
     }
   }
+}
+
+/**
+ * Cancels the build of an index of the log, and returns true if there was one. The build can wait for this transaction while it
+ * holds the table, so neither would ever end. A node builds the index again later.
+ */
+async function cancelBuild(trx: AnyDatabase): Promise<boolean> {
+  const query = sql`
+    select pg_cancel_backend(pid) from pg_stat_activity
+    where datname = current_database() and usename = current_user and starts_with(query, ${buildMark})
+      and pid in (select pid from pg_locks where relation = to_regclass('events'))`
+  return (await query.execute(trx)).rows.length > 0
 }
 
 function isBlocked(error: unknown): boolean {

@@ -2,8 +2,11 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
+import { DatastoreError } from '../database/errors.ts'
+import { lacksLogIndex } from '../database/log-indexes.ts'
 import { type LogEvent, transactionsOf } from '../event-log/event.ts'
 import { type LoggedChange, toLoggedChange } from '../event-log/history.ts'
+import { LogNotIndexed } from './errors.ts'
 
 export interface ChangeHead {
   readonly first: Position
@@ -30,13 +33,15 @@ export interface LogEnds {
 /** Events per statement. They have about a megabyte, and take some 10 ms to parse. */
 const eventsAtOnce = 2000
 
+const queryCanceled = '57014'
+
 /** The columns of a `LogEvent`. */
 export const eventColumns = sql`position, first, encode(digest, 'hex') as digest, body`
 
 /** Selects the position of the last event of the transaction that has the event `event`. */
 export const lastOfEvent = lastWhere(sql`probe.first <= event.first`)
 
-/** All methods read from the primary, and throw {DatastoreAway} or {DatastoreError}. */
+/** All methods read from the primary, and throw {DatastoreAway}, {DatastoreError} or {LogNotIndexed}. */
 export class ChangeLog {
   readonly #database: Database
 
@@ -92,7 +97,7 @@ export class ChangeLog {
   }
 
   async select<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
-    return (await query.execute(this.#database.primary)).rows as Row[]
+    return (await query.execute(this.#database.primary).catch(this.#explain)).rows as Row[]
   }
 
   /**
@@ -100,10 +105,16 @@ export class ChangeLog {
    * all bodies there again. It would also compile the query, which takes longer than running it.
    */
   selectMany<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
-    return this.#database.primary.transaction().execute(async (trx) => {
+    const selected = this.#database.primary.transaction().execute(async (trx) => {
       await sql`select set_config('work_mem', '64MB', true), set_config('jit', 'off', true)`.execute(trx)
       return (await query.execute(trx)).rows as Row[]
     })
+    return selected.catch(this.#explain)
+  }
+
+  readonly #explain = async (error: unknown): Promise<never> => {
+    const isTimeout = error instanceof DatastoreError && error.sqlState === queryCanceled
+    throw isTimeout && (await lacksLogIndex(this.#database.primary)) ? new LogNotIndexed(error) : error
   }
 }
 

@@ -14,3 +14,12 @@ export class SubjectUnknown extends TroopError {
     super('subject-unknown', message, { expose: true })
   }
 }
+
+/** A search has run out of time, since it had to read the whole log. */
+export class LogNotIndexed extends TroopError {
+  constructor(cause: unknown) {
+    const message =
+      'the log is too long to be searched without its index, which a node builds in the background: try again in some minutes'
+    super('log-not-indexed', message, { cause, expose: true })
+  }
+}

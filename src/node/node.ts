@@ -65,6 +65,7 @@ import { Agent } from './agent/agent.ts'
 import { postgresDatastore } from './agent/agent-datastore.ts'
 import { agentHealth, agentStatus } from './agent/agent-state.ts'
 import { copyOptions } from './agent/copy-options.ts'
+import { LogIndexer } from './agent/log-indexer.ts'
 import { probeTls } from './agent/probe-tls.ts'
 import { Sweeper } from './agent/sweeper.ts'
 import { TargetMarks } from './agent/target-marks.ts'
@@ -463,6 +464,13 @@ class Node implements RunningNode {
       entities: () => entitiesOf(this.#plugins),
     })
     this.#resources.use('sweeper', sweeper).start()
+    const indexer = new LogIndexer({
+      database: this.#database,
+      isAway: () => this.#agent.isAway(),
+      clock: this.#services.clock,
+      logger: this.#services.logger.scope('event-log'),
+    })
+    this.#resources.use('log indexer', indexer).start()
   }
 
   async #applyFiles(): Promise<void> {

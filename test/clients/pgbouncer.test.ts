@@ -5,7 +5,8 @@ import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Database } from '../../src/database/database.ts'
 import { LoginRefused } from '../../src/database/errors.ts'
-import { requirePostgres15, resetDatabase } from '../../src/database/migrate.ts'
+import { buildLogIndexes } from '../../src/database/log-indexes.ts'
+import { migrateUp, ownModules, requirePostgres15, resetDatabase } from '../../src/database/migrate.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type Answer, NodeProcess, patientCluster } from '../support/node-process.ts'
@@ -51,6 +52,21 @@ describe('a connection through PgBouncer', () => {
     ]
     expect(found).to.deep.equal(Array(4).fill([{ timeout: '2s', timezone: 'UTC' }]))
     expect(await pooler.query(`select ${settings}`)).to.deep.equal(before)
+  })
+
+  it('builds an index of the log in a schema of its own, also with one session of the server', async () => {
+    await open({ default_pool_size: 1 })
+    await test.query('create schema "Indexed"')
+    const there = openDatabase(test, { port: pooler.address.port, schema: 'Indexed' })
+    try {
+      await migrateUp(there.primary, ownModules, systemClock)
+      await test.query('drop index "Indexed".events_subjects')
+      expect(await buildLogIndexes(there, { clock: systemClock })).to.equal('complete')
+      expect(await test.query(`select from pg_indexes where indexname = 'events_subjects'`)).to.have.length(2)
+    } finally {
+      await there.stop()
+      await test.query('drop schema "Indexed" cascade')
+    }
   })
 
   it('keeps two schemas apart in one session of the server', async () => {

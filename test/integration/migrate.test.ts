@@ -262,7 +262,10 @@ describe('database migrations', () => {
       },
     }
     const modules = ownModules.map(({ name, migrations }) => {
-      const entries = Object.entries(migrations).map(([key, one]) => [key, one === history ? observed : one])
+      const entries = Object.entries(migrations).map(([key, one]) => [
+        key,
+        key === '0003_history' ? observed : one,
+      ])
       return { name, migrations: Object.fromEntries(entries) }
     })
     await migrateUp(db, modules, systemClock)

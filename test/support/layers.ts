@@ -155,6 +155,7 @@ const withoutDoor = [
  * a folder speaks in, where the door would pull its machinery along.
  */
 const sideDoors: readonly string[] = [
+  'migrations/log-indexes.ts',
   'migrations/migrations.ts',
   'src/balancing/balancer.ts',
   'src/balancing/hash-value.ts',
@@ -168,6 +169,7 @@ const sideDoors: readonly string[] = [
   'src/config/kong-env/sources.ts',
   'src/control/readiness.ts',
   'src/database/embedded/embedded.ts',
+  'src/database/log-indexes.ts',
   'src/database/migrate.ts',
   'src/database/tables.ts',
   'src/dev/shell.ts',

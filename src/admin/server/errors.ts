@@ -75,6 +75,7 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   }),
   'past-unknown': absent,
   'subject-unknown': absent,
+  'log-not-indexed': ({ code, message }: TroopError) => ({ ...later(message), body: { code, message } }),
   'datastore-away': ({ isLoginRefused }: { isLoginRefused?: boolean }, effect) =>
     later(
       isLoginRefused
