@@ -6,6 +6,7 @@ import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { NodeStatus } from '../src/control/control.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
 import { workingDirAt } from '../src/node/host/working-dir.ts'
+import { describeReach } from '../src/reports/reach.ts'
 import { describeProblem } from '../src/reports/row-problem.ts'
 
 /** `degraded`: the process runs, but does not respond or does not serve. `waiting`: its start waits for Postgres. */
@@ -109,12 +110,13 @@ function details(status: NodeStatus): [string, string][] {
   ]
 }
 
-/** Nodes of older versions report neither value. */
-function certaintyDetails({ datastoreAnswers, freshnessMs, copy }: NodeStatus): [string, string][] {
+/** Nodes of older versions report none of these. */
+function certaintyDetails({ datastoreAnswers, freshnessMs, copy, history }: NodeStatus): [string, string][] {
   const lines: [string, string][] = []
   if (!datastoreAnswers && freshnessMs !== undefined)
     lines.push(['up to date', describeFreshness(freshnessMs)])
   if (copy) lines.push(['copy', describeCopy(copy)])
+  if (history) lines.push(['history', describeReach(history)])
   return lines
 }
 

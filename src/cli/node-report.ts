@@ -3,6 +3,7 @@ import { formatAddress, parseAddress, reachableAddress } from '../base/address.t
 import type { NodeStatus } from '../control/control.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
+import { describeReach } from '../reports/reach.ts'
 import { spanCell } from './cells.ts'
 import { agreementOf, shortNames } from './cluster/agreement.ts'
 import { describeCopy, describeFreshness } from './copy-words.ts'
@@ -38,6 +39,7 @@ export function statusReport(
       ['datastore', `${datastore}${datastoreAnswers ? '' : ', does not answer'}`],
       ['position', String(position ?? 'not loaded')],
       ['copy', copy && describeCopy(copy)],
+      ['history', view.status.history && describeReach(view.status.history)],
       ...listenerDetails(view),
       ['files', [path, logFile].filter((file) => file !== undefined).join('  ')],
     ]),

@@ -51,6 +51,8 @@ export interface ClusterQueryDeps {
   readonly verify: (limitMs: number) => Promise<unknown>
   /** Answer further requests, by method. */
   readonly answers?: Answers | undefined
+  /** True to report a lag of 0 that the datastore has not confirmed. */
+  readonly assumesNoLag?: boolean | undefined
   readonly clock: Clock
 }
 
@@ -99,6 +101,7 @@ export class ClusterQuery {
       (most, report) => (report.position > most.position ? report : most),
       head,
     )
+    const isNewestKnown = head !== noHead || this.#deps.assumesNoLag === true
     const members = this.#deps.members().map(({ name, address, status }): MemberPosition => {
       const report = reportByName.get(name)
       const row = rows.find((one) => one.name === name)
@@ -109,7 +112,7 @@ export class ClusterQuery {
         address,
         status,
         applied,
-        lag: lagOf(applied, newest.position, head !== noHead, report?.freshnessMs),
+        lag: lagOf(applied, newest.position, isNewestKnown, report?.freshnessMs),
         freshnessMs: report?.freshnessMs ?? null,
         silentMs: row?.silentMs ?? null,
         propagationMs: report?.propagationMs ?? {},

@@ -81,6 +81,8 @@ export interface ClusterOptions {
   readonly autoJoin: boolean
   /** Joins after which this node revalidates its cache: those of all nodes, or only its own. */
   readonly purgeOnJoin: 'all' | 'self'
+  /** See `ClusterQueryDeps`. */
+  readonly assumesNoLag?: boolean
   /**
    * Time without proof of freshness after which the node logs a warning. With `deadline`, its workers also refuse
    * requests. Undefined means no limit.
@@ -202,6 +204,7 @@ export class Cluster {
       report: () => this.#report(),
       verify,
       answers: options.answers,
+      assumesNoLag: options.assumesNoLag,
       clock,
     })
   }

@@ -130,6 +130,11 @@ export const settings = {
     reload: true,
     help: 'Time a worker may block, e.g. in an endless loop of a plugin, before it is replaced and its connections are closed. At least `1s`; `0ms` disables this.',
   },
+  strict_start: {
+    type: 'boolean',
+    default: false,
+    help: 'Let the start fail where it would wait for Postgres, or close the routes of a plugin that the node lacks ([a strict start](operating.md#a-strict-start)).',
+  },
   stop_on_sigterm: {
     type: 'text',
     default: 'stop',
@@ -751,7 +756,7 @@ export const settings = {
     default: 1_000_000,
     minimum: 1000,
     reload: true,
-    help: 'Events kept in the log. Older ones are deleted once every node has applied them.',
+    help: 'Events kept in the log, including those of tokens and sessions. Older ones are deleted once every node has applied them.',
   },
 
   cluster_listen: {
@@ -877,6 +882,12 @@ export const settings = {
     default: 'all',
     choices: ['all', 'self'],
     help: 'Nodes that revalidate their cache when a node joins: all of them, or only the new one.',
+  },
+  'cluster.unconfirmed_lag': {
+    type: 'text',
+    default: 'unknown',
+    choices: ['unknown', 'zero'],
+    help: 'Lag of a node that has every change that the other nodes have, while Postgres cannot confirm that there is no newer one. `unknown` makes `lag` null and leaves out `troop_log_lag_events`. `zero` reports 0, as version 0.2.0 does; `troop_freshness_age_seconds` then shows the doubt.',
   },
   'cluster.start_without_postgres': {
     type: 'text',

@@ -14,6 +14,7 @@ import {
   type NodeReply,
   nodeReachability,
 } from '../reports/node-reports.ts'
+import { reach } from '../reports/reach.ts'
 import {
   type RequestExplanation,
   type RequestQuestion,
@@ -46,6 +47,8 @@ const nodeStatus = z.object({
   /** Time since the node last confirmed that it misses no change; null if it has not since it loaded. */
   freshnessMs: z.number().nullable().exactOptional(),
   copy: copyState.exactOptional(),
+  /** Missing until the datastore has told it. */
+  history: reach.exactOptional(),
   /** Stored rows that the node can't run, and certificates that end. */
   problems: z.array(rowProblem).readonly().exactOptional(),
   /** Environment variables that a restart keeps. */

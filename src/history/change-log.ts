@@ -6,6 +6,7 @@ import { DatastoreError } from '../database/errors.ts'
 import { lacksLogIndex } from '../database/log-indexes.ts'
 import { type LogEvent, transactionsOf } from '../event-log/event.ts'
 import { type LoggedChange, toLoggedChange } from '../event-log/history.ts'
+import type { Reach } from '../reports/reach.ts'
 import { LogNotIndexed } from './errors.ts'
 
 export interface ChangeHead {
@@ -44,9 +45,19 @@ export const lastOfEvent = lastWhere(sql`probe.first <= event.first`)
 /** All methods read from the primary, and throw {DatastoreAway}, {DatastoreError} or {LogNotIndexed}. */
 export class ChangeLog {
   readonly #database: Database
+  readonly #keepEvents: number | undefined
 
-  constructor(database: Database) {
+  /** @param keepEvents  the setting `log.keep_events` */
+  constructor(database: Database, keepEvents?: number) {
     this.#database = database
+    this.#keepEvents = keepEvents
+  }
+
+  /** Pruning by number leaves at least that many events, so a shorter log was pruned by age. */
+  async reach(): Promise<Reach> {
+    const { oldest, oldestAtMs, head } = await this.ends()
+    if (oldest === 0 || this.#keepEvents === undefined) return { oldestAtMs, limit: null }
+    return { oldestAtMs, limit: head - oldest >= this.#keepEvents ? 'log.keep_events' : 'log.keep_days' }
   }
 
   async ends(): Promise<LogEnds> {

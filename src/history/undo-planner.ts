@@ -11,6 +11,7 @@ import type { GatewayModel } from '../model/model.ts'
 import type { Entity } from '../model/schema.ts'
 import { configuredKinds, tableOf } from '../model/stored.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
+import { describeReach } from '../reports/reach.ts'
 import { nameOfRange, type UndoRange } from '../reports/undo.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
 import { rewindTable } from './change-search.ts'
@@ -95,9 +96,11 @@ export class UndoPlanner implements UndoPlanning {
   }
 
   async #pruned(position: Position): Promise<ReportedError> {
-    const { oldest } = await this.#options.changeLog.ends()
+    const { changeLog } = this.#options
+    const [{ oldest }, reach] = await Promise.all([changeLog.ends(), changeLog.reach()])
     const message = `the log no longer has change ${position}: its oldest change begins at ${oldest + 1}`
-    return impossible(message, 'The setting log.keep_days decides how far back the log reaches.')
+    const counted = reach.limit === 'log.keep_events' ? ' Tokens and sessions count as events, too.' : ''
+    return impossible(message, `The log reaches ${describeReach(reach)}.${counted}`)
   }
 
   /** A later migration prevents an undo only if it has altered its tables, so changes from before an upgrade can be undone. */

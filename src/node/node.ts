@@ -43,6 +43,7 @@ import type { Retention } from '../event-log/log-pruner.ts'
 import { readTransactions } from '../event-log/transactions.ts'
 import { ChangeLog } from '../history/change-log.ts'
 import { CacheView } from '../kong08/admin/cache-view.ts'
+import { gatewayTables } from '../model/stored.ts'
 import type { KeyPair, Plugin } from '../plugin-api/plugin.ts'
 import { problemsMax } from '../reports/row-problem.ts'
 import { PostgresRowSearch } from '../store/row-search.ts'
@@ -101,12 +102,15 @@ import {
   pluginTypes,
   pluginVersions,
   reportMissingPlugins,
+  requirePlugins,
+  requireRoutePlugins,
 } from './host/plugins.ts'
 import { listenersOnOnePort, requireFreePorts } from './host/ports.ts'
 import { SecretWatcher } from './host/secret-watcher.ts'
 import { handleSignals } from './host/signals.ts'
 import { prepareWorkingDir, type WorkingDir, workingDirAt } from './host/working-dir.ts'
 import { ClusterActivity } from './metrics/cluster-activity.ts'
+import { HistoryReach } from './metrics/history-reach.ts'
 import { Metrics } from './metrics/metrics.ts'
 import { activityAnswers, NodeActivity } from './metrics/node-activity.ts'
 import { ProblemMonitor, type ProblemSources } from './problems/problem-monitor.ts'
@@ -200,12 +204,18 @@ class Node implements RunningNode {
     pluginDir: this.#proxySetup.pluginDir,
     pluginVersions: this.#proxySetup.pluginVersions,
     workingDir: this.#config.working_dir,
+    keepEvents: this.#config['log.keep_events'],
     apiTimeouts: {
       connect_timeout: this.#config['proxy.connect_timeout'],
       write_timeout: this.#config['proxy.send_timeout'],
       read_timeout: this.#config['proxy.read_timeout'],
     },
   }))
+  readonly #historyReach = new HistoryReach({
+    read: () => this.#changeLog().reach(),
+    isAway: () => !this.#ready || this.#agent.isAway(),
+    clock: systemClock,
+  })
   // Set by `start`, in this order.
   #logs!: NodeLogs
   #nodeFiles!: NodeFiles
@@ -332,6 +342,7 @@ class Node implements RunningNode {
     const { signal } = this.#interrupt
     const { config, configPath, report } = this.#options
     const loaded = await loadUsablePlugins(config.custom_plugins, configPath, this.#proxySetup.pluginVersions)
+    if (config.strict_start) for (const error of loaded.failures.values()) throw error
     logSharedNames(this.#services.logger.scope('node'), loaded.plugins, [])
     this.#plugins = loaded.plugins
     this.#pluginFailures = loaded.failures
@@ -388,6 +399,7 @@ class Node implements RunningNode {
         },
         autoJoin: config['cluster.auto-join'],
         purgeOnJoin: config['cluster.purge_on_join'],
+        assumesNoLag: assumesNoLag(config),
         staleness: this.#staleness,
         answers: {
           ...this.#targetMarks.answers,
@@ -424,7 +436,8 @@ class Node implements RunningNode {
     const { report } = this.#options
     await migrateDatastore(this.#database, this.#plugins, this.#services, report, this.#interrupt.signal)
     const loaded = { plugins: this.#plugins, failures: this.#pluginFailures }
-    await reportMissingPlugins(loaded, this.#agent.store, report)
+    if (this.#config.strict_start) await requirePlugins(this.#plugins, this.#agent.store)
+    else await reportMissingPlugins(loaded, this.#agent.store, report)
   }
 
   async #startAgent(): Promise<void> {
@@ -449,11 +462,14 @@ class Node implements RunningNode {
       prepare: () => this.#prepareDatastore(),
       checkSchema: () => requireMigrated(this.#database, this.#plugins),
       onWaiting: (delay) => this.#waitingRoom.wait(delay),
-      onLoadStalled: (error) => this.#waitingRoom.announce(error),
+      onLoadStalled: (error) => this.#waitingRoom.waitForLoad(error),
       onReturned: () => this.#files?.follow(),
       onOutdated: (error) => this.#fail(error),
     })
     this.#waitingRoom.endWait()
+    // A start from the copy has skipped `prepare`.
+    if (this.#config.strict_start)
+      requireRoutePlugins(this.#plugins, this.#agent.catalog.rows(gatewayTables.plugins))
     if (this.#agent.copyState.resumedMs !== undefined)
       this.#options.report('Postgres is away: the node serves from its local copy')
     this.#addListener('cluster_listen', bound)
@@ -610,6 +626,8 @@ class Node implements RunningNode {
       version: this.#version,
       upstreams: this.#upstreams,
       problems: this.#problems,
+      history: this.#historyReach,
+      assumesNoLag: assumesNoLag(this.#config),
       jobFailures: () => this.#jobs?.failures ?? [],
       logs: this.#logs,
       plugins: () => this.#plugins,
@@ -637,7 +655,7 @@ class Node implements RunningNode {
       listen: this.#config.cluster_listen_rpc,
       token,
       methods: {
-        status: async () => this.#status(),
+        status: () => this.#status(),
         reload: () => this.#reload(),
         stop: () => this.#stopOnCommand('stop'),
         quit: () => this.#stopOnCommand('quit'),
@@ -772,7 +790,12 @@ class Node implements RunningNode {
     this.#agent.catalog.addEntities(entitiesOf(plugins))
   }
 
-  #status(): NodeStatus {
+  #changeLog(): ChangeLog {
+    return new ChangeLog(this.#database, this.#config['log.keep_events'])
+  }
+
+  async #status(): Promise<NodeStatus> {
+    const history = await this.#historyReach.read()
     const { reason: waitsFor } = this.#waitingRoom
     return {
       pid: process.pid,
@@ -784,6 +807,7 @@ class Node implements RunningNode {
       datastore: this.#datastore.description,
       ...agentStatus(this.#agent),
       ...(waitsFor !== undefined && { waitsFor }),
+      ...(history && { history }),
       problems: this.#problems?.problems.slice(0, problemsMax) ?? [],
       ...flagVariables(this.#options.env ?? process.env),
     }
@@ -811,7 +835,7 @@ class Node implements RunningNode {
       }),
       copy: copyViewOf(this.#agent),
       rowSearch: new PostgresRowSearch(this.#database),
-      changeLog: new ChangeLog(this.#database),
+      changeLog: this.#changeLog(),
       log: this.#agent.events,
       cache: this.#cacheView,
       metrics: () => this.#metrics.text(),
@@ -902,6 +926,10 @@ function withCustomPlugins(setup: ProxySetup, { custom }: LoadedPlugins): ProxyS
 
 function retentionOf(config: Config): Retention {
   return { keepDays: config['log.keep_days'], keepEvents: config['log.keep_events'] }
+}
+
+function assumesNoLag(config: Config): boolean {
+  return config['cluster.unconfirmed_lag'] === 'zero'
 }
 
 function cacheBytesOf(config: Config): number {

@@ -591,6 +591,12 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(reasons(await undo({ position }))).to.deep.equal([
         `the log no longer has change ${position}: its oldest change begins at ${next}`,
       ])
+      const { errors } = await undo({ position })
+      expect(errors[0]?.hint).to.match(/^The log reaches back to \d{4}-.* UTC/)
+      await write('PATCH', '/services/orders', { port: 3 })
+      const limitWith = async (keepEvents: number) =>
+        (await new ChangeLog(database, keepEvents).reach()).limit
+      expect([await limitWith(2), await limitWith(3)]).to.deep.equal(['log.keep_events', 'log.keep_days'])
     })
   })
 })

@@ -203,6 +203,13 @@ describe('command line', () => {
       it(`names a plugin that ${table} use and the node lacks [contract 127]`, async () => {
         await database.query(insert)
         try {
+          await line.configure({ strict_start: true })
+          const strict = await line.troop('start')
+          expect(strict.code).to.equal(1)
+          expect(strict.stdout).to.match(
+            /\[ERR\] .*plugin that has not been enabled in the configuration: gone\n/,
+          )
+          await line.configure({})
           const { code, stdout } = await line.troop('start')
           expect(code).to.equal(0)
           expect(stdout).to.include('the plugin gone is configured but not loaded: its requests get 503')
@@ -233,6 +240,15 @@ describe('command line', () => {
       expect(systemClock.monotonic() - startMs).to.be.above(10_000)
       expect(stdout).to.match(/\[ERR\] the datastore cannot be reached.*cannot start from its local copy: /)
       expect([code, await runs()]).to.deep.equal([1, false])
+    })
+
+    it('does not wait in the foreground with strict_start', async () => {
+      await line.configure({ strict_start: true, postgres: { host: '127.0.0.1', port: await freePort() } })
+      const { code, stderr } = await line.troop('start', '--foreground')
+      expect(stderr)
+        .to.match(/\[ERR\] the datastore cannot be reached/)
+        .and.not.include('Waiting for')
+      expect(code).to.equal(1)
     })
 
     it('does not wait in the foreground if Postgres refuses the login', async () => {

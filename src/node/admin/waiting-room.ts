@@ -18,7 +18,7 @@ export interface WaitingRoomOptions {
   readonly config: Config
   /** For HTTPS; undefined without it. */
   readonly pair: KeyPair | undefined
-  /** A supervisor runs the node, so it waits without a limit. */
+  /** A supervisor runs the node, so it waits without a limit, unless the start is strict. */
   readonly foreground: boolean
   readonly workers: () => Health['workers']
   /** Called once, when the wait begins. */
@@ -55,15 +55,23 @@ export class WaitingRoom {
 
   /** Records a failed attempt to start. @throws the reason, if the node must not wait any longer */
   async wait({ error, obstacle, isCatchingUp }: Delay): Promise<void> {
-    const { foreground, services } = this.#options
-    const isOver = !foreground && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
+    const { config, foreground, services } = this.#options
+    const isLimited = !foreground || config.strict_start
+    const isOver = isLimited && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
     // A wrong password does not heal by itself.
-    if (isOver || (error instanceof LoginRefused && !isCatchingUp)) throw withObstacle(error, obstacle)
-    await this.announce(error, obstacle)
+    const isFinal = error instanceof LoginRefused || config.strict_start
+    if (isOver || (isFinal && !isCatchingUp)) throw withObstacle(error, obstacle)
+    await this.#announce(error, obstacle)
+  }
+
+  /** Records that Postgres has gone away during the first load. @throws the reason, if the start is strict */
+  async waitForLoad(error: unknown): Promise<void> {
+    if (this.#options.config.strict_start) throw error
+    await this.#announce(error)
   }
 
   /** Says why the node waits, and answers probes from now on. */
-  async announce(error: unknown, obstacle?: string): Promise<void> {
+  async #announce(error: unknown, obstacle?: string): Promise<void> {
     const { onOpen, report, services } = this.#options
     const failure = withObstacle(error, obstacle)
     const before = this.#reason

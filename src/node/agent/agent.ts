@@ -36,6 +36,7 @@ export interface AgentOptions {
     | 'timing'
     | 'autoJoin'
     | 'purgeOnJoin'
+    | 'assumesNoLag'
     | 'staleness'
     | 'answers'
     | 'load'

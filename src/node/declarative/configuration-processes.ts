@@ -17,6 +17,8 @@ export interface ConfigurationSetup {
   readonly pluginDir: string
   readonly pluginVersions: PluginVersions
   readonly apiTimeouts: Timeouts
+  /** The setting `log.keep_events`. */
+  readonly keepEvents?: number
   readonly workingDir: string
 }
 

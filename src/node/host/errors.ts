@@ -100,7 +100,7 @@ export class CertificateUnusable extends TroopError {
   }
 }
 
-/** A reload would take away a plugin that the datastore has configurations of, so their requests would be refused. */
+/** After a reload or a strict start, the node would lack a plugin that the datastore has configurations of. */
 export class PluginMissing extends TroopError {
   constructor(name: string) {
     super(

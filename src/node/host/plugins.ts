@@ -1,6 +1,7 @@
 // Loads plugins for a node, decides which of them routes run, and lists their entities.
 import { dirname } from 'node:path'
 import { describeError } from '../../base/errors.ts'
+import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logger.ts'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
@@ -20,6 +21,7 @@ import { pluginTypeOf } from '../../plugin-api/plugin-type.ts'
 import { gatewayPlugins, storedEntities } from '../../plugins/plugins.ts'
 import type { Store } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
+import { PluginMissing } from './errors.ts'
 
 /**
  * Under these names, routes run the shipped plugin even beside a custom one, which then works for APIs alone. They came
@@ -171,6 +173,19 @@ export async function findMissingPlugins(
     missingIn(gatewayTables.plugins, routePlugins(plugins)),
   ])
   return [...new Set(missing.flat())]
+}
+
+/** @throws {PluginMissing} if the datastore has a configuration of a plugin that is not among `plugins` */
+export async function requirePlugins(plugins: readonly Plugin[], store: Store): Promise<void> {
+  const [missing] = await findMissingPlugins(plugins, store)
+  if (missing !== undefined) throw new PluginMissing(missing)
+}
+
+/** Like `requirePlugins`, for configurations of routes and services that are in memory. */
+export function requireRoutePlugins(plugins: readonly Plugin[], configured: readonly Row[]): void {
+  const loaded = routePlugins(plugins)
+  const missing = configured.find(({ name }) => !hasName(loaded, name as string))
+  if (missing) throw new PluginMissing(missing.name as string)
 }
 
 /**

@@ -164,9 +164,9 @@ export const familyGroups: readonly FamilyGroup[] = [
       ),
       gauge(
         'log_lag_events',
-        'Events that this node has not applied yet. Absent while it cannot tell.',
-        ({ applied, head, datastore, freshnessMs }) =>
-          lagOf(applied, head, datastore.reachable, freshnessMs) ?? undefined,
+        'Events that this node has not applied yet. Absent while it cannot tell, or 0 with `cluster.unconfirmed_lag: zero`.',
+        ({ applied, head, datastore, freshnessMs, assumesNoLag }) =>
+          lagOf(applied, head, datastore.reachable || assumesNoLag, freshnessMs) ?? undefined,
       ),
       gauge(
         'freshness_age_seconds',
@@ -201,6 +201,11 @@ export const familyGroups: readonly FamilyGroup[] = [
         'log_events_pruned_total',
         'Events that this node deleted from the log.',
         ({ eventsPruned }) => eventsPruned,
+      ),
+      gauge(
+        'log_oldest_timestamp_seconds',
+        'Time of the oldest event in the log. History and undo reach back to it.',
+        ({ history }) => history && history.oldestAtMs / 1000,
       ),
       counter(
         'acknowledgements_total',

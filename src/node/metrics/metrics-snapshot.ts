@@ -14,6 +14,7 @@ import type { JobFailure } from '../../plugin-api/plugin.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
+import type { Reach } from '../../reports/reach.ts'
 import type { CertificateEnd } from '../problems/findings.ts'
 import type { SeriesTable } from '../workers/series-table.ts'
 
@@ -54,6 +55,10 @@ export interface MetricsSnapshot {
   readonly freshnessMs: number | undefined
   readonly propagation: Readonly<Record<DeliveryPath, Histogram>>
   readonly followed: FollowerStats
+  /** See the setting `cluster.unconfirmed_lag`. */
+  readonly assumesNoLag: boolean
+  /** Undefined until the datastore has told it. */
+  readonly history: Reach | undefined
   readonly eventsPruned: number
   readonly lostChanges: number
   readonly copy: CopyState

@@ -15,6 +15,7 @@ import type { ProblemMonitor } from '../problems/problem-monitor.ts'
 import { LoopDelay, loopDelayBoundsMs } from '../workers/loop-delay.ts'
 import { SeriesTable } from '../workers/series-table.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
+import type { HistoryReach } from './history-reach.ts'
 import { familyGroups } from './metric-families.ts'
 import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
 import { pluginFamilies } from './plugin-families.ts'
@@ -26,6 +27,8 @@ export interface MetricsDeps {
   readonly logs: { readonly dropped: number }
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
+  readonly history: HistoryReach
+  readonly assumesNoLag: boolean
   readonly jobFailures: () => MetricsSnapshot['jobFailures']
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
@@ -64,12 +67,16 @@ export class Metrics {
   /** In Prometheus' text format, version 0.0.4. */
   async text(): Promise<string> {
     // Awaited first, so that all other values are from the same moment.
-    const [workers] = await Promise.all([this.#workerHeaps(), this.#deps.workers.collectSeries(this.#series)])
+    const [workers, history] = await Promise.all([
+      this.#workerHeaps(),
+      this.#deps.history.read(),
+      this.#deps.workers.collectSeries(this.#series),
+    ])
     const heaps = { agent: heapUse([getHeapStatistics()]), workers }
-    return exposition({ ...this.#read(), heaps }, pluginFamilies(this.#deps.plugins()))
+    return exposition({ ...this.#read(), heaps, history }, pluginFamilies(this.#deps.plugins()))
   }
 
-  #read(): Omit<MetricsSnapshot, 'heaps'> {
+  #read(): Omit<MetricsSnapshot, 'heaps' | 'history'> {
     const { agent, database, workers, upstreams, problems, version, cacheBytesMax, startedAtMs, clock } =
       this.#deps
     const { cluster, catalog } = agent
@@ -91,6 +98,7 @@ export class Metrics {
       filter: catalog.filter,
       applied: agent.position,
       head: cluster.headPosition,
+      assumesNoLag: this.#deps.assumesNoLag,
       freshnessMs: cluster.freshnessMs,
       propagation: cluster.propagation.histograms,
       followed: agent.followed,

@@ -76,4 +76,14 @@ describe('the cluster query', () => {
     }
     expect(await Promise.all([500, 45_000, null].map(lagWithout))).to.deep.equal([0, null, null])
   })
+
+  it('reports that lag of 0 all the same if it is told to assume it', async () => {
+    const query = new ClusterQuery({
+      ...deps,
+      assumesNoLag: true,
+      head: () => Promise.reject(new Error('away')),
+      report: () => ({ ...deps.report(), freshnessMs: null }),
+    })
+    expect((await query.positions()).members[0]?.lag).to.equal(0)
+  })
 })

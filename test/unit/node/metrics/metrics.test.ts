@@ -32,6 +32,8 @@ const snapshot: MetricsSnapshot = {
   name: 'node-1',
   uptimeMs: 1500,
   closedRows: 0,
+  assumesNoLag: false,
+  history: { oldestAtMs: 5000, limit: null },
   jobFailures: [],
   droppedLines: 0,
   certificates: [{ entity: 'certificates', id: 'c', name: null, field: 'cert', endsAtMs: 1000 }],
@@ -121,6 +123,11 @@ describe('the metrics of a node', () => {
     expect(metrics.value('troop_freshness_age_seconds')).to.equal(0.25)
     expect(metrics.value('troop_log_lag_events')).to.equal(2)
     expect(metrics.value('troop_cpu_seconds_total', { mode: 'system' })).to.equal(0.5)
+  })
+
+  it('keep the lag in an outage with cluster.unconfirmed_lag: zero', async () => {
+    const away = { applied: 9, freshnessMs: 45_000, datastore: { reachable: false, pools: {} } }
+    expect((await shown({ ...away, assumesNoLag: true })).value('troop_log_lag_events')).to.equal(0)
   })
 
   it('show a node on its copy, and no lag while that is unknown', async () => {
