@@ -6,6 +6,7 @@ import { DatastoreError } from '../database/errors.ts'
 import { lacksLogIndex } from '../database/log-indexes.ts'
 import { type LogEvent, transactionsOf } from '../event-log/event.ts'
 import { type LoggedChange, toLoggedChange } from '../event-log/history.ts'
+import type { Retention } from '../event-log/log-pruner.ts'
 import type { Reach } from '../reports/reach.ts'
 import { LogNotIndexed } from './errors.ts'
 
@@ -45,19 +46,27 @@ export const lastOfEvent = lastWhere(sql`probe.first <= event.first`)
 /** All methods read from the primary, and throw {DatastoreAway}, {DatastoreError} or {LogNotIndexed}. */
 export class ChangeLog {
   readonly #database: Database
-  readonly #keepEvents: number | undefined
+  readonly #retention: Retention | undefined
 
-  /** @param keepEvents  the setting `log.keep_events` */
-  constructor(database: Database, keepEvents?: number) {
+  /** @param retention  lets `reach` name a limit */
+  constructor(database: Database, retention?: Retention) {
     this.#database = database
-    this.#keepEvents = keepEvents
+    this.#retention = retention
   }
 
-  /** Pruning by number leaves at least that many events, so a shorter log was pruned by age. */
+  /**
+   * Pruning by number leaves at least that many events. Pruning by age leaves an oldest event of nearly that age, unless the
+   * log was quiet. A log that shows neither was cut by hand, or by a limit that has been raised since.
+   */
   async reach(): Promise<Reach> {
     const { oldest, oldestAtMs, head } = await this.ends()
-    if (oldest === 0 || this.#keepEvents === undefined) return { oldestAtMs, limit: null }
-    return { oldestAtMs, limit: head - oldest >= this.#keepEvents ? 'log.keep_events' : 'log.keep_days' }
+    if (oldest === 0 || !this.#retention) return { oldestAtMs, limit: null }
+    const { keepEvents, keepDays } = this.#retention
+    if (head - oldest >= keepEvents) return { oldestAtMs, limit: 'log.keep_events' }
+    const [age] = await this.select<{ days: number }>(
+      sql`select (extract(epoch from now())::float - ${oldestAtMs / 1000}) / 86400 as days`,
+    )
+    return { oldestAtMs, limit: age && age.days >= keepDays / 2 ? 'log.keep_days' : null }
   }
 
   async ends(): Promise<LogEnds> {

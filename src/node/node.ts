@@ -204,7 +204,7 @@ class Node implements RunningNode {
     pluginDir: this.#proxySetup.pluginDir,
     pluginVersions: this.#proxySetup.pluginVersions,
     workingDir: this.#config.working_dir,
-    keepEvents: this.#config['log.keep_events'],
+    retention: retentionOf(this.#config),
     apiTimeouts: {
       connect_timeout: this.#config['proxy.connect_timeout'],
       write_timeout: this.#config['proxy.send_timeout'],
@@ -791,7 +791,7 @@ class Node implements RunningNode {
   }
 
   #changeLog(): ChangeLog {
-    return new ChangeLog(this.#database, this.#config['log.keep_events'])
+    return new ChangeLog(this.#database, retentionOf(this.#config))
   }
 
   async #status(): Promise<NodeStatus> {

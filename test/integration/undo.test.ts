@@ -594,9 +594,10 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       const { errors } = await undo({ position })
       expect(errors[0]?.hint).to.match(/^The log reaches back to \d{4}-.* UTC/)
       await write('PATCH', '/services/orders', { port: 3 })
-      const limitWith = async (keepEvents: number) =>
-        (await new ChangeLog(database, keepEvents).reach()).limit
-      expect([await limitWith(2), await limitWith(3)]).to.deep.equal(['log.keep_events', 'log.keep_days'])
+      const limitWith = async (keepEvents: number, keepDays: number) =>
+        (await new ChangeLog(database, { keepEvents, keepDays }).reach()).limit
+      const limits = [await limitWith(2, 90), await limitWith(3, 1e-9), await limitWith(3, 90)]
+      expect(limits).to.deep.equal(['log.keep_events', 'log.keep_days', null])
     })
   })
 })

@@ -176,6 +176,7 @@ const sideDoors: readonly string[] = [
   'src/event-log/digest.ts',
   'src/event-log/event.ts',
   'src/event-log/history.ts',
+  'src/event-log/log-pruner.ts',
   'src/event-log/transactions.ts',
   'src/lua/fields/custom-fields.ts',
   'src/rpc/wire.ts',

@@ -26,7 +26,7 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
   const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger })
   const store = new PostgresStore(connection)
-  const changeLog = new ChangeLog(connection, setup.keepEvents)
+  const changeLog = new ChangeLog(connection, setup.retention)
   const rewind = rewindBy({ changeLog, model })
   const undoPlanner = new UndoPlanner({ changeLog, model, clock })
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })

@@ -7,6 +7,7 @@ import { portOf, ThreadRpc } from '../../base/thread-rpc.ts'
 import type { DatabaseOptions } from '../../database/database.ts'
 import { OutcomeUnknown } from '../../database/errors.ts'
 import type { ConfigurationService, RunApart } from '../../declarative/configuration-service.ts'
+import type { Retention } from '../../event-log/log-pruner.ts'
 import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
 import type { PluginVersions } from '../../plugin-api/plugin-loader.ts'
 import { WorkerFailed } from '../host/errors.ts'
@@ -17,8 +18,7 @@ export interface ConfigurationSetup {
   readonly pluginDir: string
   readonly pluginVersions: PluginVersions
   readonly apiTimeouts: Timeouts
-  /** The setting `log.keep_events`. */
-  readonly keepEvents?: number
+  readonly retention?: Retention
   readonly workingDir: string
 }
 
