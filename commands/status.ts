@@ -25,7 +25,11 @@ export class Status extends TroopCommand {
     const { flags } = await this.parse(Status)
     if (flags.json) this.printToStderr()
     const { config, path } = await this.loadConfiguration(flags.config)
-    const node = await NodeClient.find(config.working_dir)
+    const node = await NodeClient.find(config.working_dir).catch((error) => {
+      if (flags.json && codeOf(error) === 'node-elsewhere')
+        this.printJson({ state: 'elsewhere', reason: describeError(error) })
+      throw error
+    })
     const found = await stateOf(node)
     process.exitCode = found.state === 'running' ? 0 : 1
     if (flags.json) this.printJson(reported(found))

@@ -279,6 +279,25 @@ describe('the image', () => {
     await expectOrders()
   })
 
+  it('refuses a second container on the volume of a running node, and loses no write', async () => {
+    const service = { volumes: { '/var/lib/troop': await engine.volume() } }
+    const consumers = 'http://127.0.0.1:8001/consumers'
+    const gateway = await startGateway(service)
+    const commands = ['config db_export /tmp/kong.yml', 'migrations up', 'docker-start', 'stop']
+    for (const [index, words] of commands.entries()) {
+      const second = await start({ ...service, command: ['kong', ...words.split(' ')] })
+      expect(await second.exited, words).to.equal(1)
+      expect(second.output).to.include('another container')
+      expect((await engine.curl(consumers, '--data', `username=after-${index}`)).status).to.equal(201)
+    }
+    await gateway.checkHealth()
+    await gateway.kill()
+    const migrations = await start({ ...service, command: ['kong', 'migrations', 'up'] })
+    expect(await migrations.exited).to.equal(0)
+    await startGateway(service)
+    expect(JSON.parse((await engine.curl(consumers)).body).data).to.have.length(commands.length)
+  })
+
   it("runs README's check of a file", async () => {
     const command = ['troop', 'config', 'validate', '/kong/kong.yml']
     const check = await start({ command, files: mountedFile })

@@ -21,6 +21,7 @@ import pg from 'pg'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { codeOf } from '../../src/base/errors.ts'
 import { type LogFields, type Logger, silentLogger } from '../../src/base/logger.ts'
+import { lockHolder } from '../../src/base/os/container-lock.ts'
 import { PidLockFile } from '../../src/base/os/pid-lock-file.ts'
 import { isRunning } from '../../src/base/os/process.ts'
 import { systemRandom } from '../../src/base/random.ts'
@@ -29,8 +30,10 @@ import { serverAccount } from '../../src/database/embedded/embedded-account.ts'
 import { makeLinks, shippedBinaries } from '../../src/database/embedded/embedded-binaries.ts'
 import { EmbeddedServer, type ServerAddress } from '../../src/database/embedded/embedded-server.ts'
 import { readPostmaster, removeStalePid } from '../../src/database/embedded/postmaster.ts'
+import { serverLockIn } from '../../src/database/embedded/server-lock.ts'
 import { until } from '../support/log.ts'
 import { copyServer, killPostmaster, type ServerPlace, serverPlace } from '../support/postgres.ts'
+import { requireProgram } from '../support/program.ts'
 
 const speed = { settings: { fsync: 'off', shared_buffers: '16MB' }, durable: false }
 const asRoot = process.getuid?.() === 0
@@ -261,6 +264,30 @@ describe('embedded Postgres', () => {
     const address = await user().start()
     parent.kill()
     expect(await query(address, 'select 1 as one')).to.deep.equal([{ one: 1 }])
+  })
+
+  it('starts Postgres after a kill of a server without the lock, once its files are quiet', async () => {
+    await writeFile(join(dir, 'data', 'postmaster.pid'), pidFile(await deadPid(), dir))
+    await writeFile(join(dir, 'data', 'postmaster.opts'), 'postgres')
+    const fast = { ...systemClock, monotonic: () => systemClock.monotonic() * 10 }
+    expect(await query(await user(silentLogger, dir, fast).start(), 'select 1 as one')).to.deep.equal([
+      { one: 1 },
+    ])
+  })
+
+  it('keeps the lock while a process of a killed server lives', async function () {
+    requireProgram(this, 'flock')
+    const server = await openServer()
+    const client = new pg.Client({ ...(await server.address(await server.start())), database: 'postgres' })
+    client.on('error', () => {})
+    await client.connect()
+    const { pid } = (await client.query('select pg_backend_pid() as pid')).rows[0]
+    process.kill(pid, 'SIGSTOP')
+    await killPostmaster(dir)
+    const holder = await lockHolder(serverLockIn(dir))
+    process.kill(pid, 'SIGKILL')
+    expect(holder).to.not.equal(undefined)
+    await until(async () => !(await lockHolder(serverLockIn(dir))))
   })
 
   it('starts Postgres in a directory that Kubernetes has made group-accessible', async () => {

@@ -1,5 +1,5 @@
-// A lock between processes of one machine: a file with the owner's pid. It is valid while that process runs and keeps
-// the file open, so a crash needs no cleanup.
+// A lock between processes that see each other: a file with the owner's pid. It is valid while that process runs and
+// keeps the file open, so a crash needs no cleanup. It does not hold across containers; container-lock.ts does.
 import type { BigIntStats } from 'node:fs'
 import { type FileHandle, link, open, rename, rm, stat } from 'node:fs/promises'
 import { codeOf, TroopError } from '../errors.ts'

@@ -10,7 +10,7 @@ export abstract class DatastoreCommand extends TroopCommand {
 
   /** A running node may have been started with a `kong.conf` that names another datastore, so its flags count. */
   protected async withDatastore<T>(use: (schema: Schema, config: Config) => Promise<T>): Promise<T> {
-    const node = await NodeClient.find((await loadConfig()).config.working_dir)
+    const node = await NodeClient.findHere((await loadConfig()).config.working_dir)
     const status = await node?.ask((client) => client.status())
     Object.assign(process.env, { ...status?.variables, ...process.env })
     const loaded = await loadConfig()

@@ -17,6 +17,8 @@ import {
 } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import { ContainerLock } from '../../base/os/container-lock.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { canBind } from '../../base/os/port.ts'
 import { sendSignal } from '../../base/os/process.ts'
@@ -25,12 +27,20 @@ import { EmbeddedPostgresFailed, NoEmbeddedPostgres, WaitInterrupted } from '../
 import { type Account, findBlockedDir, serverAccount, userNameVariables } from './embedded-account.ts'
 import { type Binaries, binariesFor, program } from './embedded-binaries.ts'
 import { pidFileIn, readPostmaster, removeStalePid } from './postmaster.ts'
+import {
+  foreignHolder,
+  lockMark,
+  refuseForeignHolder,
+  refuseUnlockedServer,
+  serverLockIn,
+} from './server-lock.ts'
 
 export interface ServerOptions {
   /** Contains all files of the server. Created if missing. */
   readonly dir: string
   readonly clock: Clock
   readonly random: Random
+  readonly logger?: Logger
   /** Server settings that override the defaults. Values must not contain spaces. */
   readonly settings?: Readonly<Record<string, string>>
   /** Waits until a new data directory is on disk. Default true; tests disable it. */
@@ -45,6 +55,13 @@ export interface ServerAddress {
   readonly database: string
 }
 
+interface RunOptions {
+  readonly signal?: AbortSignal | undefined
+  readonly variables?: NodeJS.ProcessEnv
+  /** The program and all processes that it starts inherit this lock. */
+  readonly lock?: ContainerLock
+}
+
 const host = '127.0.0.1'
 /** Superuser and only account of the server. */
 const user = 'troop'
@@ -56,6 +73,7 @@ const defaultSettings = {
   unix_socket_directories: '',
   // Enough for ten nodes and their tools on one machine.
   max_connections: '200',
+  [lockMark]: 'on',
 }
 
 /** initdb takes 1 to 5 s, and longer only on a blocked disk. */
@@ -117,13 +135,27 @@ export class EmbeddedServer {
   /**
    * Creates the data directory if it is missing. It is renamed when complete, so leftovers of interrupted attempts
    * can be deleted.
-   * @throws {EmbeddedPostgresFailed} if it has another major version of Postgres
+   * @throws {EmbeddedPostgresFailed} if it has another major version of Postgres, or another container is creating it
    * @throws {WaitInterrupted} if the signal aborts; nothing is left then
    */
   async initialise(signal?: AbortSignal): Promise<void> {
     await this.#checkOwner()
-    const found = await readText(join(this.data, 'PG_VERSION'))
-    if (found !== undefined) return this.#checkVersion(found.trim())
+    const readVersion = async () => (await readText(join(this.data, 'PG_VERSION')))?.trim()
+    const deadline = this.#options.clock.monotonic() + initialiseLimitMs
+    for (;;) {
+      const found = await readVersion()
+      if (found !== undefined) return this.#checkVersion(found)
+      const lock = await this.#lockOrWait(deadline, signal)
+      try {
+        // Another container may have created it just before.
+        if (lock && (await readVersion()) === undefined) return await this.#create(signal)
+      } finally {
+        await lock?.release()
+      }
+    }
+  }
+
+  async #create(signal: AbortSignal | undefined): Promise<void> {
     await this.#removeHalfMade()
     const incomplete = join(this.dir, `initialising-${this.#options.random.hex(4)}`)
     await mkdir(incomplete, { mode: 0o700 })
@@ -157,14 +189,14 @@ export class EmbeddedServer {
       'scram-sha-256',
       ...(this.#options.durable === false ? ['--no-sync'] : []),
     ]
-    await this.#run('initdb', initialiseLimitMs, args, signal, variables)
+    await this.#run('initdb', initialiseLimitMs, args, { signal, variables })
     await rename(join(incomplete, 'data'), this.data)
   }
 
-  /** Undefined unless the server accepts connections. */
+  /** Undefined unless the server runs in this container and accepts connections. */
   async port(): Promise<number | undefined> {
     const postmaster = await readPostmaster(this.data)
-    return postmaster?.state === 'ready' ? postmaster.port : undefined
+    return postmaster?.state === 'ready' && !(await foreignHolder(this.dir)) ? postmaster.port : undefined
   }
 
   /** Returns how to connect. The first client must create the database. */
@@ -183,27 +215,54 @@ export class EmbeddedServer {
   /**
    * Starts the server, or waits for one that is starting. Returns its port. The server outlives this process.
    * @param port  required port; by default the last one, or another if that is taken
+   * @throws {EmbeddedPostgresFailed} if it does not start, or runs in another container
    * @throws {WaitInterrupted} if the signal aborts; a server started by this call is stopped
    */
   async start(port?: number, signal?: AbortSignal): Promise<number> {
+    await refuseUnlockedServer(this.dir, this.#options.clock, signal)
     const deadline = this.#options.clock.monotonic() + startLimitMs
-    for (let attempt = 1; ; attempt++) {
+    for (let failures = 0; ; ) {
       const running = await this.#waitUntilSettled(deadline, signal)
       if (running !== undefined) return running
+      const lock = await this.#lockOrWait(deadline, signal)
+      if (!lock) continue
       try {
-        await this.#tryStart(port ?? (await this.#choosePort()), signal)
+        await this.#tryStart(port, lock, signal).finally(() => lock.close())
       } catch (error) {
-        if (signal?.aborted || attempt === startAttempts || this.#options.clock.monotonic() > deadline)
+        if (signal?.aborted || ++failures === startAttempts || this.#options.clock.monotonic() > deadline)
           throw error
-        await this.#options.clock.sleep(pollMs * 2 ** attempt, signal)
+        await this.#options.clock.sleep(pollMs * 2 ** failures, signal)
       }
     }
+  }
+
+  /**
+   * Returns undefined after a pause if a process of this container has the lock: a server that has no pid file yet, or
+   * the remains of a killed one.
+   */
+  async #lockOrWait(deadline: number, signal: AbortSignal | undefined): Promise<ContainerLock | undefined> {
+    const { clock, logger } = this.#options
+    if (signal?.aborted) throw this.#interrupted()
+    const path = serverLockIn(this.dir)
+    const lock = await ContainerLock.acquire(path)
+    if (logger) lock?.warnIfUnsupported(logger)
+    if (lock) return lock
+    await refuseForeignHolder(this.dir)
+    if (clock.monotonic() > deadline) {
+      throw new EmbeddedPostgresFailed(`processes of an earlier Postgres server still use ${this.dir}`, {
+        hint: `end them: "fuser -v ${path}" lists them`,
+      })
+    }
+    await clock.sleep(pollMs, signal)
+    return undefined
   }
 
   /** Waits while the server starts or stops. Returns its port, or undefined if it does not run. */
   async #waitUntilSettled(deadline: number, signal: AbortSignal | undefined): Promise<number | undefined> {
     for (;;) {
       const postmaster = await readPostmaster(this.data)
+      // The pid of another container's server can be that of a process here.
+      if (postmaster) await refuseForeignHolder(this.dir)
       if (postmaster?.state === 'ready') return postmaster.port
       if (signal?.aborted) throw this.#interrupted()
       if (!postmaster) return undefined
@@ -228,7 +287,12 @@ export class EmbeddedServer {
     return `read ${this.#log}; if the process ${postmaster.pid} is not the Postgres server of this directory, remove ${pidFileIn(this.data)}`
   }
 
-  async #tryStart(port: number, signal: AbortSignal | undefined): Promise<void> {
+  async #tryStart(
+    required: number | undefined,
+    lock: ContainerLock,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const port = required ?? (await this.#choosePort())
     // Kubernetes adds group permissions to volumes with `fsGroup` at each mount, and Postgres rejects those.
     const { mode } = await stat(this.data)
     if ((mode & 0o027) !== 0) await chmod(this.data, 0o700)
@@ -238,7 +302,7 @@ export class EmbeddedServer {
       ([name, value]) => `-c ${name}=${value}`,
     )
     const seconds = String(startWaitSeconds)
-    const started = this.#run('pg_ctl', startLimitMs, [
+    const args = [
       'start',
       '--pgdata',
       this.data,
@@ -249,7 +313,8 @@ export class EmbeddedServer {
       seconds,
       '--options',
       [...settings, `-p ${port}`].join(' '),
-    ])
+    ]
+    const started = this.#run('pg_ctl', startLimitMs, args, { lock })
     try {
       await this.#killIfAborted(started, signal)
     } catch (cause) {
@@ -380,15 +445,14 @@ export class EmbeddedServer {
     name: 'initdb' | 'pg_ctl',
     limitMs: number,
     args: readonly string[],
-    signal?: AbortSignal,
-    variables: NodeJS.ProcessEnv = {},
+    { signal, variables, lock }: RunOptions = {},
   ): Promise<void> {
     if (signal?.aborted) throw this.#interrupted()
     const path = program(this.#binaries, name)
     const child = spawn(path, args, {
       cwd: this.dir,
       env: { ...cleanEnvironment(process.env), ...variables },
-      stdio: ['ignore', 'pipe', 'pipe'],
+      stdio: ['ignore', 'pipe', 'pipe', ...(lock ? [lock.descriptor] : [])],
       timeout: limitMs,
       killSignal: 'SIGKILL',
       windowsHide: true,
@@ -400,7 +464,7 @@ export class EmbeddedServer {
     signal?.addEventListener('abort', kill, { once: true })
     let output = ''
     for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding('utf8').on('data', (text: string) => {
+      stream?.setEncoding('utf8').on('data', (text: string) => {
         output = (output + text).slice(-outputCharsMax)
       })
     }
@@ -415,8 +479,8 @@ export class EmbeddedServer {
       throw new EmbeddedPostgresFailed(`${name} ${how}: ${lastFault(output)}`)
     } finally {
       signal?.removeEventListener('abort', kill)
-      child.stdout.destroy()
-      child.stderr.destroy()
+      child.stdout?.destroy()
+      child.stderr?.destroy()
     }
   }
 }

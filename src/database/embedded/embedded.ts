@@ -1,5 +1,5 @@
 // The embedded Postgres server. All nodes on a machine that use the same directory share it: the first one starts it,
-// the last one stops it.
+// the last one stops it. Nodes in another container are refused (server-lock.ts).
 import { join } from 'node:path'
 import { backoffMs } from '../../base/backoff.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -45,7 +45,7 @@ export class EmbeddedPostgres {
   /** Settles when the start or recovery has ended. */
   #starting: Promise<unknown> | undefined
 
-  /** @param options  all nodes with the same `dir` must run on one machine */
+  /** @param options  all nodes with the same `dir` must run on one machine, and in one container */
   constructor(options: EmbeddedPostgresOptions) {
     this.#options = options
     this.#logger = options.logger.scope('database')

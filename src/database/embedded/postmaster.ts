@@ -1,4 +1,5 @@
-// Reads `postmaster.pid`, by which a Postgres server marks its data directory as used.
+// Reads `postmaster.pid`, by which a Postgres server marks its data directory as used. Its process id is valid in the
+// server's own container only, so callers look at server-lock.ts first.
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ifExists } from '../../base/os/if-exists.ts'
@@ -32,9 +33,14 @@ export function pidFileIn(data: string): string {
  * its shared memory.
  */
 export async function removeStalePid(data: string): Promise<void> {
+  if (await hasStalePid(data)) await rm(pidFileIn(data), { force: true })
+}
+
+/** True if the file names a server that does not run in this container. */
+export async function hasStalePid(data: string): Promise<boolean> {
   // A starting server may not have written its id yet.
   const isWritten = parsePostmaster(await read(pidFileIn(data))) !== undefined
-  if (isWritten && !(await readPostmaster(data))) await rm(pidFileIn(data), { force: true })
+  return isWritten && !(await readPostmaster(data))
 }
 
 /**

@@ -25,6 +25,19 @@ export class NodeRunning extends TroopError {
   }
 }
 
+/** Its process id and its control port mean nothing in this container. */
+export class NodeElsewhere extends TroopError {
+  constructor(workingDir: string, hostName: string) {
+    super(
+      'node-elsewhere',
+      `a node runs in ${workingDir} in another container, with the host name ${hostName}`,
+      {
+        hint: 'run the command in that container (docker exec), or stop that container first; a second node needs a volume of its own',
+      },
+    )
+  }
+}
+
 /** Adds to the error of an unreachable datastore why the node cannot start from its copy either. */
 export function withObstacle(error: unknown, obstacle: string | undefined): unknown {
   if (obstacle === undefined) return error

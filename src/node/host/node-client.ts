@@ -1,11 +1,11 @@
 // The node that runs in a working directory. Commands use its control port, or signals if it does not respond.
 import { systemClock } from '../../base/clock.ts'
-import { describeError } from '../../base/errors.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
 import { lockHolderPid } from '../../base/os/pid-lock-file.ts'
 import { sendSignal } from '../../base/os/process.ts'
 import { type ControlClient, connectControl } from '../../control/control.ts'
 import { WouldNotStop } from './errors.ts'
-import { type WorkingDir, workingDirAt } from './working-dir.ts'
+import { findNodePid, type WorkingDir, workingDirAt } from './working-dir.ts'
 
 /** Interval of checks for the end of the process. */
 const pollMs = 50
@@ -24,11 +24,22 @@ export class NodeClient {
     this.#dir = dir
   }
 
-  /** Returns undefined if no node runs in this directory. */
+  /**
+   * Returns undefined if no node runs in this directory.
+   * @throws {NodeElsewhere} if it runs in another container
+   */
   static async find(workingDir: string): Promise<NodeClient | undefined> {
     const dir = workingDirAt(workingDir)
-    const pid = await lockHolderPid(dir.pidFile)
+    const pid = await findNodePid(dir)
     return pid === undefined ? undefined : new NodeClient(pid, dir)
+  }
+
+  /** Like `find`, for commands that can do their work beside a node in another container. */
+  static findHere(workingDir: string): Promise<NodeClient | undefined> {
+    return NodeClient.find(workingDir).catch((error) => {
+      if (codeOf(error) === 'node-elsewhere') return undefined
+      throw error
+    })
   }
 
   /**

@@ -1,18 +1,19 @@
-// The pid file and the control file, by which commands find a node. Cleaners of temporary directories delete files that
-// have not changed for days, so the node writes them again.
+// The lock, the pid file and the control file, by which commands find a node. Cleaners of temporary directories delete
+// files that have not changed for days, so the node writes them again.
 import { mkdir, rm, stat } from 'node:fs/promises'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/log-throttle.ts'
 import type { Logger } from '../../base/logger.ts'
+import type { ContainerLock } from '../../base/os/container-lock.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import type { PidLockFile } from '../../base/os/pid-lock-file.ts'
 import { syncFolder } from '../../base/os/sync-folder.ts'
 import type { Random } from '../../base/random.ts'
 import { type ControlAccess, readCopyId, writeControlAccess } from '../../control/token.ts'
 import type { Seal } from '../../local-copy/receipt-file.ts'
-import { acquirePidFile, type WorkingDir } from './working-dir.ts'
+import { acquirePidFile, lockWorkingDir, type WorkingDir } from './working-dir.ts'
 
-/** Commands miss the node for at most this long. A check costs two system calls. */
+/** Commands miss the node for at most this long. A check costs a few system calls. */
 const checkIntervalMs = 1000
 
 interface Services {
@@ -23,7 +24,8 @@ interface Services {
 export class NodeFiles implements Seal {
   readonly #dir: WorkingDir
   readonly #random: Random
-  #lock: PidLockFile
+  #lock: ContainerLock
+  #pidFile: PidLockFile
   #timer: Timer | undefined
   #check: Promise<void> | undefined
   #access: ControlAccess | undefined
@@ -31,15 +33,25 @@ export class NodeFiles implements Seal {
   /** Writes of the control file run one after the other. */
   #writing: Promise<unknown> = Promise.resolve()
 
-  private constructor(dir: WorkingDir, random: Random, lock: PidLockFile) {
+  private constructor(dir: WorkingDir, random: Random, lock: ContainerLock, pidFile: PidLockFile) {
     this.#dir = dir
     this.#random = random
     this.#lock = lock
+    this.#pidFile = pidFile
   }
 
-  /** Writes the pid file. @throws {NodeRunning} if a node runs or starts in the directory */
+  /**
+   * Locks the directory and writes the pid file.
+   * @throws {NodeRunning} {NodeElsewhere} if a node runs or starts in the directory
+   */
   static async acquire(dir: WorkingDir, random: Random): Promise<NodeFiles> {
-    return new NodeFiles(dir, random, await acquirePidFile(dir.pidFile, random))
+    const lock = await lockWorkingDir(dir)
+    try {
+      return new NodeFiles(dir, random, lock, await acquirePidFile(dir.pidFile, random))
+    } catch (error) {
+      await lock.release()
+      throw error
+    }
   }
 
   get copyId(): string | undefined {
@@ -64,8 +76,9 @@ export class NodeFiles implements Seal {
     }
   }
 
-  /** Writes the control file, and keeps both files in place until `withdraw`. */
+  /** Writes the control file, and keeps all three files in place until `withdraw`. */
   async publish(access: ControlAccess, { clock, logger }: Services): Promise<void> {
+    this.#lock.warnIfUnsupported(logger)
     this.#access = access
     await this.#write()
     const throttle = new LogThrottle(clock)
@@ -85,12 +98,12 @@ export class NodeFiles implements Seal {
     await this.#check
     // A check that was under way has set a new timer.
     this.#timer?.cancel()
-    if (await this.#lock.isInPlace()) await this.#clearAccess()
+    if (await this.#pidFile.isInPlace()) await this.#clearAccess()
   }
 
-  /** Removes the pid file. */
+  /** Removes the pid file, and then the lock. */
   release(): Promise<void> {
-    return this.#lock.release()
+    return this.#pidFile.release().finally(() => this.#lock.release())
   }
 
   /** On a full disk, the id of the copy is lost with the address. */
@@ -109,15 +122,20 @@ export class NodeFiles implements Seal {
     return written
   }
 
-  /** @throws {NodeRunning} if another node has taken the directory, whose files then stay */
+  /** @throws {NodeRunning} {NodeElsewhere} if another node has taken the directory, whose files then stay */
   async #restore(logger: Logger): Promise<void> {
     const { path, pidFile, controlFile } = this.#dir
-    const hasLock = await this.#lock.isInPlace()
-    if (hasLock && (await ifExists(stat(controlFile)))) return
+    const [hasLock, hasPidFile] = [await this.#lock.isInPlace(), await this.#pidFile.isInPlace()]
+    if (hasLock && hasPidFile && (await ifExists(stat(controlFile)))) return
     if (!hasLock) {
       await mkdir(path, { recursive: true })
       const lost = this.#lock
-      this.#lock = await acquirePidFile(pidFile, this.#random)
+      this.#lock = await lockWorkingDir(this.#dir)
+      await lost.release()
+    }
+    if (!hasPidFile) {
+      const lost = this.#pidFile
+      this.#pidFile = await acquirePidFile(pidFile, this.#random)
       await lost.release()
     }
     await this.#write()

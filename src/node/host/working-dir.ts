@@ -1,13 +1,16 @@
 // The working directory of a node, which only one node can use at a time.
 import { access, constants, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { ContainerLock, lockHolder } from '../../base/os/container-lock.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { lockHolderPid, PidLockFile, takeoverLockPath } from '../../base/os/pid-lock-file.ts'
 import type { Random } from '../../base/random.ts'
-import { NodeRunning, WorkingDirUnusable } from './errors.ts'
+import { NodeElsewhere, NodeRunning, WorkingDirUnusable } from './errors.ts'
 
 export interface WorkingDir {
   readonly path: string
+  /** Locked while a node runs, also for other containers. */
+  readonly lockFile: string
   /** Contains the pid only. */
   readonly pidFile: string
   /** Log of a node in the background. */
@@ -29,6 +32,7 @@ export interface WorkingDir {
 export function workingDirAt(path: string): WorkingDir {
   return {
     path,
+    lockFile: join(path, 'troop.lock'),
     pidFile: join(path, 'troop.pid'),
     logFile: join(path, 'logs', 'troop.log'),
     outputFile: join(path, 'logs', 'output.log'),
@@ -99,6 +103,26 @@ export async function replaceName(file: string, name: string, random: Random): P
   await writeFile(temporary, `${name}\n`, { flush: true })
   await rename(temporary, file)
   return name
+}
+
+/**
+ * Keeps nodes of all containers out of the directory. Only the holder may touch the pid file.
+ * @throws {NodeElsewhere} {NodeRunning} if a node runs or starts there
+ */
+export async function lockWorkingDir(dir: WorkingDir): Promise<ContainerLock> {
+  const lock = await ContainerLock.acquire(dir.lockFile)
+  if (lock) return lock
+  throw new NodeRunning((await findNodePid(dir)) ?? 0, dir.pidFile)
+}
+
+/**
+ * Returns the pid of the node that runs in the directory. Nodes up to 0.3.0 have a pid file but no lock.
+ * @throws {NodeElsewhere} if the pid is one of another container
+ */
+export async function findNodePid(dir: WorkingDir): Promise<number | undefined> {
+  const holder = await lockHolder(dir.lockFile)
+  if (holder && !holder.sharesPids) throw new NodeElsewhere(dir.path, holder.hostName)
+  return lockHolderPid(dir.pidFile)
 }
 
 /**

@@ -2,6 +2,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { codeOf } from '../../../../src/base/errors.ts'
 import type { LogFields } from '../../../../src/base/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { makeToken, readControlAccess } from '../../../../src/control/token.ts'
@@ -33,7 +34,7 @@ describe('the pid file and the control file', () => {
     await until(() => clock.pending > 0)
   }
 
-  for (const deleted of ['pidFile', 'controlFile', 'path'] as const) {
+  for (const deleted of ['lockFile', 'pidFile', 'controlFile', 'path'] as const) {
     it(`are written again after a deletion, and removed at the end: ${deleted}`, async () => {
       await rm(dir[deleted], { recursive: true })
       await checkOnce()
@@ -45,7 +46,14 @@ describe('the pid file and the control file', () => {
     })
   }
 
+  it('keep a second node out although the pid file was deleted', async () => {
+    await rm(dir.pidFile)
+    expect(await NodeFiles.acquire(dir, systemRandom).catch(codeOf)).equal('node-running')
+    await files.release()
+  })
+
   it('are left to another node that has taken the directory', async () => {
+    await rm(dir.lockFile)
     await rm(dir.pidFile)
     const other = await NodeFiles.acquire(dir, systemRandom)
     const otherAccess = { ...access, address: '127.0.0.1:2' }

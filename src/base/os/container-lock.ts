@@ -1,0 +1,164 @@
+// A lock that holds across containers on one volume, where a process id proves nothing. It is the kernel's flock(2), so
+// it belongs to an open file: child processes can inherit it, and it ends with the last of them, also after a kill.
+// The record locks of fcntl(2), which SQLite uses, cannot be passed to a server that outlives its starter.
+//
+// Node has no call for flock(2). The program flock(1) locks a descriptor that it inherits, and the lock stays when the
+// program exits. The file says where its holder runs, so that other processes know whether its ids and ports are theirs.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { constants, type FileHandle, open, readFile, readlink, rm, stat } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { codeOf, TroopError } from '../errors.ts'
+import type { Logger } from '../logger.ts'
+import { ifExists } from './if-exists.ts'
+import { sameFile } from './process.ts'
+
+/** The holder of a lock, as seen from this process. */
+export interface LockHolder {
+  /** Docker uses the container's id as its host name. */
+  readonly hostName: string
+  readonly sharesPids: boolean
+  readonly sharesNetwork: boolean
+}
+
+/** `unsupported` says why the system or the file system has no such locks. */
+type Outcome = 'locked' | 'taken' | { readonly unsupported: string }
+
+/** An attempt fails if another process tests or releases the lock just then. After that many, the lock counts as taken. */
+const attemptsMax = 50
+
+export class ContainerLock {
+  readonly #path: string
+  readonly #handle: FileHandle
+  readonly #unsupported: string | undefined
+
+  private constructor(path: string, handle: FileHandle, unsupported: string | undefined) {
+    this.#path = path
+    this.#handle = handle
+    this.#unsupported = unsupported
+  }
+
+  /**
+   * Returns undefined if the lock is held, also by this process. On a system without such locks every caller succeeds,
+   * so callers keep their pid files as well.
+   */
+  static async acquire(path: string): Promise<ContainerLock | undefined> {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const lock = await ContainerLock.#tryAcquire(path)
+      if (lock) return lock
+      if (await lockHolder(path)) return undefined
+    }
+    return undefined
+  }
+
+  static async #tryAcquire(path: string): Promise<ContainerLock | undefined> {
+    const { handle, isWritable } = await openOrCreate(path)
+    let lock: ContainerLock | undefined
+    try {
+      const outcome = await flock(handle, 'exclusive')
+      // The last holder may have removed the file since it was opened.
+      if (outcome === 'taken' || !(await isAt(path, handle))) return undefined
+      if (isWritable) {
+        await handle.truncate()
+        await handle.writeFile(`${(await ownPlace()).join('\n')}\n`)
+        lock = new ContainerLock(path, handle, outcome === 'locked' ? undefined : outcome.unsupported)
+      } else await rm(path)
+      return lock
+    } finally {
+      if (!lock) await handle.close()
+    }
+  }
+
+  /** A child process that gets this descriptor holds the lock too, and so do its own children. */
+  get descriptor(): number {
+    return this.#handle.fd
+  }
+
+  /** Other systems than Linux run containers in a virtual machine, so no lock could reach them. */
+  warnIfUnsupported(logger: Logger): void {
+    if (this.#unsupported === undefined || process.platform !== 'linux') return
+    logger.warn('other containers are not locked out', { path: this.#path, reason: this.#unsupported })
+  }
+
+  /** False once the file has been deleted or replaced. */
+  isInPlace(): Promise<boolean> {
+    return isAt(this.#path, this.#handle)
+  }
+
+  /** Leaves the lock to the child processes that have inherited it. Without any, the lock is free. */
+  close(): Promise<void> {
+    return this.#handle.close()
+  }
+
+  /** Frees the lock and removes its file. Keeps a file that another process has put there since. */
+  async release(): Promise<void> {
+    if (await this.isInPlace()) await rm(this.#path, { force: true })
+    await this.close()
+  }
+}
+
+/** Returns undefined if the lock is free. */
+export async function lockHolder(path: string): Promise<LockHolder | undefined> {
+  const handle = await ifExists(open(path, 'r'))
+  if (!handle) return undefined
+  try {
+    // A shared lock conflicts with the holder, but not with other processes that only test.
+    if ((await flock(handle, 'shared')) !== 'taken') return undefined
+    const own = await ownPlace()
+    const text = await handle.readFile('utf8')
+    // A new holder has not written its place yet.
+    const [hostName = '', pids, network] = text === '' ? own : text.split('\n')
+    return { hostName, sharesPids: pids === own[1], sharesNetwork: network === own[2] }
+  } finally {
+    await handle.close()
+  }
+}
+
+/** The lines of the file. Namespaces have unique numbers while they are in use, but only within one running kernel. */
+async function ownPlace(): Promise<readonly [hostName: string, pids: string, network: string]> {
+  const orUnknown = (read: Promise<string>) => read.catch(() => 'unknown')
+  const boot = (await orUnknown(readFile('/proc/sys/kernel/random/boot_id', 'utf8'))).trim()
+  const namespace = async (kind: string) => `${boot} ${await orUnknown(readlink(`/proc/self/ns/${kind}`))}`
+  return [hostname(), await namespace('pid'), await namespace('net')]
+}
+
+/** A killed process of another user leaves a file that this one can only lock and remove. */
+async function openOrCreate(path: string): Promise<{ handle: FileHandle; isWritable: boolean }> {
+  try {
+    return { handle: await open(path, constants.O_RDWR | constants.O_CREAT, 0o644), isWritable: true }
+  } catch (error) {
+    const handle = codeOf(error) === 'EACCES' ? await ifExists(open(path, 'r')) : undefined
+    if (!handle) throw error
+    return { handle, isWritable: false }
+  }
+}
+
+async function isAt(path: string, handle: FileHandle): Promise<boolean> {
+  const there = await stat(path, { bigint: true }).catch(() => undefined)
+  return there !== undefined && sameFile(there, await handle.stat({ bigint: true }))
+}
+
+/** Does not wait. The flags and the silent exit code 1 of a conflict are the same in util-linux and BusyBox. */
+async function flock(handle: FileHandle, mode: 'shared' | 'exclusive'): Promise<Outcome> {
+  if (process.platform !== 'linux') return { unsupported: process.platform }
+  const child = spawn('flock', [mode === 'shared' ? '-s' : '-x', '-n', '3'], {
+    env: { PATH: ['/usr/bin', '/bin', process.env.PATH].filter(Boolean).join(':') },
+    stdio: ['ignore', 'ignore', 'pipe', handle.fd],
+    // Ctrl-C must not reach the program.
+    detached: true,
+  })
+  let complaint = ''
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+    complaint += text
+  })
+  try {
+    const [code, signal] = await once(child, 'close')
+    if (code === 0) return 'locked'
+    if (complaint !== '') return { unsupported: complaint.trim() }
+    if (code === 1) return 'taken'
+    throw new Error(`it ended with ${signal ?? code}`)
+  } catch (cause) {
+    if (codeOf(cause) === 'ENOENT') return { unsupported: 'the program flock is not installed' }
+    throw new TroopError('lock-failed', 'could not run flock to lock a directory', { cause })
+  }
+}
