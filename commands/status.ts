@@ -1,5 +1,5 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
-import { describeCopy, describeFreshness } from '../src/cli/copy-words.ts'
+import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-words.ts'
 import { statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
@@ -50,7 +50,8 @@ export class Status extends TroopCommand {
     if (!flags.json && found.state === 'running') this.#printProblems(found.status)
   }
 
-  #printProblems({ problems = [] }: NodeStatus): void {
+  #printProblems({ datastoreFault: fault, problems = [] }: NodeStatus): void {
+    if (fault) this.printer.line('warn', fault.message, [fault.hint])
     for (const problem of problems)
       this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
   }
@@ -108,7 +109,7 @@ function details(status: NodeStatus): [string, string][] {
     ['up for', `${Math.round(status.uptimeMs / 1000)} s`],
     ['position', String(status.position ?? 'not loaded')],
     ['workers', workersInWords(status.workers)],
-    ['datastore', `${status.datastore}${status.datastoreAnswers ? '' : ', does not answer'}`],
+    ['datastore', describeDatastore(status)],
     ...certaintyDetails(status),
     ...Object.entries(status.listeners),
   ]

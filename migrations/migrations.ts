@@ -12,6 +12,7 @@ import * as bulkChanges from './bulk-changes.ts'
 import * as bulkSpeed from './bulk-speed.ts'
 import * as credentials from './credentials.ts'
 import * as datastoreIdentity from './datastore-identity.ts'
+import * as datastoreParts from './datastore-parts.ts'
 import * as gateway from './gateway.ts'
 import * as history from './history.ts'
 import * as hostCollation from './host-collation.ts'
@@ -41,6 +42,7 @@ export const datastoreMigrations: Readonly<Record<string, Migration>> = {
   '0001_datastore_identity': datastoreIdentity,
   '0002_host_collation': hostCollation,
   '0003_history': deferringLogIndexes(history),
+  '0004_datastore_parts': datastoreParts,
 }
 
 export const gatewayMigrations: Readonly<Record<string, Migration>> = {

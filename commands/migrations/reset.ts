@@ -20,6 +20,7 @@ export class MigrationsReset extends TroopCommand {
       this.printer.line('info', `Resetting schema for ${schema.description}`)
       if (!flags.yes && !(await isSure())) return
       await schema.reset((line) => this.printer.line('info', line))
+      await schema.agree()
       this.printer.line('ok', 'Schema successfully reset')
     })
   }

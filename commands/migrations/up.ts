@@ -1,8 +1,16 @@
+import { Flags } from '@oclif/core'
 import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 export class MigrationsUp extends TroopCommand {
   static override summary = 'Run the migrations that have not run; start does the same'
-  static override flags = { config: configFlag }
+  static override description =
+    'It also tells nodes that hold another configuration to serve this datastore, even if it is empty. A start never does that.'
+  static override flags = {
+    unattended: Flags.boolean({
+      description: 'only migrate, and leave nodes on their copies if the datastore is empty',
+    }),
+    config: configFlag,
+  }
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(MigrationsUp)
@@ -11,6 +19,7 @@ export class MigrationsUp extends TroopCommand {
     const report = (line: string) => this.printer.line('info', line)
     await withSchema(loaded, async (schema) => {
       await schema.migrate(report)
+      if (!flags.unattended) await schema.agree()
       await schema.index(report)
     })
     this.printer.line('ok', 'Schema up to date')

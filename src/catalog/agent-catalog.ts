@@ -197,6 +197,11 @@ export class AgentCatalog implements Subscriber {
     return this.#applied
   }
 
+  /** True if neither the whole tables nor the copy have a row. */
+  get isEmpty(): boolean {
+    return this.#tables.size === 0 && !this.#copy?.rows
+  }
+
   get counters(): CacheCounters {
     return this.#cache.counters
   }

@@ -1,4 +1,5 @@
-// Words for a node's local copy, and for the last time that it confirmed its state.
+// Words for a node's datastore and local copy, and for the last time that it confirmed its state.
+import type { NodeStatus } from '../control/control.ts'
 import type { CopyState } from '../reports/copy-state.ts'
 import { agoCell, spanCell } from './cells.ts'
 
@@ -11,4 +12,10 @@ export function describeCopy({ state, reason, resumedMs }: CopyState): string {
 /** @param freshnessMs  null if the node has confirmed nothing since it started or reloaded */
 export function describeFreshness(freshnessMs: number | null): string {
   return freshnessMs === null ? 'not confirmed since it loaded' : `last confirmed ${agoCell(freshnessMs)}`
+}
+
+/** The fault of a server that answers has a line of its own. */
+export function describeDatastore({ datastore, datastoreAnswers, datastoreFault }: NodeStatus): string {
+  if (datastoreFault) return `${datastore}, ${datastoreAnswers ? 'takes no changes' : 'cannot be used'}`
+  return datastoreAnswers ? datastore : `${datastore}, does not answer`
 }

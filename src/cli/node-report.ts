@@ -6,7 +6,7 @@ import type { ClusterPositions, MemberPosition } from '../reports/node-reports.t
 import { describeReach } from '../reports/reach.ts'
 import { spanCell } from './cells.ts'
 import { agreementOf, shortNames } from './cluster/agreement.ts'
-import { describeCopy, describeFreshness } from './copy-words.ts'
+import { describeCopy, describeDatastore, describeFreshness } from './copy-words.ts'
 import { pairLines } from './table.ts'
 
 export async function viewNode(node: NodeClient): Promise<NodeView> {
@@ -26,7 +26,7 @@ export function statusReport(
   path: string | undefined,
   logFile: string | undefined,
 ): string[] {
-  const { version, pid, uptimeMs, workers, datastore, datastoreAnswers, position, copy } = view.status
+  const { version, pid, uptimeMs, workers, position, copy } = view.status
   const source = copy?.resumedMs === undefined ? '' : ' from its local copy'
   return [
     `${nodeName(view)} serves${source}${describeLag(ownPosition(view))}.`,
@@ -36,7 +36,7 @@ export function statusReport(
         'up',
         `${spanCell(uptimeMs)}, version ${version}, process ${pid}, ${workers.running} of ${workers.wanted} workers`,
       ],
-      ['datastore', `${datastore}${datastoreAnswers ? '' : ', does not answer'}`],
+      ['datastore', describeDatastore(view.status)],
       ['position', String(position ?? 'not loaded')],
       ['copy', copy && describeCopy(copy)],
       ['history', view.status.history && describeReach(view.status.history)],

@@ -14,7 +14,12 @@ import {
   resetDatabase,
 } from '../database/migrate.ts'
 import type { GatewayConfiguration } from '../declarative/configuration.ts'
-import { migrateDatastore, migrationModules, openDatastore } from '../node/host/datastore.ts'
+import {
+  agreeToDatastore,
+  migrateDatastore,
+  migrationModules,
+  openDatastore,
+} from '../node/host/datastore.ts'
 import { loadPlugins } from '../node/host/plugins.ts'
 
 /** Dropping tables waits for locks of running nodes. */
@@ -26,6 +31,8 @@ export interface Schema {
   list(): Promise<ModuleMigrations[]>
   /** @param report  called with a line for each step */
   migrate(report: (line: string) => void): Promise<void>
+  /** See `agreeToDatastore`. */
+  agree(): Promise<void>
   /** Builds the missing indexes of the log, unless a node is doing that. */
   index(report: (line: string) => void): Promise<void>
   /** @param report  called with a line for each blocking session */
@@ -51,6 +58,7 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
       description: datastore.description,
       list: () => listMigrations(database.primary, migrationModules(plugins)),
       migrate: (report) => migrateDatastore(database, plugins, services, report),
+      agree: () => agreeToDatastore(database),
       index: async (report) => {
         const onBuilding = (name: string) => report(`Building the index ${name}; writes go on meanwhile`)
         const outcome = await buildLogIndexes(database, { clock: systemClock, onBuilding })

@@ -5,6 +5,7 @@ import { type Address, parseAddress } from '../base/address.ts'
 import type { CleanupStack } from '../base/cleanup-stack.ts'
 import { addMs, type Clock, type ClockReading, readClocks } from '../base/clock.ts'
 import { Deadline } from '../base/deadline.ts'
+import { codeOf } from '../base/errors.ts'
 import type { Histogram } from '../base/histogram.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
@@ -123,6 +124,8 @@ const joinTimeoutMs = 5000
 const rejoinIntervalMs = 30_000
 /** So many fit into one block of the receipt. One that answers is enough, since it introduces the others. */
 const savedPeersMax = 16
+/** After these errors, a write has certainly not happened. */
+const refusalCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'datastore-error'])
 
 export class Cluster {
   /** Reads from other nodes while the datastore is unreachable. */
@@ -156,6 +159,7 @@ export class Cluster {
   #credentials: Credentials | undefined
   /** See `Registry.instance`. */
   #instance: string | undefined
+  #mayHaveRegistered = false
   #isStale = false
   /** As last read from the datastore. */
   #head: Position = 0
@@ -222,6 +226,11 @@ export class Cluster {
   /** Age of the last proof that no event is missing; undefined if there was none. */
   get freshnessMs(): number | undefined {
     return this.#freshness.ageMs
+  }
+
+  /** Why the last heartbeat was not written, although the datastore could be read; undefined if it was. */
+  get heartbeatFailure(): unknown {
+    return this.#heartbeat?.failure
   }
 
   /** Newest position known to this node, applied or not. */
@@ -476,8 +485,15 @@ export class Cluster {
   }
 
   async #register(identity: NodeIdentity): Promise<void> {
-    await this.#options.receipts?.begin()
-    const registration = await this.#registrar.register(identity)
+    const { receipts } = this.#options
+    await receipts?.begin()
+    const registration = await this.#registrar.register(identity).catch(async (error) => {
+      this.#mayHaveRegistered ||= !refusalCodes.has(codeOf(error))
+      // A refused registration has ended no life, so the node may still start from its copy.
+      if (!this.#mayHaveRegistered) await receipts?.revert()
+      throw error
+    })
+    this.#mayHaveRegistered = true
     await this.#requireRunning(registration)
     this.#live(registration)
     const { name, address } = identity

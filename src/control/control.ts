@@ -44,6 +44,8 @@ const nodeStatus = z.object({
   /** Description without secrets. */
   datastore: z.string(),
   datastoreAnswers: z.boolean(),
+  /** Why the node cannot use a server that answers, or can only read it. */
+  datastoreFault: z.object({ condition: z.string(), message: z.string(), hint: z.string() }).exactOptional(),
   /** Time since the node last confirmed that it misses no change; null if it has not since it loaded. */
   freshnessMs: z.number().nullable().exactOptional(),
   copy: copyState.exactOptional(),

@@ -2,6 +2,7 @@ import type { PostgresCursor, PostgresPoolClient, PostgresQueryResult } from 'ky
 import { endsConnection, toDatastoreError } from './failure.ts'
 import type { Placement } from './placement.ts'
 import type { Session } from './session.ts'
+import { opening } from './session-settings.ts'
 
 /**
  * A connection while it is checked out of the pool. Converts all errors to {DatastoreAway} or {DatastoreError}, and
@@ -14,6 +15,9 @@ export class Connection implements PostgresPoolClient {
   #failure: unknown
   /** Of each statement; undefined for that of the pool. */
   timeoutMs: number | undefined
+  /** Takes the first statement of each transaction through the gate, which supplies its guard; see gated-pool.ts. */
+  passGate: ((send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
+  #guard: string | undefined
 
   constructor(client: Session, onAnswer: () => void, giveBack: (isBroken: boolean) => void) {
     this.#client = client
@@ -25,6 +29,11 @@ export class Connection implements PostgresPoolClient {
   /** Undefined while the connection is usable. */
   get failure(): unknown {
     return this.#failure
+  }
+
+  /** The statement that has guarded the beginning of the last transaction; undefined without a gate. */
+  get guard(): string | undefined {
+    return this.#guard
   }
 
   /** True if a pooler such as PgBouncer is in front of the server. */
@@ -40,7 +49,16 @@ export class Connection implements PostgresPoolClient {
   query<R>(cursor: PostgresCursor<R>): PostgresCursor<R>
   query(sql: unknown, parameters: readonly unknown[] = []): unknown {
     if (typeof sql !== 'string') throw new TypeError('cursors are not used here')
-    return this.#query(sql, parameters)
+    if (!this.passGate || !this.#client.settings.beginsTransaction(sql)) return this.#query(sql, parameters)
+    return this.passGate((guard) => this.#queryGuarded(sql, parameters, guard))
+  }
+
+  readonly queryUngated = (sql: string, parameters: readonly unknown[] = []): Promise<unknown> =>
+    this.#query(sql, parameters)
+
+  /** Does nothing after a failure, since closing the connection rolls back too. */
+  async rollback(): Promise<void> {
+    if (this.#failure === undefined) await this.#query('rollback', []).catch(() => undefined)
   }
 
   /** Returns the connection to the pool, or closes it after a failure or with `discard`. */
@@ -49,10 +67,24 @@ export class Connection implements PostgresPoolClient {
     this.#giveBack(discard || this.#failure !== undefined)
   }
 
-  async #query(sql: string, parameters: readonly unknown[]): Promise<unknown> {
+  /** Leaves no failed transaction open, since the gate may inspect the datastore and send the statement again. */
+  async #queryGuarded(sql: string, parameters: readonly unknown[], guard: string): Promise<unknown> {
+    this.#guard = guard
+    try {
+      return await this.#query(sql, parameters, guard)
+    } catch (error) {
+      if (opening.test(sql)) await this.rollback()
+      throw error
+    }
+  }
+
+  async #query(sql: string, parameters: readonly unknown[], guard?: string): Promise<unknown> {
     try {
       const limit = this.timeoutMs === undefined ? {} : { query_timeout: this.timeoutMs }
-      const result = await this.#client.settings.query({ text: sql, values: [...parameters], ...limit })
+      const result = await this.#client.settings.query(
+        { text: sql, values: [...parameters], ...limit },
+        guard,
+      )
       this.#onAnswer()
       return result
     } catch (error) {

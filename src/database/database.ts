@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
-import { Kysely, PostgresDialect, type RawBuilder } from 'kysely'
+import { type Kysely, type RawBuilder, sql } from 'kysely'
 import pg from 'pg'
 import type { Logger } from '../base/logger.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
@@ -10,14 +10,17 @@ import type { Connection } from './connection.ts'
 import { ConnectionPool, type PoolUse } from './connection-pool.ts'
 import type { DatabaseOptions } from './database-options.ts'
 import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
-import { DatastoreAway, DatastoreError, OutcomeUnknown } from './errors.ts'
+import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown } from './errors.ts'
 import { refusesStatement } from './failure.ts'
+import { asRefusalOfWrites, Gate } from './gate.ts'
+import { GatedPool } from './gated-pool.ts'
+import type { NeededMigrations } from './inspection.ts'
 import type { Placement } from './placement.ts'
 import { clientConfig } from './route.ts'
 import { ServerFinder } from './server-finder.ts'
 import { defaultPassword, hideVariables, Session, type SessionConfig } from './session.ts'
 import { probeSharing } from './shared-sessions.ts'
-import type { Tables } from './tables.ts'
+import { createKysely, type Tables } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
 
 export type { DatabaseOptions }
@@ -33,7 +36,10 @@ export interface Committed<T> {
   readonly nodes: readonly RegistrationRef[]
 }
 
-/** `life` is the position of the registration event. */
+/**
+ * `life` is the position of the registration event. It is -1, which no acknowledgement matches, if a node before 0.4.0
+ * has registered during a restore.
+ */
 export interface RegistrationRef {
   readonly name: string
   readonly life: Position
@@ -57,6 +63,14 @@ interface TransactionOptions {
 /** Sends statements without parameters in one round trip, and returns the rows of each. */
 export type ReadBatch = (statements: readonly RawBuilder<unknown>[]) => Promise<unknown[][]>
 
+export interface DatabaseDeps {
+  readonly logger: Logger
+  /** With it, statements pass the gate, which demands these migrations. Without it, they run on any datastore. */
+  readonly needed?: () => NeededMigrations
+}
+
+const undefinedObject = '42704'
+
 /** The client waits longer than the server, so that the server's timeout error can arrive. */
 const answerGraceMs = 1000
 
@@ -65,19 +79,28 @@ export class Database {
   readonly primary: Kysely<Tables>
   /** For single statements that accept older data. Same as `primary` without a replica. */
   readonly replica: Kysely<Tables>
+  /** The primary without the gate, for statements that need no tables or that create them. */
+  readonly ungated: Kysely<Tables>
+  /** Of the primary. */
+  readonly gate = new Gate()
   #options: DatabaseOptions
   readonly #pool: ConnectionPool
   readonly #replicaPool: ConnectionPool
+  readonly #gatedPool: ConnectionPool | GatedPool
 
-  constructor(options: DatabaseOptions, { logger }: { readonly logger: Logger }) {
+  constructor(options: DatabaseOptions, { logger, needed }: DatabaseDeps) {
     this.#options = options
     const { readUrl } = options
     this.#pool = createPool(() => primaryOf(this.#options), logger)
     this.#replicaPool = readUrl
       ? createPool(() => replicaOf(this.#options, this.#options.readUrl ?? readUrl), logger)
       : this.#pool
-    this.primary = createKysely(this.#pool)
-    this.replica = options.readUrl ? createKysely(this.#replicaPool) : this.primary
+    const gated = (pool: ConnectionPool, gate: Gate) => (needed ? new GatedPool(pool, gate, needed) : pool)
+    this.#gatedPool = gated(this.#pool, this.gate)
+    this.ungated = createKysely(this.#pool)
+    this.primary = createKysely(this.#gatedPool)
+    // Stamps show whether the replica is ours, but not whether it is whole.
+    this.replica = readUrl ? createKysely(gated(this.#replicaPool, new Gate())) : this.primary
   }
 
   /** Keeps some connections to the primary and to the replica open until `stop`, so that no request waits for one. */
@@ -96,7 +119,7 @@ export class Database {
     if (!connection.isPooled) return false
     return probeSharing(
       this.connectApart('probe', (config) => new Session(config)),
-      this.primary,
+      this.ungated,
     )
   }
 
@@ -156,7 +179,7 @@ export class Database {
     work: (trx: Kysely<Tables>) => Promise<T>,
     { actor, message, timeoutMs, subject }: TransactionOptions,
   ): Promise<Committed<T>> {
-    const connection = await this.#pool.connect()
+    const connection = await this.#gatedPool.connect()
     try {
       const opening = [
         'begin isolation level read committed',
@@ -172,7 +195,7 @@ export class Database {
       const value = await scope.run(() => work(createKysely(scope)))
       return { value, ...(await commit(connection)) }
     } catch (error) {
-      await rollback(connection)
+      await connection.rollback()
       throw error
     } finally {
       connection.release()
@@ -186,7 +209,7 @@ export class Database {
    * @throws {DatastoreAway} {DatastoreError}
    */
   async readTransaction<T>(work: (read: ReadBatch) => Promise<T>): Promise<T> {
-    const connection = await this.#pool.connect()
+    const connection = await this.#gatedPool.connect()
     const opening = ['begin isolation level repeatable read read only']
     try {
       return await work(async (statements) => {
@@ -198,9 +221,24 @@ export class Database {
           .map(({ rows }) => rows)
       })
     } finally {
-      await rollback(connection)
+      await connection.rollback()
       connection.release()
     }
+  }
+
+  /**
+   * Tries out whether a registration would succeed, without leaving an event. The update needs a commit with a record in
+   * the WAL, which waits for the synchronous standbys.
+   * @throws {DatastoreAway} {DatastoreError}
+   */
+  async requireWritable(): Promise<void> {
+    const trial = sql`savepoint trial; select append_event('log', 'reset', null, null, 1); rollback to trial;
+      update datastore_identity set server = server`
+    await this.transaction((trx) => trial.execute(trx), { actor: null }).catch((error) => {
+      if (error instanceof OutcomeUnknown)
+        throw new DatastoreUnusable('locked', 'Postgres takes no changes, since a commit does not end')
+      throw asRefusalOfWrites(error) ?? error
+    })
   }
 
   /** Closes each connection as soon as it is released. Later queries throw {DatastoreError}. */
@@ -254,10 +292,6 @@ function parseInteger(text: string): number {
   return value
 }
 
-function createKysely(pool: ConstructorParameters<typeof PostgresDialect>[0]['pool']): Kysely<Tables> {
-  return new Kysely<Tables>({ dialect: new PostgresDialect({ pool }) })
-}
-
 /** Postgres cannot store a zero byte, and one would truncate the message. */
 function literal(text: string): string {
   return pg.escapeLiteral(text.replaceAll('\0', ''))
@@ -276,24 +310,27 @@ interface Rows<T> {
 async function commit(connection: Connection): Promise<Pick<Committed<never>, 'stamp' | 'nodes'>> {
   // Nothing was sent, so nothing was committed.
   if (connection.failure !== undefined) throw new DatastoreAway(connection.failure)
+  // A trigger may have been dropped since the transaction began. Now the written tables are locked against that.
   const results = await connection
     .query<unknown>(
-      `set constraints all immediate;
+      `${connection.guard ?? 'select'}; set constraints all immediate;
        select position, encode(digest, 'hex') as digest from events order by position desc limit 1;
-       select name, life, case when status = 'left' then
+       select name, coalesce(life, -1) as life, case when status = 'left' then
            greatest(0, refuses_after_ms - extract(epoch from clock_timestamp() - forced_at) * 1000)::bigint
          end as "lapsesMs",
          status <> 'left' and last_seen < clock_timestamp() - make_interval(secs => ttl_on_failure) as expired
-       from nodes where life is not null
-         and (status <> 'left' or forced_at >= clock_timestamp() - refuses_after_ms * interval '1 ms');
+       from nodes where status <> 'left' or forced_at >= clock_timestamp() - refuses_after_ms * interval '1 ms';
        commit`,
     )
     .catch((error) => {
       // Only a rejected statement proves that the commit after it was not executed.
       const refused = error instanceof DatastoreError && refusesStatement(error.cause)
-      throw refused ? error : new OutcomeUnknown(error)
+      if (!refused) throw new OutcomeUnknown(error)
+      if (error.sqlState !== undefinedObject) throw error
+      throw new DatastoreUnusable('incomplete', 'the tables of the datastore are changing')
     })
-  const [, heads, lives, end] = results as unknown as [
+  const [, , heads, lives, end] = results as unknown as [
+    unknown,
     unknown,
     Rows<Stamp>,
     Rows<RegistrationRef>,
@@ -303,10 +340,4 @@ async function commit(connection: Connection): Promise<Pick<Committed<never>, 's
   const stamp = heads.rows[0]
   if (!stamp) throw new OutcomeUnknown(new DatastoreError('the log has no events'))
   return { stamp, nodes: lives.rows }
-}
-
-/** Closing a connection rolls back too. */
-async function rollback(connection: Connection): Promise<void> {
-  if (connection.failure !== undefined) return
-  await connection.query('rollback').catch(() => undefined)
 }

@@ -3,8 +3,8 @@ import { TroopError } from '../base/errors.ts'
 
 /** The connection was refused, reset, closed or timed out. */
 export class DatastoreAway extends TroopError {
-  constructor(cause: unknown, message = 'the datastore cannot be reached') {
-    super('datastore-away', message, { cause })
+  constructor(cause: unknown, message = 'the datastore cannot be reached', hint?: string) {
+    super('datastore-away', message, { cause, hint })
   }
 }
 
@@ -26,8 +26,32 @@ export class WrongRole extends Error {
   }
 }
 
-/** For read_only_sql_transaction. */
-const standbyHint = 'postgres.host is a standby: name the primary, or list all servers in postgres.url'
+const emptyHint =
+  'check the postgres settings, restore a dump, or rebuild it from "troop config export --copy" (docs/recovery.md); ' +
+  '"troop migrations up" makes the nodes serve it empty'
+
+const hints = {
+  'no-tables': emptyHint,
+  'other-cluster': emptyHint,
+  incomplete: 'let the restore finish, or repeat it with --clean --single-transaction (docs/recovery.md)',
+  outdated: 'run "troop migrations up", or start a node',
+  locked:
+    'look at pg_locks and pg_stat_activity: a session holds a lock, or a commit waits for a synchronous standby',
+  'read-only':
+    'if postgres.host is a standby, name the primary or list all servers in postgres.url; else check default_transaction_read_only',
+  full: 'free some space on the disk of the server',
+} as const
+
+/** The server answers, but its datastore is not whole, not ours, or takes no writes; see gate.ts. */
+export class DatastoreUnusable extends DatastoreAway {
+  readonly condition: keyof typeof hints
+
+  /** @param message  names no address or user, so responses may contain it */
+  constructor(condition: keyof typeof hints, message: string, cause?: unknown) {
+    super(cause, message, hints[condition])
+    this.condition = condition
+  }
+}
 
 /** The server reported an error, or this node's queue is full. */
 export class DatastoreError extends TroopError {
@@ -35,7 +59,7 @@ export class DatastoreError extends TroopError {
   readonly sqlState: string | undefined
 
   constructor(message: string, cause?: unknown, sqlState?: string) {
-    super('datastore-error', message, { cause, hint: sqlState === '25006' ? standbyHint : undefined })
+    super('datastore-error', message, { cause, hint: sqlState === '25006' ? hints['read-only'] : undefined })
     this.sqlState = sqlState
   }
 }
@@ -43,11 +67,6 @@ export class DatastoreError extends TroopError {
 /** Whether a statement had a character that the encoding of the database lacks. */
 export function isUntranslatable(error: unknown): boolean {
   return error instanceof DatastoreError && error.sqlState === '22P05'
-}
-
-/** Whether a statement has waited in vain for a lock. */
-export function isLockTimeout(error: unknown): boolean {
-  return error instanceof DatastoreError && error.sqlState === '55P03'
 }
 
 /** The connection ended after COMMIT was sent, so the write may or may not have happened. */

@@ -7,7 +7,10 @@ import type { Clock } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
 import { packageVersion } from '../base/os/version.ts'
 import { DatastoreTooNew, MigrationFailed, PostgresTooOld } from './errors.ts'
+import type { Inspection } from './gate.ts'
+import { inspect, type NeededMigrations } from './inspection.ts'
 import { type AnyDatabase, exclusively, one, type WaitOptions, whenUnlocked } from './migration-session.ts'
+import { recordParts } from './parts.ts'
 import { remedyFor } from './remedy.ts'
 
 /** Recorded in `migrations_<name>`. */
@@ -143,6 +146,26 @@ export async function migrateUp(
     }
     if (remaining.length === 0) return executed
   }
+}
+
+/**
+ * Inspects the datastore while no other node migrates it. Waits as `migrateUp` does.
+ * @throws {MigrationFailed} {WaitInterrupted}
+ */
+export function inspectBeforeMigrating(
+  db: AnyDatabase,
+  modules: readonly MigrationModule[],
+  clock: Clock,
+  report: MigrationReport,
+  signal?: AbortSignal,
+): Promise<Inspection> {
+  const wait = waitOptions(clock, report, signal)
+  const needed = neededMigrations(modules)
+  return exclusively(db, wait, (trx) => whenUnlocked(trx, wait, () => inspect(trx, needed, 'wait')))
+}
+
+export function neededMigrations(modules: readonly MigrationModule[]): NeededMigrations {
+  return new Map(modules.map((module) => [recordTable(module), Object.keys(module.migrations)]))
 }
 
 function waitOptions(clock: Clock, report: MigrationReport, signal?: AbortSignal): WaitOptions {
@@ -301,6 +324,7 @@ async function runModule(trx: AnyDatabase, { module, pending }: Comparison): Pro
       )
     }
     await addComments(trx, module, before)
+    await recordParts(trx)
     // Deferred constraints fail here instead of at the commit, so that the error names the migration.
     await sql`select append_event('log', 'reset', null, null, 1); set constraints all immediate`.execute(trx)
   } catch (cause) {

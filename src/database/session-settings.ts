@@ -15,7 +15,7 @@ export interface Statement {
 }
 
 /** A statement that begins a transaction. It must come first, since no query may precede an isolation level. */
-const opening = /^(begin|start transaction)\b[^;]*/
+export const opening = /^(begin|start transaction)\b[^;]*/
 
 export class SessionSettings {
   readonly #client: pg.Client
@@ -56,13 +56,22 @@ export class SessionSettings {
     if (this.#placement.schema !== configured) await this.#client.query(change())
   }
 
-  /** Runs a statement under the settings, in one round trip. Several statements return an array of results. */
-  query(statement: Statement): Promise<unknown> {
-    if (!this.#needsSettings(statement)) return this.#client.query(statement)
-    const prelude = this.#setConfig('transaction')
+  /** pg reports an error before it learns that the transaction has failed, and then only a rollback can run. */
+  beginsTransaction(text: string): boolean {
+    return this.#client.getTransactionStatus() === 'I' && text !== 'rollback'
+  }
+
+  /**
+   * Runs a statement under the settings, in one round trip. Several statements return an array of results.
+   * @param guard  a statement that runs first in the same transaction, and whose result is dropped
+   */
+  query(statement: Statement, guard?: string): Promise<unknown> {
+    const needsSettings = this.#isPooled && this.beginsTransaction(statement.text)
+    const preludes = [...(needsSettings ? [this.#setConfig('transaction')] : []), ...(guard ? [guard] : [])]
+    if (preludes.length === 0) return this.#client.query(statement)
     return statement.values.length > 0
-      ? this.#queryBound(prelude, statement)
-      : this.#queryText(prelude, statement)
+      ? this.#queryBound(preludes, statement)
+      : this.#queryText(preludes, statement)
   }
 
   #setConfig(scope: Scope): string {
@@ -73,26 +82,21 @@ export class SessionSettings {
     )
   }
 
-  /** pg reports an error before it learns that the transaction has failed, and then only a rollback can run. */
-  #needsSettings({ text }: Statement): boolean {
-    return this.#isPooled && this.#client.getTransactionStatus() === 'I' && text !== 'rollback'
-  }
-
   /** The statements of one text share a transaction. */
-  async #queryText(prelude: string, statement: Statement): Promise<unknown> {
+  async #queryText(preludes: readonly string[], statement: Statement): Promise<unknown> {
     const begin = opening.exec(statement.text)?.[0] ?? ''
-    const text = `${begin}; ${prelude}; ${statement.text.slice(begin.length)}`
+    const text = `${begin}; ${preludes.join('; ')}; ${statement.text.slice(begin.length)}`
     const all = [await this.#client.query({ ...statement, text })].flat()
-    const results = all.toSpliced(begin ? 1 : 0, 1)
+    const results = all.toSpliced(begin ? 1 : 0, preludes.length)
     return results.length === 1 ? results[0] : results
   }
 
-  #queryBound(prelude: string, statement: Statement): Promise<unknown> {
+  #queryBound(preludes: readonly string[], statement: Statement): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const query = new QueryWithPrelude(statement, (error, result) =>
+      const query = new QueryWithPreludes(statement, (error, result) =>
         error ? reject(error) : resolve(result),
       )
-      this.#client.query(Object.assign(query, { prelude, query_timeout: statement.query_timeout }))
+      this.#client.query(Object.assign(query, { preludes, query_timeout: statement.query_timeout }))
     })
   }
 }
@@ -119,27 +123,28 @@ const Query = pg.Query as unknown as new (
 ) => DrivenQuery
 
 /**
- * Sends another statement ahead of one with values, and drops its result. No Sync message separates the two, so they
+ * Sends other statements ahead of one with values, and drops their results. No Sync message separates them, so they
  * share a transaction.
  * @see https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-PIPELINING
  */
-class QueryWithPrelude extends Query {
-  prelude = ''
-  #isInPrelude = true
+class QueryWithPreludes extends Query {
+  preludes: readonly string[] = []
+  #completed = 0
 
   override prepare(connection: pg.Connection): void {
-    connection.parse({ name: '', text: this.prelude, types: [] }, true)
-    connection.bind({}, true)
-    connection.execute({}, true)
+    for (const text of this.preludes) {
+      connection.parse({ name: '', text, types: [] }, true)
+      connection.bind({}, true)
+      connection.execute({}, true)
+    }
     super.prepare(connection)
   }
 
   override handleDataRow(message: unknown): void {
-    if (!this.#isInPrelude) super.handleDataRow(message)
+    if (this.#completed >= this.preludes.length) super.handleDataRow(message)
   }
 
   override handleCommandComplete(message: unknown, connection: pg.Connection): void {
-    if (this.#isInPrelude) this.#isInPrelude = false
-    else super.handleCommandComplete(message, connection)
+    if (this.#completed++ >= this.preludes.length) super.handleCommandComplete(message, connection)
   }
 }

@@ -1,6 +1,9 @@
 import type { PostgresPool, PostgresPoolClient } from 'kysely'
-import type { Connection } from './connection.ts'
 import { DatastoreError } from './errors.ts'
+
+interface Queryable {
+  query(text: string, parameters?: readonly unknown[]): Promise<unknown>
+}
 
 /**
  * A pool of one connection, for kysely. Statements wait for each other, since pg allows one at a time. After the
@@ -8,12 +11,12 @@ import { DatastoreError } from './errors.ts'
  */
 export class TransactionScope implements PostgresPool {
   readonly options = {}
-  readonly #connection: Connection
+  readonly #connection: Queryable
   /** Settles when the previous statement has ended. */
   #previous: Promise<void> = Promise.resolve()
   #isOver = false
 
-  constructor(connection: Connection) {
+  constructor(connection: Queryable) {
     this.#connection = connection
   }
 

@@ -2,6 +2,7 @@
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logger.ts'
+import { DatastoreUnusable } from '../database/errors.ts'
 import type { EventLog } from './event-log.ts'
 import type { Follower } from './follower.ts'
 
@@ -30,7 +31,8 @@ export class HeadPoller {
   /** Ends the pause that follows the current read. */
   #pause = new AbortController()
   #reachability: Reachability
-  #away = false
+  /** The error of the last read; undefined if it succeeded. */
+  #failure: unknown
 
   constructor(deps: HeadPollerDeps) {
     this.#deps = deps
@@ -58,7 +60,12 @@ export class HeadPoller {
 
   /** Returns true if the last read failed because the datastore was unreachable. */
   isAway(): boolean {
-    return this.#away
+    return codeOf(this.#failure) === 'datastore-away'
+  }
+
+  /** The error of the last read; undefined if it succeeded. */
+  get failure(): unknown {
+    return this.#failure
   }
 
   /** As of the last read; unreachable before the first. */
@@ -100,13 +107,18 @@ export class HeadPoller {
 
   #setReachable(reachable: boolean, error?: unknown): void {
     const { clock, logger } = this.#deps
-    this.#away = codeOf(error) === 'datastore-away'
-    if (reachable === this.#reachability.reachable) {
-      if (!reachable) logger.debug('the datastore still does not answer', { error })
-      return
-    }
-    this.#reachability = { reachable, sinceMs: clock.monotonic() }
-    if (reachable) logger.info('the datastore answers')
-    else logger.warn('the datastore does not answer', { error })
+    const before = this.#failure
+    const hasChanged = reachable !== this.#reachability.reachable
+    this.#failure = error
+    if (hasChanged) this.#reachability = { reachable, sinceMs: clock.monotonic() }
+    if (reachable) {
+      if (hasChanged) logger.info('the datastore answers')
+    } else if (
+      error instanceof DatastoreUnusable &&
+      !(before instanceof Error && before.message === error.message)
+    ) {
+      logger.warn('the datastore cannot be used', { error, hint: error.hint })
+    } else if (hasChanged) logger.warn('the datastore does not answer', { error })
+    else logger.debug('the datastore still does not answer', { error })
   }
 }

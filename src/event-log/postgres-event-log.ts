@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
-import { DatastoreAway, DatastoreError, isLockTimeout } from '../database/errors.ts'
+import { DatastoreError } from '../database/errors.ts'
 import type { LogEvent } from './event.ts'
 import type { EventLog, Page } from './event-log.ts'
 import type { PrunableLog, Retention } from './log-pruner.ts'
@@ -33,8 +33,6 @@ export const pageLimits: PageLimits = Object.freeze({
 /** Postgres' dates begin at 4714 BC, so 2,700 years mean forever. */
 const keepDaysMost = 1_000_000
 
-const undefinedTable = '42P01'
-
 /** `ends` marks the last event of a transaction, `within` those inside the page's bytes. */
 type Row = LogEvent & { readonly ends: boolean; readonly within: boolean }
 
@@ -47,15 +45,10 @@ export class PostgresEventLog implements EventLog, PrunableLog {
     this.#limits = limits
   }
 
-  /** A database without the log is as good as none, so the node serves from its copy until the restore. */
   async head(): Promise<Stamp> {
     const query = sql<Stamp>`
       select position, encode(digest, 'hex') as digest from events order by position desc limit 1`
-    const { rows } = await query.execute(this.#database.primary).catch((error) => {
-      const isEmpty = error instanceof DatastoreError && error.sqlState === undefinedTable
-      throw isEmpty ? new DatastoreAway(error, 'the datastore has no tables of troop') : error
-    })
-    const [head] = rows
+    const [head] = (await query.execute(this.#database.primary)).rows
     if (!head) throw new DatastoreError('the log is empty: its genesis event is missing')
     return head
   }
@@ -80,21 +73,6 @@ export class PostgresEventLog implements EventLog, PrunableLog {
     ) as [RawBuilder<boolean>, RawBuilder<boolean>]
     const query = sql<{ both: boolean }>`select ${one} and ${other} as both`
     return (await query.execute(this.#database.primary)).rows[0]?.both === true
-  }
-
-  /**
-   * Takes the log's lock and releases it at once. Returns false if another session holds it for longer than a write waits,
-   * as a commit does while no synchronous standby answers.
-   */
-  async takesWrites(): Promise<boolean> {
-    const query = sql`select pg_advisory_xact_lock(hashtextextended('troop:' || current_schema(), 0))`
-    try {
-      await query.execute(this.#database.primary)
-      return true
-    } catch (error) {
-      if (isLockTimeout(error)) return false
-      throw error
-    }
   }
 
   /**

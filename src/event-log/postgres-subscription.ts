@@ -72,6 +72,6 @@ export function postgresSubscription(
 /** The channel contains the schema's name, so several gateways can share a database. */
 async function channelOf(database: Database): Promise<string> {
   const query = sql<{ channel: string }>`select 'troop_' || current_schema() as channel`
-  const { rows } = await query.execute(database.primary)
+  const { rows } = await query.execute(database.ungated)
   return (rows[0] as { channel: string }).channel
 }

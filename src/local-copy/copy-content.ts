@@ -25,6 +25,8 @@ export interface CopyContentOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
+  /** Empties the storage before the first commit of a new copy. */
+  readonly makeRoom: () => Promise<void>
   /** Called when `isComplete` may have changed. */
   readonly onChange: () => void
   /** Called with the number of rows that a reread has corrected. */
@@ -74,7 +76,7 @@ export class CopyContent {
         onCommit: (committed) => this.#onCommit(committed),
         onFailure: (error) => this.#fail(error),
       },
-      isStored ? Promise.resolve() : storage.clear(),
+      isStored ? Promise.resolve() : options.makeRoom(),
     )
     if (!isStored) this.#queue.add([])
   }

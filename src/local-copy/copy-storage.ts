@@ -45,6 +45,10 @@ export type CopyReads = Pick<CopyStorage, 'find' | 'page'>
 export interface CopyStorage {
   /** Returns the state of the last commit, or undefined if there is no copy. It changes nothing. */
   readState(): Promise<StoredCopy | undefined>
+  /** The same without the check of the whole file, for a copy that is about to be deleted or set aside. */
+  peekState(): Promise<StoredCopy | undefined>
+  /** Takes the place of `clear`, and keeps the rows elsewhere. Returns their place. */
+  setAside(): Promise<string>
   /** Deletes the copy, even a damaged one. The deletion need not be durable. */
   clear(): Promise<void>
   /** Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are durable. */

@@ -31,6 +31,8 @@ export interface CopyOptions {
 }
 
 export interface LocalCopyOptions extends CopyOptions {
+  /** Returns true if the log of the datastore has lost the stamp. Default: it never has. */
+  readonly isLost?: (stamp: Stamp) => Promise<boolean>
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -65,6 +67,8 @@ export class LocalCopy implements CatalogCopy {
   #completeId: string | undefined
   #failure: { readonly error: unknown; readonly atMs: number; readonly attempt: number } | undefined
   #refill: Timer | undefined
+  /** Settles when the storage was last emptied. A later copy must not begin before. */
+  #room: Promise<unknown> = Promise.resolve()
   #differences = 0
   #isStopped = false
 
@@ -209,6 +213,7 @@ export class LocalCopy implements CatalogCopy {
         source,
         pageRows,
         queueBytesMax,
+        makeRoom: () => this.#makeRoom(),
         onChange: () => this.#announce(),
         onDifferences: (rows) => {
           this.#differences += rows
@@ -219,6 +224,22 @@ export class LocalCopy implements CatalogCopy {
     )
     this.#announce()
     this.#content.fill()
+  }
+
+  #makeRoom(): Promise<void> {
+    const room = this.#room.then(() => this.#giveUpStored())
+    this.#room = room.catch(() => undefined)
+    return room
+  }
+
+  /** A complete copy is deleted only if the datastore is known to have all of its changes. */
+  async #giveUpStored(): Promise<void> {
+    const { storage, isLost, logger } = this.#options
+    const stored = await storage.peekState().catch(() => undefined)
+    const hasValue = stored && stored.rows > 0 && stored.entities.every(({ isComplete }) => isComplete)
+    if (!hasValue || !(await isLost?.(stored.stamp).catch(() => true))) return storage.clear()
+    const folder = await storage.setAside()
+    logger.warn('local copy set aside', { folder, position: stored.stamp.position })
   }
 
   #discard(source: CopySource, error: unknown): void {

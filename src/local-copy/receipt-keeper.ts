@@ -2,17 +2,19 @@
 //
 // Invariant: each receipt that a later run could read is void, or covers everything that this node has acknowledged.
 // That includes the receipt that is being written, and receipts whose write has failed.
-import { ageMs, type Clock, type ClockReading, type Timer } from '../base/clock.ts'
+import { ageMs, type Clock, type ClockReading, type Timer, withTimeout } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Receipt, ReceiptStorage } from './receipt.ts'
+
+export type ReceiptContents = Pick<Receipt, 'stamp' | 'isEmpty' | 'registration' | 'circumstances'>
 
 export interface ReceiptKeeperDeps {
   readonly storage: ReceiptStorage
   /** Returns undefined while the copy is incomplete. */
   readonly copyId: () => string | undefined
   /** Returns the present state of the node; undefined before its registration. */
-  readonly contents: () => Pick<Receipt, 'stamp' | 'registration' | 'circumstances'> | undefined
+  readonly contents: () => ReceiptContents | undefined
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -29,6 +31,8 @@ const unknownPermit: Permit = { copyId: undefined, position: -1, hasLease: true 
 
 /** A start or a stop waits this long for the disk. A flush takes milliseconds. */
 const diskLimitMs = 2000
+/** A start waits this long for the last run's receipt. Without it, only a copy that is set aside protects the rows. */
+const readLimitMs = 10_000
 /** Pause after the disk has refused even the void receipt. */
 const retryMs = 1000
 
@@ -37,6 +41,9 @@ export class ReceiptKeeper {
   /** Undefined if the receipt is certainly void. */
   #permit: Permit | undefined = unknownPermit
   #state: 'new' | 'keeping' | 'stopped' = 'new'
+  #former: Promise<Receipt | undefined> | undefined
+  /** Set while the receipt of the last run is written back. */
+  #reverted: Receipt | undefined
   #lease: ClockReading | undefined
   #isLeaseOver = false
   /** True if the newest receipt has no lease because its position is before the registration. */
@@ -66,10 +73,29 @@ export class ReceiptKeeper {
     return (this.#compose()?.leaseEndsAt ?? 0) > this.#deps.clock.now()
   }
 
+  /** Returns the receipt that the last run left, also after `begin`; undefined if the disk does not tell. */
+  former(): Promise<Receipt | undefined> {
+    this.#former ??= this.#readFormer()
+    return this.#former
+  }
+
   /** Voids the receipt of the last run, since a new life begins. A slow disk only delays acknowledgements. */
   async begin(): Promise<void> {
+    await this.former()
+    this.#reverted = undefined
     if (this.#state === 'new') this.#state = 'keeping'
     await this.#until(() => this.#permit === undefined, diskLimitMs)
+  }
+
+  /** Takes `begin` back. No life may have begun since, and nothing may have been acknowledged. */
+  async revert(): Promise<void> {
+    this.#reverted = await this.former()
+    if (!this.#reverted) return
+    this.update()
+    if (this.#isWriting && !(await this.#wait(() => !this.#isWriting, diskLimitMs))) return
+    this.#reverted = undefined
+    this.#permit = unknownPermit
+    if (this.#state === 'keeping') this.#state = 'new'
   }
 
   /**
@@ -128,6 +154,12 @@ export class ReceiptKeeper {
     this.#retry?.cancel()
   }
 
+  async #readFormer(): Promise<Receipt | undefined> {
+    const { storage, clock } = this.#deps
+    const late = () => new Error('the disk does not answer')
+    return withTimeout(clock, readLimitMs, storage.read(), late).catch(() => undefined)
+  }
+
   #until(isDurable: () => boolean, limitMs: number): true | Promise<boolean> {
     if (isDurable()) return true
     const waiting = this.#wait(isDurable, limitMs)
@@ -152,7 +184,7 @@ export class ReceiptKeeper {
     this.#isWriting = true
     while (this.#isOutdated && !this.#retry && this.#state === 'keeping') {
       this.#isOutdated = false
-      const receipt = this.#compose()
+      const receipt = this.#reverted ?? this.#compose()
       this.#isBeforeLife = receipt !== undefined && isBeforeLife(receipt)
       const isWritten = (await this.#write(receipt)) || (receipt && (await this.#write(undefined)))
       if (!isWritten) this.#retryLater()

@@ -17,6 +17,8 @@ export const receiptSchema = z.object({
   copyId: z.string(),
   /** The node has acknowledged nothing after this. */
   stamp: z.object({ position: z.int(), digest: z.string() }),
+  /** True if the copy has no rows, so that the node loses nothing by joining another cluster. */
+  isEmpty: z.boolean().exactOptional(),
   registration: savedLife,
   /** In ms since 1970. */
   writtenAt: z.number(),
@@ -83,4 +85,9 @@ function doubtOfLease({ leaseEndsAt, writtenAt }: Receipt, now: number): string 
   if (now < writtenAt) return 'the clock of this node was set back'
   if (now >= leaseEndsAt) return 'this node has not reached Postgres for longer than cluster.ttl_on_failure'
   return undefined
+}
+
+/** Returns the id of the cluster whose configuration the copy holds; undefined if it holds no rows. */
+export function clusterOf(receipt: Receipt | undefined): string | undefined {
+  return receipt?.isEmpty ? undefined : receipt?.registration.credentials.id
 }

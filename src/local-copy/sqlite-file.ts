@@ -10,6 +10,7 @@ import { crc32 } from 'node:zlib'
 import type { Stamp, Stamped } from '../base/stamp.ts'
 import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
+import { setAside } from './set-aside.ts'
 
 /** The column of the ids, or of the keys of one lookup. */
 type Indexed = 'id' | `key${number}`
@@ -36,10 +37,19 @@ export class SqliteFile {
   }
 
   readState(): StoredCopy | undefined {
+    if (!this.#database && existsSync(this.#path)) this.#checkPages()
+    return this.peekState()
+  }
+
+  peekState(): StoredCopy | undefined {
     if (!existsSync(this.#path)) return undefined
-    if (!this.#database) this.#checkPages()
     const row = this.#prepare('select state from state').get()
     return row && (JSON.parse(row.state as string) as StoredCopy)
+  }
+
+  setAside(nowMs: number): string {
+    this.close()
+    return setAside(this.#path, nowMs)
   }
 
   /** The main file goes first: without its log it could look whole, and lack commits. */

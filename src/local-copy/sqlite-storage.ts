@@ -34,6 +34,14 @@ export class SqliteStorage implements CopyStorage {
     return this.#rpc().call('readState')
   }
 
+  async peekState(): Promise<StoredCopy | undefined> {
+    return this.#rpc().call('peekState')
+  }
+
+  async setAside(): Promise<string> {
+    return this.#rpc().call('setAside', this.#clock.now())
+  }
+
   async clear(): Promise<void> {
     return this.#rpc().call('clear')
   }

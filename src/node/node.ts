@@ -39,6 +39,7 @@ import type { NodeStatus, Reloaded, Stopping } from '../control/control.ts'
 import { createControlServer } from '../control/server.ts'
 import { makeToken } from '../control/token.ts'
 import { Database } from '../database/database.ts'
+import { neededMigrations } from '../database/migrate.ts'
 import type { Retention } from '../event-log/log-pruner.ts'
 import { readTransactions } from '../event-log/transactions.ts'
 import { ChangeLog } from '../history/change-log.ts'
@@ -57,7 +58,7 @@ import {
 } from './admin/admin-apis.ts'
 import { copyViewOf } from './admin/copy-view.ts'
 import { explain } from './admin/explain.ts'
-import { lostChangesFile } from './admin/lost-changes-file.ts'
+import { LostChangesFiles } from './admin/lost-changes-files.ts'
 import { PluginHosts, pluginAnswers } from './admin/plugin-hosts.ts'
 import { PluginJobs } from './admin/plugin-jobs.ts'
 import { StatusListener } from './admin/status-listener.ts'
@@ -79,9 +80,10 @@ import { openCopyFolder } from './host/copy-folder.ts'
 import {
   type Datastore,
   migrateDatastore,
+  migrationModules,
   openDatastore,
   passwordsOf,
-  requireMigrated,
+  requireOwnVersion,
   type SystemServices,
 } from './host/datastore.ts'
 import { DrainDelay } from './host/drain-delay.ts'
@@ -223,6 +225,7 @@ class Node implements RunningNode {
   #statusListener!: StatusListener
   #datastore!: Datastore
   #database!: Database
+  #lostChanges!: LostChangesFiles
   #agent!: Agent
   #upstreams!: HealthMonitor
   #counters!: PostgresCounters
@@ -350,7 +353,10 @@ class Node implements RunningNode {
     this.#datastore = await openDatastore(config, this.#services, this.#resources, signal)
     report(`database...........${this.#datastore.description}`)
     const { logger } = this.#services
-    const database = new Database(this.#datastore.options, { logger: logger.scope('database') })
+    const database = new Database(this.#datastore.options, {
+      logger: logger.scope('database'),
+      needed: () => neededMigrations(migrationModules(this.#plugins)),
+    })
     this.#resources.defer('database', () => {
       // Does not wait for an unresponsive server.
       const timeout = () => new TroopError('datastore-away', 'queries were still pending')
@@ -368,6 +374,7 @@ class Node implements RunningNode {
     const { clock, logger } = this.#services
     const config = this.#config
     const folder = await openCopyFolder(config, this.#nodeFiles, this.#services, this.#resources)
+    this.#lostChanges = new LostChangesFiles(this.#dir, () => this.#plugins)
     this.#agent = new Agent({
       ...copyOptions(folder, config, this.#datastore, () => this.#plugins),
       datastore: postgresDatastore(this.#database, clock, logger.scope('database')),
@@ -412,7 +419,8 @@ class Node implements RunningNode {
       filterKeysMax: config.filter_keys_max,
       retention: retentionOf(config),
       settle: () => this.#upstreams.settle(),
-      saveLoss: lostChangesFile(this.#dir, () => this.#plugins),
+      saveLoss: (loss) => this.#lostChanges.save(loss),
+      bringsConfiguration: appliedNames(config).length > 0,
       services: this.#services,
     })
     this.#upstreams = new HealthMonitor({
@@ -460,7 +468,7 @@ class Node implements RunningNode {
     this.#resources.use('waiting room', this.#waitingRoom)
     const bound = await this.#agent.start(this.#resources, {
       prepare: () => this.#prepareDatastore(),
-      checkSchema: () => requireMigrated(this.#database, this.#plugins),
+      checkSchema: () => requireOwnVersion(this.#database, this.#plugins),
       onWaiting: (delay) => this.#waitingRoom.wait(delay),
       onLoadStalled: (error) => this.#waitingRoom.waitForLoad(error),
       onReturned: () => this.#files?.follow(),
@@ -518,7 +526,7 @@ class Node implements RunningNode {
       catalog: this.#agent.catalog,
       log: this.#agent.events,
       readSuspects: (tables) => readSuspects(this.#database, tables),
-      jobProblems: () => this.#jobs?.problems ?? [],
+      otherProblems: () => [...(this.#jobs?.problems ?? []), ...this.#lostChanges.problems],
       envPrefix: this.#config.vault_env_prefix,
       clock,
       logger: logger.scope('node'),

@@ -48,6 +48,7 @@ export function simulatedForms(session: Session): AgentDatastore {
     subscribe: session.subscribe,
     store: new SimulatedStore(session),
     registry: new SimulatedRegistry(session),
+    gate: { attach: () => undefined },
   }
 }
 
@@ -312,6 +313,10 @@ export class SimulatedRegistry implements Registry {
 
   constructor(session: Session) {
     this.#session = session
+  }
+
+  requireWritable(): Promise<void> {
+    return this.#session.ask(() => undefined, 'commit')
   }
 
   register(node: NodeIdentity, replaced: number | undefined): Promise<number | undefined> {

@@ -35,6 +35,15 @@ export class SimulatedCopyStorage implements CopyStorage {
     return (await this.#read())?.state
   }
 
+  peekState(): Promise<StoredCopy | undefined> {
+    return this.readState()
+  }
+
+  async setAside(): Promise<string> {
+    await this.clear()
+    return 'aside'
+  }
+
   clear(): Promise<void> {
     return this.#inOrder(() => this.#disk.write(this.#process, 'copy', undefined))
   }

@@ -76,12 +76,11 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   'past-unknown': absent,
   'subject-unknown': absent,
   'log-not-indexed': ({ code, message }: TroopError) => ({ ...later(message), body: { code, message } }),
-  'datastore-away': ({ isLoginRefused }: { isLoginRefused?: boolean }, effect) =>
-    later(
-      isLoginRefused
-        ? `The datastore refuses the login of this node${effect}`
-        : `The datastore cannot be reached${effect}`,
-    ),
+  'datastore-away': (error: TroopError & { isLoginRefused?: boolean; condition?: string }, effect) => {
+    if (error.condition) return later(`${error.message.replace(/^the/, 'The')}${effect}`)
+    if (error.isLoginRefused) return later(`The datastore refuses the login of this node${effect}`)
+    return later(`The datastore cannot be reached${effect}`)
+  },
   'outcome-unknown': ({ message, hint }: TroopError) => ({
     status: 503,
     body: { message: `${message}; ${hint}` },

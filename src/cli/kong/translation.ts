@@ -29,7 +29,10 @@ const foreground = { words: ['start', '--foreground'] }
 
 const start: Translate = async (_, { isDaemon }) => ((await isDaemon()) ? { words: ['start'] } : foreground)
 
-const migrate: Translate = () => ({ words: ['migrations', 'up'] })
+/** Compose files and charts run these at every start, so no person has agreed to an empty datastore. */
+const migration = { words: ['migrations', 'up', '--unattended'] }
+
+const migrate: Translate = () => migration
 
 const commands: Readonly<Record<string, Translate>> = {
   'docker-start': () => foreground,
@@ -45,7 +48,7 @@ const commands: Readonly<Record<string, Translate>> = {
   prepare: () => ({ words: ['check'] }),
   check: () => ({ words: ['check'] }),
   'migrations bootstrap': ({ flags }) => ({
-    words: ['migrations', 'up'],
+    ...migration,
     ...(flags.force && { warning: '--force deletes no data here; "kong migrations reset" does' }),
   }),
   'migrations up': migrate,

@@ -47,6 +47,7 @@ export class Heartbeat {
   /** Set while a new registration is due. */
   #dueRenewal: RenewalReason | undefined
   #stopped = false
+  #failure: unknown
   #writing: Promise<unknown> = Promise.resolve()
 
   constructor(deps: HeartbeatDeps, registration: ActiveRegistration) {
@@ -64,6 +65,11 @@ export class Heartbeat {
     return this.#dueRenewal ? 0 : this.#registration.life
   }
 
+  /** Why the last heartbeat was not written, although the datastore could be read; undefined if it was. */
+  get failure(): unknown {
+    return this.#failure
+  }
+
   /** Reads the head of the log from the primary, and writes the heartbeat if it is due. @throws {DatastoreAway} */
   async head(): Promise<Stamp> {
     const { clock, log, logger } = this.#deps
@@ -73,12 +79,15 @@ export class Heartbeat {
     const beating = this.#write()
     this.#writing = beating.catch(() => undefined)
     try {
-      return await beating
+      const head = await beating
+      this.#failure = undefined
+      return head
     } catch (error) {
       this.writeSoon()
       if (codeOf(error) === 'datastore-away') throw error
       // A read-only datastore can still be read.
       const head = await log.head()
+      this.#failure = error
       logger.warn('heartbeat not written', { error })
       return head
     }

@@ -15,6 +15,8 @@ export interface Receipts {
   readonly hasLease: boolean
   /** Voids the receipt of the last run before a new life begins. */
   begin(): Promise<void>
+  /** Brings that receipt back, after the datastore has refused every attempt to register. */
+  revert(): Promise<void>
   /** Returns true once no later run can serve anything older than `position`; false after `limitMs`. */
   cover(position: Position, limitMs: number): true | Promise<boolean>
   /** @param until  undefined if the life has ended or is uncertain */

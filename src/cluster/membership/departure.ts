@@ -4,6 +4,7 @@ import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { Receipts } from '../delivery/receipts.ts'
+import type { Registry } from './registry.ts'
 
 export type Departure = 'left' | 'paused'
 
@@ -11,6 +12,7 @@ export interface DepartureDeps {
   /** Undefined without a local copy. */
   readonly receipts?: Receipts | undefined
   readonly log: { head(): Promise<Stamp> }
+  readonly registry: Pick<Registry, 'requireWritable'>
   readonly isAway: () => boolean
   readonly clock: Clock
   readonly logger: Logger
@@ -29,13 +31,24 @@ export async function prepareDeparture(deps: DepartureDeps): Promise<Departure> 
   return 'paused'
 }
 
-/** Asks the datastore, since an outage may have begun after the last heartbeat. */
-export async function wouldPause({ receipts, log, isAway, clock }: DepartureDeps): Promise<boolean> {
+/**
+ * Asks the datastore, since an outage may have begun after the last heartbeat. One that takes no writes could record
+ * neither the leave nor the next registration.
+ */
+export async function wouldPause({
+  receipts,
+  log,
+  registry,
+  isAway,
+  clock,
+}: DepartureDeps): Promise<boolean> {
   if (!receipts?.hasLease) return false
   if (isAway()) return true
   const probe = withTimeout(clock, probeLimitMs, log.head(), () => new Error('no answer'))
-  return probe.then(
-    () => false,
-    () => true,
-  )
+  return probe
+    .then(() => registry.requireWritable())
+    .then(
+      () => false,
+      () => true,
+    )
 }

@@ -15,6 +15,10 @@ export class PostgresRegistry implements Registry {
     this.#database = database
   }
 
+  requireWritable(): Promise<void> {
+    return this.#database.requireWritable()
+  }
+
   register(node: NodeIdentity, replaced: Position | undefined): Promise<Position | undefined> {
     return this.#write(sql`
       ${insertNode(node, null)}
@@ -23,7 +27,7 @@ export class PostgresRegistry implements Registry {
         applied = null, last_seen = clock_timestamp(), ttl_on_failure = excluded.ttl_on_failure,
         version = excluded.version, refuses_after_ms = excluded.refuses_after_ms, forced_at = null,
         rejoined_at = null
-      where nodes.life = ${replaced ?? null}`)
+      where nodes.life is not distinct from ${replaced ?? null}`)
   }
 
   async restore(node: NodeIdentity, life: Position): Promise<boolean> {

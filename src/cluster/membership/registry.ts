@@ -70,6 +70,8 @@ export interface HeartbeatResult {
 
 /** All methods throw {DatastoreAway} or {DatastoreError}; those that append events may throw {OutcomeUnknown}. */
 export interface Registry {
+  /** Tries out whether a registration would succeed, and changes nothing. @throws the error with which it would fail */
+  requireWritable(): Promise<void>
   /**
    * Starts a new generation under the name. The event counts as a join.
    * @param replaced  generation that may be replaced; undefined if no row is expected

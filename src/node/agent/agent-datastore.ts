@@ -4,6 +4,7 @@ import { type Logger, silentLogger } from '../../base/logger.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import type { Registry } from '../../cluster/membership/registry.ts'
 import type { Database } from '../../database/database.ts'
+import type { Gate } from '../../database/gate.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
 import { History } from '../../event-log/history.ts'
 import type { PrunableLog } from '../../event-log/log-pruner.ts'
@@ -21,6 +22,8 @@ export interface AgentDatastore {
   readonly subscribe: Subscribe
   readonly store: Store
   readonly registry: Registry
+  /** All of the above pass it. */
+  readonly gate: Pick<Gate, 'attach'>
 }
 
 export function postgresDatastore(
@@ -34,5 +37,6 @@ export function postgresDatastore(
     subscribe: (onPayload) => postgresSubscription(database, clock, onPayload, logger),
     store: new PostgresStore(database, { clock, logger }),
     registry: new PostgresRegistry(database),
+    gate: database.gate,
   }
 }

@@ -5,11 +5,15 @@ import type { Agent } from './agent.ts'
 
 export function agentStatus(
   agent: Agent,
-): Pick<NodeStatus, 'name' | 'position' | 'datastoreAnswers' | 'freshnessMs' | 'copy'> {
+): Pick<NodeStatus, 'name' | 'position' | 'datastoreAnswers' | 'datastoreFault' | 'freshnessMs' | 'copy'> {
+  const fault = agent.datastoreFault
   return {
     name: agent.cluster.name,
     position: agent.position,
     datastoreAnswers: agent.reachability.reachable,
+    ...(fault && {
+      datastoreFault: { condition: fault.condition, message: fault.message, hint: fault.hint ?? '' },
+    }),
     freshnessMs: agent.cluster.freshnessMs ?? null,
     copy: agent.copyState,
   }
@@ -19,10 +23,13 @@ export function agentStatus(
 export function agentHealth(
   agent: Agent,
 ): Pick<Health, 'datastore' | 'position' | 'freshness' | 'copy' | 'degraded'> {
-  const { position, datastoreAnswers, freshnessMs } = agentStatus(agent)
+  const { position, datastoreAnswers, datastoreFault, freshnessMs } = agentStatus(agent)
   const { state, resumedMs } = agent.copyState
   return {
-    datastore: { reachable: datastoreAnswers },
+    datastore: {
+      reachable: datastoreAnswers,
+      ...(datastoreFault && { condition: datastoreFault.condition }),
+    },
     position,
     freshness: freshnessMs == null ? null : Math.round(freshnessMs),
     copy: state,

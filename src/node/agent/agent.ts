@@ -7,19 +7,22 @@ import type { Position, Stamp } from '../../base/stamp.ts'
 import { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { Cluster, type ClusterOptions } from '../../cluster/cluster.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
+import { DatastoreUnusable } from '../../database/errors.ts'
+import { asRefusalOfWrites } from '../../database/gate.ts'
 import type { Subscriber } from '../../event-log/event-log.ts'
 import { Follower, type FollowerStats } from '../../event-log/follower.ts'
 import { HeadPoller, type Reachability } from '../../event-log/head-poller.ts'
 import { LogPruner, type Retention } from '../../event-log/log-pruner.ts'
 import { NotificationListener } from '../../event-log/notification-listener.ts'
 import { type CopyOptions, LocalCopy } from '../../local-copy/local-copy.ts'
+import { clusterOf } from '../../local-copy/receipt.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
 import type { Store, WriteResult } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
 import { EventFeed } from './event-feed.ts'
-import { LostChanges, type LostChangesDeps } from './lost-changes.ts'
+import { isLost, LostChanges, type LostChangesDeps } from './lost-changes.ts'
 import { Resumption, type ResumptionOptions } from './resumption.ts'
 import { type StartSteps, Startup } from './startup.ts'
 
@@ -51,6 +54,8 @@ export interface AgentOptions {
   readonly copy?: CopyOptions | undefined
   /** Without it, the node writes no receipts and never starts from its copy. */
   readonly resumption?: ResumptionOptions | undefined
+  /** True if the node has files to apply, so that an empty datastore of another cluster costs it nothing. */
+  readonly bringsConfiguration?: boolean
   readonly retention: Retention
   /** See `Applier`. Default: changes remove nothing that requests need. */
   readonly settle?: () => Promise<void> | undefined
@@ -86,10 +91,11 @@ export class Agent {
     const { clock, random } = services
     this.#settle = options.settle ?? (() => undefined)
     const logger = services.logger.scope('event-log')
-    const { log, history, subscribe, store, registry } = datastore
+    const { log, history, subscribe, store, registry, gate } = datastore
     this.events = new EventFeed(history)
     const copyLogger = services.logger.scope('local-copy')
-    this.copy = options.copy && new LocalCopy({ ...options.copy, clock, random, logger: copyLogger })
+    const copyDeps = { isLost: (stamp: Stamp) => isLost(history, stamp), clock, random, logger: copyLogger }
+    this.copy = options.copy && new LocalCopy({ ...options.copy, ...copyDeps })
     this.#resumption =
       this.copy &&
       options.resumption &&
@@ -154,6 +160,8 @@ export class Agent {
       prepare: (events) => this.catalog.prepare(events),
       eventsMax: () => this.catalog.eventsMax(),
       load: async (reason) => {
+        // A load deletes the caches and suspends the copy, which are all that the node has in an outage.
+        if (this.#pull.isAway()) await log.head()
         this.#checkForLoss()
         this.cluster.clear()
         const stamp = await this.catalog.load(reason)
@@ -179,12 +187,20 @@ export class Agent {
     })
     this.#startup = new Startup({
       cluster: this.cluster,
+      registry,
+      lostChanges: this.lostChanges,
       follower: this.#follower,
       pull: this.#pull,
       events: this.events,
       resumption: this.#resumption,
       clock,
       logger: services.logger.scope('node'),
+    })
+    gate.attach({
+      heldCluster: async () => (options.bringsConfiguration ? undefined : this.#heldCluster()),
+      onMended: () => {
+        if (this.position !== null) this.#follower.reset('reset')
+      },
     })
     this.#prune = new LogPruner({ log, clock, random, logger }, retention)
     this.#listener = new NotificationListener({
@@ -268,11 +284,24 @@ export class Agent {
     return this.#pull.reachability()
   }
 
+  /** Why a datastore that answers cannot be used, or only be read. Undefined if it can be used, or does not answer. */
+  get datastoreFault(): DatastoreUnusable | undefined {
+    const failure = this.#pull.failure ?? asRefusalOfWrites(this.cluster.heartbeatFailure)
+    return failure instanceof DatastoreUnusable ? failure : undefined
+  }
+
+  async #heldCluster(): Promise<string | undefined> {
+    if (this.position === null) return clusterOf(await this.#resumption?.receipts.former())
+    return this.catalog.isEmpty ? undefined : this.cluster.savedLife?.credentials.id
+  }
+
   /** Must run before a full reload clears the recent transactions. */
   #checkForLoss(): void {
+    const owed = this.#resumption?.owed
+    if (owed) return void this.lostChanges?.check({ base: owed, transactions: [] })
     const transactions = this.cluster.recentTransactions()
     const position = (transactions[0]?.[0]?.position ?? this.#follower.applied().position + 1) - 1
-    // There is no digest before the first load.
+    // There is no digest before the first load. The start has checked the receipt instead.
     const digest = this.#follower.digestAt(position)
     if (digest !== undefined) void this.lostChanges?.check({ base: { position, digest }, transactions })
   }

@@ -67,6 +67,13 @@ export class LostChanges {
     }
   }
 
+  /** Reports a loss if the log lacks the stamp of the last run's receipt. @throws the error of the read */
+  async checkReceipt(base: Stamp): Promise<void> {
+    if (base.digest === this.#lastDigest) return
+    await this.#report(await this.#findLoss({ base, transactions: [] }))
+    this.#lastDigest = base.digest
+  }
+
   stop(): void {
     this.#stopping.abort()
   }
@@ -77,7 +84,7 @@ export class LostChanges {
     let [low, firstLost] = [0, stamps.length]
     // Most reloads lose nothing, which the newest stamp shows in one read.
     for (let at = firstLost - 1; low < firstLost; at = (low + firstLost) >> 1) {
-      if (await this.#isLost(stamps[at] as Stamp)) firstLost = at
+      if (await isLost(this.#deps.history, stamps[at] as Stamp)) firstLost = at
       else low = at + 1
     }
     const events = transactions.slice(Math.max(0, firstLost - 1)).flat()
@@ -86,12 +93,6 @@ export class LostChanges {
       changes: events.map(toLoggedChange).filter(({ entity }) => entity !== 'nodes'),
       unknownUntil: firstLost === 0 ? base.position : null,
     }
-  }
-
-  /** A pruned position proves no loss. */
-  async #isLost({ position, digest }: Stamp): Promise<boolean> {
-    const page = await this.#deps.history.read({ after: position, size: 0 })
-    return position >= page.firstKept && page.digest !== digest
   }
 
   async #report(loss: Loss): Promise<void> {
@@ -110,6 +111,12 @@ export class LostChanges {
       changes: changes.slice(0, listedMax).map(summarize),
     })
   }
+}
+
+/** A pruned position proves no loss. */
+export async function isLost(history: Pick<History, 'read'>, { position, digest }: Stamp): Promise<boolean> {
+  const page = await history.read({ after: position, size: 0 })
+  return position >= page.firstKept && page.digest !== digest
 }
 
 function summarize({ position, entity, operation, old, new: row, actor }: LoggedChange) {

@@ -15,7 +15,7 @@ import {
   type Receipt,
   type ReceiptStorage,
 } from '../../local-copy/receipt.ts'
-import { ReceiptKeeper } from '../../local-copy/receipt-keeper.ts'
+import { type ReceiptContents, ReceiptKeeper } from '../../local-copy/receipt-keeper.ts'
 
 export interface ResumptionOptions {
   readonly receipts: ReceiptStorage
@@ -50,6 +50,8 @@ export class Resumption {
   #owed: Stamp | undefined
   /** A load that has failed is not repeated. */
   #loadFailure: string | undefined
+  /** As in the newest receipt. */
+  #wasEmpty = false
 
   constructor(deps: ResumptionDeps) {
     const { receipts: storage, copy, clock, logger } = deps
@@ -57,6 +59,11 @@ export class Resumption {
     const copyId = () => copy.completeId
     this.receipts = new ReceiptKeeper({ storage, copyId, contents: () => this.#contents(), clock, logger })
     copy.onCompleteId(() => this.receipts.update())
+  }
+
+  /** The stamp of the last run's receipt, while the catalog has not reached it. */
+  get owed(): Stamp | undefined {
+    return this.#owed
   }
 
   /** Returns why a node that has resumed its life may not serve; undefined if it may. */
@@ -100,6 +107,7 @@ export class Resumption {
   onApplied({ position }: Stamp): void {
     if (this.#owed && position >= this.#owed.position) this.#owed = undefined
     this.receipts.onApplied()
+    if (this.#wasEmpty && this.#deps.copy.rows > 0) this.receipts.update()
   }
 
   /** Records a load from Postgres, whose history counts from now on. */
@@ -119,11 +127,17 @@ export class Resumption {
     return (await copy.inspect())?.id === receipt.copyId ? receipt : noReceipt
   }
 
-  #contents(): Pick<Receipt, 'stamp' | 'registration' | 'circumstances'> | undefined {
-    const { savedLife, catalog, circumstances } = this.#deps
+  #contents(): ReceiptContents | undefined {
+    const { savedLife, catalog, copy, circumstances } = this.#deps
     const registration = savedLife()
     if (!registration) return undefined
     const { position, digest } = this.#owed ?? catalog().applied
-    return { stamp: { position, digest }, registration, circumstances: circumstances() }
+    this.#wasEmpty = copy.rows === 0
+    return {
+      stamp: { position, digest },
+      isEmpty: this.#wasEmpty,
+      registration,
+      circumstances: circumstances(),
+    }
   }
 }

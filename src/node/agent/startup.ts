@@ -1,4 +1,4 @@
-// Brings an agent to the point where it may serve: from Postgres if that answers, else from the local copy, else it waits.
+// Brings an agent to the point where it may serve: from Postgres if that is usable, else from the local copy, else it waits.
 // After a start from the copy, it runs the skipped steps when Postgres returns.
 import type { Address } from '../../base/address.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
@@ -6,11 +6,13 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { isLockTimeout } from '../../database/errors.ts'
+import type { Registry } from '../../cluster/membership/registry.ts'
+import { asRefusalOfWrites } from '../../database/gate.ts'
 import type { Follower } from '../../event-log/follower.ts'
 import type { HeadPoller } from '../../event-log/head-poller.ts'
 import { StartInterrupted } from '../host/errors.ts'
 import type { EventFeed } from './event-feed.ts'
+import type { LostChanges } from './lost-changes.ts'
 import type { Resumed, Resumption } from './resumption.ts'
 
 export interface StartSteps {
@@ -42,11 +44,13 @@ export interface Delay {
 
 export interface StartupDeps {
   readonly cluster: Cluster
+  readonly registry: Pick<Registry, 'requireWritable'>
   readonly follower: Follower
   readonly pull: HeadPoller
   readonly events: EventFeed
   /** Undefined without a local copy. */
   readonly resumption: Resumption | undefined
+  readonly lostChanges: LostChanges | undefined
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -79,9 +83,9 @@ export class Startup {
     for (;;) {
       try {
         return await this.#join(resources, steps)
-      } catch (error) {
-        // A registration waits for the log's lock, which a commit holds while no synchronous standby answers.
-        if (!outageCodes.has(codeOf(error)) && !isLockTimeout(error)) throw error
+      } catch (thrown) {
+        const error = asRefusalOfWrites(thrown) ?? thrown
+        if (!outageCodes.has(codeOf(error))) throw error
         this.#requireRunning()
         const found = await this.#deps.resumption?.load()
         this.#requireRunning()
@@ -95,11 +99,24 @@ export class Startup {
   async #join(resources: CleanupStack, steps: StartSteps): Promise<Address> {
     const { cluster, pull } = this.#deps
     await steps.prepare?.()
+    await this.#checkBeforeVoiding()
     this.#requireRunning()
     const bound = await cluster.start(resources)
     await this.#load(steps)
     resources.use('pull', pull).start()
     return bound
+  }
+
+  /**
+   * A registration voids the receipt of the last run. One that hangs, as without a synchronous standby, would leave the
+   * node with neither Postgres nor its copy. And only the receipt knows which changes the node had confirmed.
+   */
+  async #checkBeforeVoiding(): Promise<void> {
+    const { resumption, registry, lostChanges } = this.#deps
+    const receipt = await resumption?.receipts.former()
+    if (!receipt) return
+    await registry.requireWritable()
+    if (!receipt.isEmpty) await lostChanges?.checkReceipt(receipt.stamp)
   }
 
   /** The follower repeats a failed load by itself. */

@@ -5,6 +5,7 @@ import { silentLogger } from '../../base/logger.ts'
 import { systemRandom as random } from '../../base/random.ts'
 import { portOf, ThreadRpc } from '../../base/thread-rpc.ts'
 import { Database } from '../../database/database.ts'
+import { neededMigrations, ownModules } from '../../database/migrate.ts'
 import { GatewayConfiguration } from '../../declarative/configuration.ts'
 import { type ConfigurationService, serviceOf } from '../../declarative/configuration-service.ts'
 import { ChangeLog } from '../../history/change-log.ts'
@@ -24,7 +25,8 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts } = setup
   const plugins = await loadPlugins(shippedParts, customPlugins, pluginDir, pluginVersions)
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
-  const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger })
+  const needed = () => neededMigrations(ownModules)
+  const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger, needed })
   const store = new PostgresStore(connection)
   const changeLog = new ChangeLog(connection, setup.retention)
   const rewind = rewindBy({ changeLog, model })

@@ -1,10 +1,15 @@
 // The folder of the local copy. It holds credentials, private keys and the cluster's secret.
+import { existsSync } from 'node:fs'
 import { chmod, mkdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
 import type { Config } from '../../config/config.ts'
 import type { CopyStorage } from '../../local-copy/copy-storage.ts'
 import type { ReceiptStorage } from '../../local-copy/receipt.ts'
 import { ReceiptFile, type Seal } from '../../local-copy/receipt-file.ts'
+import { setAside } from '../../local-copy/set-aside.ts'
 import { SqliteStorage } from '../../local-copy/sqlite-storage.ts'
 import { keepsCopy } from './applicant.ts'
 import type { SystemServices } from './datastore.ts'
@@ -27,6 +32,9 @@ export async function openCopyFolder(
   if (!keepsCopy(config)) {
     // This run acknowledges without receipts, so the receipt of an earlier one must be void, even if its file stays.
     if (seal.copyId !== undefined) await seal.setCopyId(undefined)
+    // The settings for Postgres may be missing by mistake, and then the copy may be the last backup.
+    if (config['cluster.start_without_postgres'] !== 'never')
+      await keepRows(path, clock, logger).catch(warn('the local copy cannot be set aside'))
     await rm(path, { recursive: true, force: true }).catch(warn('the local copy cannot be deleted'))
     return undefined
   }
@@ -37,4 +45,10 @@ export async function openCopyFolder(
     storage: resources.use('copy storage', new SqliteStorage(path, clock)),
     receipts: resources.use('receipt file', new ReceiptFile(receiptFile, seal)),
   }
+}
+
+async function keepRows(path: string, clock: Clock, logger: Logger): Promise<void> {
+  const file = join(path, 'rows.db')
+  if (existsSync(file))
+    logger.scope('node').warn('local copy set aside', { folder: setAside(file, clock.now()) })
 }

@@ -3,15 +3,19 @@
 import { join } from 'node:path'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Config } from '../../config/config.ts'
+import { recordAgreement } from '../../database/agreement.ts'
 import { Database, type DatabaseOptions } from '../../database/database.ts'
 import { addressesOf, primaryOf } from '../../database/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
-import { MigrationFailed } from '../../database/errors.ts'
+import { asRefusalOfWrites } from '../../database/gate.ts'
+import { inspect } from '../../database/inspection.ts'
 import {
   hasPendingMigrations,
+  inspectBeforeMigrating,
   type MigrationModule,
   type MigrationReport,
   migrateUp,
@@ -103,17 +107,26 @@ function describeServer(options: DatabaseOptions): string {
   return `postgres host=${hosts} port=${ports} database=${primary.database} user=${primary.user}`
 }
 
-/** Changes nothing. @throws {DatastoreTooNew} {MigrationFailed} */
-export async function requireMigrated(database: Database, plugins: readonly Plugin[]): Promise<void> {
-  if (!(await hasPendingMigrations(database.primary, migrationModules(plugins)))) return
-  throw new MigrationFailed('the datastore lacks tables or migrations that it had before', {
-    hint: 'restore it; "troop migrations up" makes the nodes serve it as it is, even if it is empty',
-  })
+/**
+ * Lets nodes that have served another cluster follow this datastore, even while it has no routes.
+ * @throws {DatastoreUnusable} if it is half restored
+ */
+export async function agreeToDatastore({ ungated, gate }: Database): Promise<void> {
+  const inspection = await inspect(ungated, new Map(), 'wait')
+  await gate.requireMigratable(inspection)
+  const { schema } = await requirePostgres15(ungated)
+  if (!inspection.isWanted && schema !== null) await recordAgreement(ungated)
+}
+
+/** Changes nothing. The gate demands the migrations. @throws {DatastoreTooNew} {DatastoreAway} */
+export async function requireOwnVersion(database: Database, plugins: readonly Plugin[]): Promise<void> {
+  await hasPendingMigrations(database.primary, migrationModules(plugins))
 }
 
 /**
  * Runs pending migrations, one node at a time. Without any, it takes no lock and opens no pool of its own.
  * @param report  called with a line for each module and each migration
+ * @throws {DatastoreUnusable} before any change, if the datastore is half restored or would not be ours
  */
 export async function migrateDatastore(
   database: Database,
@@ -124,23 +137,53 @@ export async function migrateDatastore(
 ): Promise<void> {
   const { logger } = services
   const modules = migrationModules(plugins)
-  // The check can fail while another node changes the schema. Then it is repeated under the lock.
-  const isPending = hasPendingMigrations(database.primary, modules).catch(() => true)
-  const { schema, narrowEncoding: encoding } = await requirePostgres15(database.primary)
+  const [{ schema, narrowEncoding: encoding }, isPending] = await Promise.all([
+    requirePostgres15(database.ungated),
+    mayHavePending(database, modules),
+  ])
   if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
   const placement = await database.placement()
-  if (await isPending) {
-    if (schema === null) await createSchema(database.primary, placement)
-    await runMigrations(database, modules, services, report, signal)
+  if (isPending) {
+    const progress = reportProgress(report, logger)
+    const { clock } = services
+    await database.gate.requireMigratable(
+      await inspectBeforeMigrating(database.ungated, modules, clock, progress, signal),
+    )
+    if (schema === null) await createSchema(database.ungated, placement)
+    await runMigrations(database, modules, services, progress, signal)
   }
   await reportKongTables(database, placement, logger, report)
+}
+
+/**
+ * The check can fail while another node changes the schema. Then it is repeated under the lock.
+ * @throws {DatastoreUnusable} if the records are locked, which no migration does
+ */
+function mayHavePending(database: Database, modules: readonly MigrationModule[]): Promise<boolean> {
+  return hasPendingMigrations(database.ungated, modules).catch((error) => {
+    const locked = asRefusalOfWrites(error)
+    if (locked) throw locked
+    return true
+  })
+}
+
+function reportProgress(report: (line: string) => void, logger: Logger): MigrationReport {
+  return {
+    migrating: (module) => report(`Migrating ${module} (postgres)`),
+    migrated: (module, migration) => report(`${module} migrated up to: ${migration}`),
+    blocked: (session) => report(`Waiting for session ${session}, which holds tables to migrate`),
+    locked: (session) => {
+      logger.info('waiting for the lock for migrations', { session })
+      report(`Waiting for session ${session}, which holds the lock for migrations`)
+    },
+  }
 }
 
 async function runMigrations(
   database: Database,
   modules: readonly MigrationModule[],
   { clock, logger }: SystemServices,
-  report: (line: string) => void,
+  progress: MigrationReport,
   signal?: AbortSignal,
 ): Promise<void> {
   const patient = new Database(
@@ -148,16 +191,10 @@ async function runMigrations(
     { logger },
   )
   try {
-    const progress: MigrationReport = {
-      migrating: (module) => report(`Migrating ${module} (postgres)`),
-      migrated: (module, migration) => report(`${module} migrated up to: ${migration}`),
-      blocked: (session) => report(`Waiting for session ${session}, which holds tables to migrate`),
-      locked: (session) => {
-        logger.info('waiting for the lock for migrations', { session })
-        report(`Waiting for session ${session}, which holds the lock for migrations`)
-      },
-    }
     await migrateUp(patient.primary, modules, clock, progress, signal)
+  } catch (error) {
+    // A restore in one transaction is invisible until it commits, and has then created the same tables.
+    if (codeOf(error) !== 'migration-failed' || (await mayHavePending(database, modules))) throw error
   } finally {
     await patient.stop()
   }

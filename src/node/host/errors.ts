@@ -214,12 +214,3 @@ export class WouldNotStop extends TroopError {
     })
   }
 }
-
-/** A node registers by a write, so it cannot start. */
-export class LogLocked extends TroopError {
-  constructor() {
-    super('log-locked', 'Postgres takes no changes, since another session holds the lock of the log', {
-      hint: 'look at wait_event in pg_stat_activity: a commit may wait for a synchronous standby',
-    })
-  }
-}

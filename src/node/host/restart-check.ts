@@ -4,16 +4,16 @@ import { systemClock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { systemRandom } from '../../base/random.ts'
-import type { LoadedConfig } from '../../config/config.ts'
+import { appliedNames, type LoadedConfig } from '../../config/config.ts'
 import { readCopyId } from '../../control/token.ts'
 import { Database } from '../../database/database.ts'
-import { requirePostgres15 } from '../../database/migrate.ts'
-import { PostgresEventLog } from '../../event-log/postgres-event-log.ts'
-import { findObstacle, noReceipt } from '../../local-copy/receipt.ts'
+import { inspect } from '../../database/inspection.ts'
+import { neededMigrations, ownModules, requirePostgres15 } from '../../database/migrate.ts'
+import { clusterOf, findObstacle, noReceipt, type Receipt } from '../../local-copy/receipt.ts'
 import { readReceipt } from '../../local-copy/receipt-file.ts'
 import { applicantOf, circumstancesOf, keepsCopy } from './applicant.ts'
 import { type Datastore, openDatastore } from './datastore.ts'
-import { LogLocked, withObstacle } from './errors.ts'
+import { withObstacle } from './errors.ts'
 import { loadUsablePlugins, pluginVersions } from './plugins.ts'
 import { workingDirAt } from './working-dir.ts'
 
@@ -26,30 +26,45 @@ export async function requireRestartable(
   wouldPause: () => Promise<boolean>,
 ): Promise<void> {
   // The embedded Postgres starts with the node.
-  if (loaded.config.database === undefined) return
+  const { config } = loaded
+  if (config.database === undefined) return
   const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
-  const datastore = await openDatastore(loaded.config, services, new CleanupStack())
+  const datastore = await openDatastore(config, services, new CleanupStack())
+  const { receiptFile, controlFile } = workingDirAt(config.working_dir)
+  const receipt = await readReceipt(receiptFile, await readCopyId(controlFile)).catch(() => undefined)
   const database = new Database({ ...datastore.options, poolSize: 1 }, services)
+  database.gate.attach({
+    heldCluster: async () => (appliedNames(config).length > 0 ? undefined : clusterOf(receipt)),
+    onMended: () => undefined,
+  })
   try {
-    await requirePostgres15(database.primary)
-    if (!(await new PostgresEventLog(database).takesWrites())) throw new LogLocked()
+    await requireUsable(database)
   } catch (error) {
-    if (codeOf(error) !== 'datastore-away' || !keepsCopy(loaded.config)) throw error
-    const obstacle = await findRestartObstacle(loaded, datastore, await wouldPause())
+    if (codeOf(error) !== 'datastore-away' || !keepsCopy(config)) throw error
+    const obstacle = receipt
+      ? await findRestartObstacle(loaded, datastore, receipt, await wouldPause())
+      : noReceipt
     if (obstacle) throw withObstacle(error, obstacle)
   } finally {
     await database.stop()
   }
 }
 
+/** The tests of a start, without its migrations. @throws {DatastoreAway} {PostgresTooOld} */
+async function requireUsable(database: Database): Promise<void> {
+  await requirePostgres15(database.ungated)
+  const inspection = await inspect(database.ungated, neededMigrations(ownModules))
+  await database.gate.requireMigratable(inspection)
+  if (inspection.flaw) return
+  await database.requireWritable()
+}
+
 async function findRestartObstacle(
   { config, path }: LoadedConfig,
   datastore: Datastore,
+  receipt: Receipt,
   keepsLease: boolean,
 ): Promise<string | undefined> {
-  const { receiptFile, controlFile } = workingDirAt(config.working_dir)
-  const receipt = await readReceipt(receiptFile, await readCopyId(controlFile))
-  if (!receipt) return noReceipt
   const versions = await pluginVersions(config.custom_plugins, path)
   const { plugins } = await loadUsablePlugins(config.custom_plugins, path, versions)
   const applicant = { ...(await applicantOf(config)), circumstances: circumstancesOf(datastore, plugins) }

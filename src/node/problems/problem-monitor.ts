@@ -20,8 +20,8 @@ export interface ProblemMonitorDeps {
   readonly catalog: Pick<AgentCatalog, 'rows'>
   readonly log: Pick<LogView, 'watch'>
   readonly readSuspects: (tables: readonly SuspectTable[]) => Promise<ReadonlyMap<string, readonly Row[]>>
-  /** Returns the failures that the background jobs of plugins report. */
-  readonly jobProblems?: () => readonly RowProblem[]
+  /** Returns problems that no check of a row finds: failed jobs of plugins, and lost changes. */
+  readonly otherProblems?: () => readonly RowProblem[]
   /** The setting `vault_env_prefix`. */
   readonly envPrefix?: string | undefined
   readonly clock: Clock
@@ -64,8 +64,8 @@ export class ProblemMonitor {
 
   /** Those that close come first. */
   get problems(): readonly RowProblem[] {
-    const { clock, jobProblems } = this.#deps
-    return [...this.#findings.problems(clock.now()), ...(jobProblems?.() ?? [])]
+    const { clock, otherProblems } = this.#deps
+    return [...this.#findings.problems(clock.now()), ...(otherProblems?.() ?? [])]
   }
 
   /** The next to end comes first. */

@@ -48,6 +48,8 @@ class Disk implements CopyStorage {
   }
 
   readState: CopyStorage['readState'] = async () => this.file.readState()
+  peekState: CopyStorage['peekState'] = async () => this.file.peekState()
+  setAside: CopyStorage['setAside'] = async () => this.file.setAside(0)
   clear: CopyStorage['clear'] = async () => this.file.clear()
   find: CopyStorage['find'] = async (...query) => this.file.find(...query)
   page: CopyStorage['page'] = async (...query) => this.file.page(...query)

@@ -99,7 +99,14 @@ describe('ReceiptKeeper', () => {
   }
   const stateOf = (covered: true | Promise<boolean>) => Promise.race([covered, nextTurn('waits')])
   const depart = (head: () => Promise<Receipt['stamp']>) =>
-    prepareDeparture({ receipts: keeper, log: { head }, isAway: () => false, clock, logger: silentLogger })
+    prepareDeparture({
+      receipts: keeper,
+      registry: { requireWritable: async () => {} },
+      log: { head },
+      isAway: () => false,
+      clock,
+      logger: silentLogger,
+    })
 
   it('has no lease before the node has applied its own registration, and writes it then', async () => {
     position = receipt.registration.life - 1

@@ -37,7 +37,8 @@ export interface Health {
   readonly missing_plugins?: readonly string[]
   /** `hanging` counts threads that could not be terminated; they keep their connections. */
   readonly workers: { readonly running: number; readonly wanted: number; readonly hanging: number }
-  readonly datastore: { readonly reachable: boolean }
+  /** `condition` says why the node cannot use a server that answers, e.g. `incomplete` or `read-only`. */
+  readonly datastore: { readonly reachable: boolean; readonly condition?: string }
   /** Applied position; null before the first load. */
   readonly position: number | null
   /** Time in ms since the node last confirmed that it misses no change; null if it has not since it loaded. */

@@ -24,8 +24,8 @@ describe('the commands of kong', () => {
     'stop -p /kong': 'stop',
     'quit -t 2.5': 'quit --timeout 2500ms',
     'prepare -p /kong kong docker-start': 'check',
-    'migrations bootstrap --v': 'migrations up',
-    'migrations -c kong.conf finish -y': 'migrations up',
+    'migrations bootstrap --v': 'migrations up --unattended',
+    'migrations -c kong.conf finish -y': 'migrations up --unattended',
     'migrations list': 'migrations list --exit-code',
     'migrations status': 'migrations list --json',
     'migrations reset --yes': 'migrations reset --yes',
@@ -53,7 +53,7 @@ describe('the commands of kong', () => {
 
   it('do not reset the datastore for bootstrap --force', async () => {
     const translation = await translated('migrations bootstrap --force --yes')
-    expect(wordsOf(translation)).to.equal('migrations up')
+    expect(wordsOf(translation)).to.equal('migrations up --unattended')
     expect(translation.warning).to.include('deletes no data')
   })
 
@@ -65,7 +65,7 @@ describe('the commands of kong', () => {
 
   it('run only the first of several commands that no shell has split', async () => {
     const line = 'migrations up && kong migrations reset -y'
-    expect(wordsOf(await translated(line))).to.equal('migrations up')
+    expect(wordsOf(await translated(line))).to.equal('migrations up --unattended')
   })
 
   it('refuse a template of nginx, and commands and flags without an equal', async () => {

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logger.ts'
 import { DatastoreAway } from '../../../../src/database/errors.ts'
-import { lostChangesFile } from '../../../../src/node/admin/lost-changes-file.ts'
+import { LostChangesFiles } from '../../../../src/node/admin/lost-changes-files.ts'
 import { type Loss, LostChanges } from '../../../../src/node/agent/lost-changes.ts'
 import { workingDirAt } from '../../../../src/node/host/working-dir.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
@@ -104,7 +104,7 @@ describe('the files of lost changes', () => {
     const others = ['lost-changes-notes.json', basename(dir.logFile)]
     await mkdir(logs)
     for (const name of [...older, ...others]) await writeFile(join(logs, name), '')
-    const file = await lostChangesFile(dir, () => [])({ changes: [], unknownUntil: 7 })
+    const file = await new LostChangesFiles(dir, () => []).save({ changes: [], unknownUntil: 7 })
     expect(await readdir(logs)).to.have.members([...older.slice(2), basename(file), ...others])
   })
 })

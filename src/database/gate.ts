@@ -1,0 +1,157 @@
+// The one test of whether a datastore is whole and ours. Any other datastore counts as away, so nodes serve from their
+// copies.
+//
+// The invariant: a statement runs only on a datastore that has passed this test. An inspection is too dear for each
+// statement, so it yields a fingerprint, which the server compares in the transaction of each statement. Therefore even a
+// restore that begins between two heartbeats gets no half-filled table read, and no write past a missing trigger.
+import { DatastoreError, DatastoreUnusable } from './errors.ts'
+
+export type Flaw =
+  | { readonly kind: 'no-tables' }
+  /** `detail` is a clause about the datastore. */
+  | { readonly kind: 'incomplete'; readonly detail: string }
+  /** `detail` names the table. */
+  | { readonly kind: 'locked'; readonly detail: string }
+  /** It is whole, but of an older version. `detail` names a missing migration. */
+  | { readonly kind: 'outdated'; readonly detail: string }
+
+export interface Inspection {
+  /** Undefined if the datastore is whole. */
+  readonly flaw: Flaw | undefined
+  /** Null until the first node has registered. */
+  readonly cluster: string | null
+  /** True if the datastore has routes or APIs, or a person has agreed that it has none. */
+  readonly isWanted: boolean
+  /** Changes when the datastore is replaced or loses a trigger. */
+  readonly fingerprint: string
+}
+
+/** One statement on one connection. */
+export interface Passage<T> {
+  inspect(): Promise<Inspection>
+  /** Must fail without any effect, with the SQLSTATE 42704, if the datastore has another fingerprint. */
+  send(fingerprint: string): Promise<T>
+}
+
+/** The node that uses the datastore. */
+export interface GateUser {
+  /** Returns the id of the cluster whose configuration the node holds; undefined if it has nothing to lose. */
+  heldCluster(): Promise<string | undefined>
+  /** Called when an incomplete datastore is whole again. Its rows may have changed without events. */
+  onMended(): void
+}
+
+/** undefined_object from another fingerprint, undefined_table, lock_not_available and deadlock_detected. */
+const doubtfulStates: ReadonlySet<string | undefined> = new Set(['42704', '42P01', '55P03', '40P01'])
+
+export class Gate {
+  #user: GateUser | undefined
+  /** Undefined while the gate is closed. */
+  #fingerprint: string | undefined
+  #inspecting: Promise<string> | undefined
+  #wasIncomplete = false
+
+  /** Without a user, any cluster counts as ours. */
+  attach(user: GateUser): void {
+    this.#user = user
+  }
+
+  /**
+   * Sends a statement, and sends it again if the datastore has changed and is still usable.
+   * @throws {DatastoreUnusable} or the error of the statement
+   */
+  async pass<T>(passage: Passage<T>): Promise<T> {
+    let fingerprint = this.#fingerprint ?? (await this.#open(passage))
+    for (;;) {
+      try {
+        return await passage.send(fingerprint)
+      } catch (error) {
+        if (!isDoubtful(error)) throw error
+        const used = fingerprint
+        if (this.#fingerprint === used) this.#fingerprint = undefined
+        fingerprint = this.#fingerprint ?? (await this.#open(passage))
+        // The datastore is as it was, so the error is the statement's own.
+        if (fingerprint === used) throw error
+      }
+    }
+  }
+
+  /**
+   * Migrations may run on a datastore without tables or of an older version, if it would be ours afterwards.
+   * @throws {DatastoreUnusable}
+   */
+  async requireMigratable(inspection: Inspection): Promise<void> {
+    const { flaw } = inspection
+    if (flaw?.kind === 'incomplete' || flaw?.kind === 'locked') throw refusalOf(flaw)
+    await this.#requireOurs(inspection)
+  }
+
+  /** Callers that come during an inspection share it. */
+  #open(passage: Passage<unknown>): Promise<string> {
+    this.#inspecting ??= this.#inspect(passage).finally(() => {
+      this.#inspecting = undefined
+    })
+    return this.#inspecting
+  }
+
+  async #inspect(passage: Passage<unknown>): Promise<string> {
+    const inspection = await passage.inspect().catch((error) => {
+      throw isDoubtful(error) ? refusalOf({ kind: 'incomplete', detail: 'its tables are changing' }) : error
+    })
+    const { flaw, fingerprint } = inspection
+    this.#wasIncomplete ||= flaw?.kind === 'incomplete'
+    await this.requireMigratable(inspection)
+    if (flaw) throw refusalOf(flaw)
+    this.#fingerprint = fingerprint
+    if (this.#wasIncomplete) this.#user?.onMended()
+    this.#wasIncomplete = false
+    return fingerprint
+  }
+
+  async #requireOurs({ flaw, cluster, isWanted }: Inspection): Promise<void> {
+    if (isWanted) return
+    const held = await this.#user?.heldCluster()
+    if (held === undefined || held === cluster) return
+    if (flaw?.kind === 'no-tables') throw refusalOf(flaw)
+    throw new DatastoreUnusable(
+      'other-cluster',
+      'the datastore belongs to another cluster, which has no routes',
+    )
+  }
+}
+
+function isDoubtful(error: unknown): boolean {
+  return error instanceof DatastoreError && doubtfulStates.has(error.sqlState)
+}
+
+function refusalOf(flaw: Flaw): DatastoreUnusable {
+  switch (flaw.kind) {
+    case 'no-tables':
+      return new DatastoreUnusable(flaw.kind, 'the datastore has no tables of troop')
+    case 'incomplete':
+      return new DatastoreUnusable(flaw.kind, `the datastore is half restored: ${flaw.detail}`)
+    case 'locked':
+      return new DatastoreUnusable(flaw.kind, `the datastore is locked: another session holds ${flaw.detail}`)
+    case 'outdated':
+      return new DatastoreUnusable(flaw.kind, `the datastore lacks the migration ${flaw.detail}`)
+  }
+}
+
+/** Returns the error of a write as an outage if the datastore takes no writes at all; else undefined. */
+export function asRefusalOfWrites(error: unknown): DatastoreUnusable | undefined {
+  if (!(error instanceof DatastoreError)) return undefined
+  switch (error.sqlState) {
+    case '25006':
+      return new DatastoreUnusable('read-only', 'the datastore is read-only', error.cause)
+    case '53100':
+      return new DatastoreUnusable('full', 'the datastore has no room left on its disk', error.cause)
+    case '55P03':
+      return new DatastoreUnusable(
+        'locked',
+        'Postgres takes no changes, since another session holds a lock',
+        error.cause,
+      )
+    default:
+      return undefined
+  }
+}

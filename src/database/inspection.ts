@@ -1,0 +1,118 @@
+// Finds out in which condition a Postgres datastore is. gate.ts decides whether a node may use it.
+import { type RawBuilder, sql } from 'kysely'
+import { isAgreed } from './agreement.ts'
+import type { Flaw, Inspection } from './gate.ts'
+import { type AnyDatabase, one } from './migration-session.ts'
+import { missingBasicPart, missingPart, schemaTables } from './parts.ts'
+
+/** The names of the migrations that a datastore must have, by the table that records them. */
+export type NeededMigrations = ReadonlyMap<string, readonly string[]>
+
+interface Outline {
+  /** A restore creates functions before tables, and `--clean` drops them last. */
+  readonly hasLog: boolean
+  readonly isRestoring: boolean
+  readonly isAgreed: boolean
+  readonly tables: readonly string[]
+  /** A table with triggers that no other session can read. */
+  readonly locked: string | null
+}
+
+interface Contents {
+  readonly missing: string | null
+  readonly empty: string | null
+  readonly pending: string | null
+  readonly cluster: string | null
+  readonly hasRoutes: boolean
+  readonly lowestTable: number
+  readonly highestTable: number
+  readonly generation: string
+}
+
+/** Reads only the system catalogs, so it never waits for a lock. */
+const outlineQuery = sql<Outline>`
+  select ${isAgreed} as "isAgreed", array(select name from ${schemaTables} t) as tables,
+    exists (select from pg_proc where proname = 'append_event'
+      and pronamespace = to_regnamespace(quote_ident(current_schema()))) as "hasLog",
+    exists (select from pg_stat_activity
+      where datname = current_database() and application_name = 'pg_restore') as "isRestoring",
+    (select min(name) from ${schemaTables} t join pg_locks on relation = t.oid
+      where database = (select oid from pg_database where datname = current_database())
+        and mode = 'AccessExclusiveLock' and pid is distinct from pg_backend_pid()
+        and exists (select from pg_trigger where tgrelid = t.oid and not tgisinternal)) as locked`
+
+/** These always have rows. A restore with `--data-only` begins with all parts, and fills the last of them at its end. */
+const filledTables = ['datastore_parts', 'events', 'migrations_core', 'required_versions']
+
+const routeTables = ['gateway_routes', 'apis']
+
+/**
+ * Takes two round trips and some milliseconds.
+ * @param onLock  says whether a locked table is a flaw
+ */
+export async function inspect(
+  db: AnyDatabase,
+  needed: NeededMigrations,
+  onLock: 'report' | 'wait' = 'report',
+): Promise<Inspection> {
+  const { hasLog, isRestoring, isAgreed, tables, locked } = await one(db, outlineQuery)
+  const flawed = (flaw: Flaw): Inspection => ({ flaw, cluster: null, isWanted: isAgreed, fingerprint: '' })
+  if (isRestoring) return flawed({ kind: 'incomplete', detail: 'pg_restore is connected to it' })
+  if (!hasLog) return flawed({ kind: 'no-tables' })
+  if (locked && onLock === 'report') return flawed({ kind: 'locked', detail: `the table ${locked}` })
+  const found = await one(db, contentsQuery(tables, needed))
+  return {
+    flaw: flawOf(found),
+    cluster: found.cluster,
+    isWanted: isAgreed || found.hasRoutes,
+    fingerprint: guardOf(found),
+  }
+}
+
+function flawOf({ missing, empty, pending }: Contents): Flaw | undefined {
+  if (missing) return { kind: 'incomplete', detail: `it lacks ${missing}` }
+  if (empty) return { kind: 'incomplete', detail: `its table ${empty} is empty` }
+  return pending ? { kind: 'outdated', detail: pending } : undefined
+}
+
+/** One statement, so that the fingerprint is of the snapshot in which the datastore was whole. */
+function contentsQuery(tables: readonly string[], needed: NeededMigrations): RawBuilder<Contents> {
+  const exists = (table: string) => tables.includes(table)
+  const hasRows = (table: string) => sql`exists (select from ${sql.table(table)})`
+  const empty = filledTables
+    .filter(exists)
+    .map((name) => sql`case when not ${hasRows(name)} then ${name} end`)
+  const pending = [...needed].map(([table, names]) => {
+    const executed = exists(table) ? sql`except select name from ${sql.table(table)}` : sql``
+    return sql`(select min(name) from (select unnest(${names}::text[]) as name ${executed}) pending)`
+  })
+  return sql<Contents>`
+    select ${exists('datastore_parts') ? missingPart : missingBasicPart} as missing,
+      coalesce(${sql.join([...empty, sql`null`])}) as empty,
+      coalesce(${sql.join([...pending, sql`null`])}) as pending,
+      ${exists('cluster') ? sql`(select id from cluster)` : sql`null`} as cluster,
+      ${sql.join([...routeTables.filter(exists).map(hasRows), sql`false`], sql` or `)} as "hasRoutes",
+      "lowestTable", "highestTable", ${sql.raw(generationOf('"lowestTable"', '"highestTable"'))} as generation
+    from (select min(oid) as "lowestTable", max(oid) as "highestTable" from ${schemaTables} t) span`
+}
+
+/**
+ * A text that changes with the server, the database, the table of the log, and the number of working triggers, which
+ * includes those of foreign keys. A range of oids takes one scan of an index.
+ */
+function generationOf(lowestTable: string, highestTable: string): string {
+  return `concat_ws(' ', extract(epoch from pg_postmaster_start_time()),
+    (select oid from pg_database where datname = current_database()), to_regclass('events')::oid,
+    (select count(*) from pg_trigger where tgrelid between ${lowestTable} and ${highestTable} and tgenabled <> 'D'))`
+}
+
+/**
+ * Returns a statement that fails unless the datastore is still the inspected one. SQL cannot raise an error, so it reads
+ * a setting that does not exist. It also locks `events` against a drop until the transaction ends: a restore drops all
+ * tables before it creates the first, so the transaction cannot meet a half-filled one.
+ */
+function guardOf({ lowestTable, highestTable, generation }: Contents): string {
+  const current = generationOf(`'${lowestTable}'`, `'${highestTable}'`)
+  return `select current_setting(case ${current} when '${generation}' then 'role' else 'troop.datastore_has_changed' end)
+    where not exists (select from events where false)`
+}

@@ -1,0 +1,128 @@
+// Restores by Postgres' own programs under three running nodes. Each restore stops before the rows of the plugins, when the
+// log and the keys are there and the guards are not.
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
+import { until } from '../support/log.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+
+/** Makes a restore wait for the advisory lock 1 when it copies the plugins, or disables their triggers for that. */
+const pauseInPlugins = `
+  create schema test; grant usage on schema test to public;
+  create function test.pause() returns trigger language plpgsql as $$
+    begin perform pg_advisory_xact_lock_shared(1); return null; end $$;
+  create function test.arm() returns event_trigger language plpgsql as $$ begin
+    if exists (select from pg_event_trigger_ddl_commands() where object_identity = 'public.gateway_plugins') then
+      create trigger pause before insert on public.gateway_plugins execute function test.pause();
+    end if;
+  end $$;
+  create event trigger arm on ddl_command_end when tag in ('CREATE TABLE') execute function test.arm();
+  create function test.stop() returns event_trigger language plpgsql as $$ begin
+    if current_query() like '%gateway_plugins DISABLE TRIGGER%' then perform pg_advisory_xact_lock_shared(1); end if;
+  end $$;
+  create event trigger stop on ddl_command_start when tag in ('ALTER TABLE') execute function test.stop()`
+
+describe('restores under running nodes', () => {
+  let cluster: KeyedCluster
+  let dir: string
+  const dump = () => join(dir, 'dump')
+  const restore = (...flags: string[]) => cluster.client('pg_restore', '-d', 'gateway', ...flags, dump())
+
+  before(async function () {
+    cluster = await KeyedCluster.start(this)
+    dir = await mkdtemp(join(tmpdir(), 'troop-dump-'))
+    await cluster.populate()
+  })
+  after(async () => {
+    await cluster?.remove()
+    if (dir) await rm(dir, { recursive: true, force: true })
+  })
+
+  /** Runs `meanwhile` while `run` waits before the rows of the plugins. */
+  async function paused(run: () => Promise<unknown>, meanwhile: () => Promise<void>): Promise<void> {
+    const sessions = (event: string) => `from pg_stat_activity where wait_event = '${event}'`
+    const waits = async (event: string) =>
+      (await cluster.postgres.query(`select ${sessions(event)}`)).length > 0
+    await cluster.sql(pauseInPlugins)
+    const holding = cluster.sql('select pg_advisory_lock(1), pg_sleep(600)').catch(() => undefined)
+    await until(() => waits('PgSleep'))
+    const restoring = run()
+    try {
+      await Promise.race([until(() => waits('advisory')), restoring])
+      await meanwhile()
+    } finally {
+      await cluster.postgres.query(`select pg_terminate_backend(pid) ${sessions('PgSleep')}`)
+      await Promise.all([holding, restoring])
+      await cluster.sql('drop schema test cascade')
+    }
+  }
+
+  const ways = {
+    'psql -f': { format: 'plain', run: () => cluster.client('psql', '-X', '-d', 'gateway', '-f', dump()) },
+    pg_restore: { run: () => restore() },
+    'pg_restore --jobs 4': { run: () => restore('--jobs', '4') },
+    'pg_restore --single-transaction': { run: () => restore('--single-transaction') },
+    'pg_restore --clean': { isInPlace: true, run: () => restore('--clean', '--if-exists') },
+    'pg_restore --data-only': {
+      run: async () => {
+        await restore('--schema-only')
+        await restore('--data-only', '--disable-triggers', '-U', 'troop')
+      },
+    },
+  }
+
+  for (const [name, way] of Object.entries(ways)) {
+    it(`admits the right callers during ${name} and a restart, and counts every node afterwards`, async () => {
+      const [restarted, ...running] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess]
+      // The dump has the nodes' position, so no stamp tells the half-filled tables from the whole ones.
+      await cluster.client('pg_dump', '-F', 'format' in way ? way.format : 'custom', '-f', dump(), 'gateway')
+      const statuses = await cluster.underTraffic(running, async () => {
+        if (!('isInPlace' in way)) await cluster.loseDatabase()
+        await paused(way.run, async () => {
+          for (const node of cluster.nodes) expectRight(await cluster.visit(node))
+          for (const node of running) expect(await cluster.write(node)).to.equal('503 nowhere')
+          await cluster.kill(restarted)
+          await restarted.launch()
+          expectRight(await cluster.visit(restarted))
+          for (const node of cluster.nodes)
+            await until(async () => (await cluster.conditionOf(node)) === 'incomplete')
+        })
+        await restarted.logged(/the start from the local copy is completed/)
+        await cluster.settled()
+      })
+      expectRight(statuses)
+      for (const node of cluster.nodes) expect(await cluster.write(node)).to.equal('201 3/3')
+    })
+  }
+
+  it('lets a new node wait for the restore, and reports the changes that the dump lacks until the report is removed', async () => {
+    const [writer, stopped] = cluster.nodes as [NodeProcess, NodeProcess]
+    await cluster.client('pg_dump', '-F', 'custom', '-f', dump(), 'gateway')
+    expect((await writer.askGateway('DELETE', '/consumers/caller-998/key-auth/key-998')).status).to.equal(204)
+    await cluster.kill(stopped)
+    await cluster.loseDatabase()
+    const added = await cluster.addNode()
+    let started: Promise<void> | undefined
+    await paused(ways.pg_restore.run, async () => {
+      started = added.launch()
+      await Promise.race([added.logged(/Waiting for Postgres: the datastore is half restored/), started])
+      expect(added.output).to.not.include('Migrating').and.not.include('Started')
+    })
+    await Promise.all([started, stopped.launch()])
+    await cluster.settled()
+    expectRight(await cluster.visit(added))
+
+    const logs = join(stopped.dir, 'work', 'logs')
+    const [report = ''] = (await readdir(logs)).filter((file) => file.startsWith('lost-changes-'))
+    const problems = async () => (await added.askGateway('GET', '/cluster/problems')).text
+    expect((await cluster.troop(stopped, 'status')).stdout)
+      .to.include('has lost changes')
+      .and.include(report)
+    expect(await problems()).to.include(report)
+    await rm(join(logs, report))
+    expect(await problems()).to.not.include(report)
+    expect(await readdir(join(stopped.dir, 'work', 'copy-set-aside'))).to.have.length(1)
+  })
+})

@@ -1,0 +1,150 @@
+// Postgres answers, but takes no registration or has lost everything. Nodes start from their copies, and say why.
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
+import { until } from '../support/log.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+
+describe('nodes on a Postgres that cannot be used', () => {
+  let cluster: KeyedCluster
+  let node: NodeProcess
+
+  before(async function () {
+    cluster = await KeyedCluster.start(this)
+    await cluster.populate()
+    node = cluster.nodes[0] as NodeProcess
+  })
+  after(() => cluster?.remove())
+
+  const set = async (name: string, value: string) => {
+    await cluster.postgres.query(`alter system set ${name} = '${value}'`)
+    await cluster.postgres.query('select pg_reload_conf()')
+    await until(async () => (await cluster.sql(`show ${name}`)) === value)
+  }
+  const sleepers = `from pg_stat_activity where wait_event = 'PgSleep'`
+
+  /** A registration fails at its commit, after the trial write has passed. */
+  const fillDisk = `
+    create function fail() returns trigger language plpgsql as $$
+      begin raise exception 'could not extend file' using errcode = 'disk_full'; end $$;
+    create trigger fail before insert on events for each row when (new.body like '%"nodes"%') execute function fail()`
+
+  const faults = {
+    'is read-only': {
+      begin: () => set('default_transaction_read_only', 'on'),
+      end: () => set('default_transaction_read_only', 'off'),
+      says: 'the datastore is read-only',
+    },
+    'is full': {
+      begin: () => cluster.sql(fillDisk),
+      end: () => cluster.sql('drop function fail() cascade'),
+      says: 'no room left on its disk',
+    },
+    'is out of connections': {
+      begin: () => cluster.sql('alter role gateway connection limit 0'),
+      end: () => cluster.sql('alter role gateway connection limit -1'),
+      says: 'too many connections',
+    },
+    'has a locked table': {
+      async begin() {
+        cluster.sql('lock table gateway_keyauth_credentials; select pg_sleep(600)').catch(() => undefined)
+        await until(async () => (await cluster.postgres.query(`select ${sleepers}`)).length > 0)
+      },
+      end: () => cluster.postgres.query(`select pg_terminate_backend(pid) ${sleepers}`),
+      says: 'another session holds the table gateway_keyauth_credentials',
+    },
+    'lacks its synchronous standby': {
+      begin: () => set('synchronous_standby_names', 'absent'),
+      end: () => set('synchronous_standby_names', ''),
+      says: 'Postgres takes no changes',
+    },
+  }
+
+  for (const [name, { begin, end, says }] of Object.entries(faults)) {
+    it(`starts from its copy and serves every caller while Postgres ${name}`, async () => {
+      await cluster.kill(node)
+      await begin()
+      try {
+        await node.launch()
+        expect(node.output).to.include('serves from its local copy').and.include(says)
+        for (const one of cluster.nodes) expectRight(await cluster.visit(one))
+      } finally {
+        await end()
+      }
+      await node.logged(/the start from the local copy is completed/)
+      await cluster.settled()
+    })
+  }
+
+  it('pauses instead of leaving while Postgres is read-only, so that a restart works', async () => {
+    await faults['is read-only'].begin()
+    try {
+      node.signal('SIGTERM')
+      await node.ended()
+      await node.launch()
+      expectRight(await cluster.visit(node))
+      await until(async () => (await cluster.conditionOf(node)) === 'read-only')
+      expect((await cluster.troop(node, 'status')).stdout)
+        .to.include('takes no changes')
+        .and.include('read-only')
+    } finally {
+      await faults['is read-only'].end()
+    }
+    await cluster.settled()
+  })
+
+  it('refuses a start with the name of an empty database, and keeps the copy', async () => {
+    await cluster.postgres.query('create database typo owner gateway')
+    await cluster.kill(node)
+    const login = { host: '127.0.0.1', port: cluster.postgres.port, user: 'gateway', password: 'secret' }
+    await node.configure({ postgres: { ...login, database: 'typo' } })
+    node.launch().catch(() => undefined)
+    await node.logged(/Waiting for Postgres: the datastore has no tables of troop/)
+    expect(node.output).to.include('troop migrations up')
+    await cluster.kill(node)
+    await node.configure({})
+  })
+
+  it('serves on after the database is emptied and every node is killed, also beside a new node', async () => {
+    await cluster.loseDatabase()
+    await Promise.all(cluster.nodes.map((one) => cluster.kill(one)))
+    await Promise.all(cluster.nodes.map((one) => one.launch()))
+    for (const one of cluster.nodes) expectRight(await cluster.visit(one))
+    expect(await cluster.sql(`select from pg_tables where schemaname = 'public'`)).to.equal('')
+    const { stdout } = await cluster.troop(node, 'status')
+    expect(stdout).to.include('has no tables of troop').and.include('troop migrations up')
+
+    // A new pod has no copy, so it creates the tables. A sign-up through it is no configuration yet.
+    const added = await cluster.addNode()
+    await added.launch()
+    expect(await cluster.write(added)).to.equal('201 1/1')
+    await cluster.removeNode(added)
+    await cluster.troop(node, 'migrations', 'up', '--unattended')
+    await cluster.kill(node)
+    await node.launch()
+    for (const one of cluster.nodes) {
+      await until(async () => (await cluster.conditionOf(one)) === 'other-cluster')
+      expectRight(await cluster.visit(one))
+      expect(await cluster.write(one)).to.equal('503 nowhere')
+    }
+  })
+
+  it('goes to the empty database when a person agrees, and sets the copy aside', async () => {
+    expect((await cluster.troop(node, 'migrations', 'up')).code).to.equal(0)
+    await cluster.settled()
+    for (const one of cluster.nodes) expect((await one.call('/shop')).status).to.equal(404)
+    const aside = join(node.dir, 'work', 'copy-set-aside')
+    const [folder = ''] = await readdir(aside)
+    const { stdout } = await cluster.troop(node, 'config', 'export', '--copy-dir', join(aside, folder))
+    expect(stdout).to.include('key-999').and.include('/shop')
+  })
+
+  it('starts on a datastore that a person has reset', async () => {
+    await Promise.all(cluster.nodes.map((one) => cluster.kill(one)))
+    expect((await cluster.troop(node, 'migrations', 'reset', '--yes')).code).to.equal(0)
+    await Promise.all(cluster.nodes.map((one) => one.launch()))
+    for (const one of cluster.nodes) expect(one.output).to.not.include('serves from its local copy')
+    await cluster.settled()
+  })
+})

@@ -1,0 +1,167 @@
+// Three nodes on Debian's Postgres, with a guarded route and callers that no node has looked up yet.
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.ts'
+import { readCopyId } from '../../src/control/token.ts'
+import { readReceipt } from '../../src/local-copy/receipt-file.ts'
+import { workingDirAt } from '../../src/node/host/working-dir.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { troopProgram } from './bundle.ts'
+import { DebianPostgres, requirePostgres } from './debian-postgres.ts'
+import { until } from './log.ts'
+import { NodeProcess, patientCluster } from './node-process.ts'
+
+/** Callers with odd numbers are banned by a plugin of their own. */
+const callers = 1000
+
+/** By the kind of caller, the number of responses with each status. */
+export type Statuses = Record<string, Record<number, number>>
+
+export class KeyedCluster {
+  readonly postgres: DebianPostgres
+  readonly nodes: NodeProcess[] = []
+  readonly #bin: string
+  readonly #upstream: Upstream
+  readonly #nextCaller = new Map<NodeProcess, number>()
+  #writes = 0
+
+  private constructor(bin: string, postgres: DebianPostgres, upstream: Upstream) {
+    this.#bin = bin
+    this.postgres = postgres
+    this.#upstream = upstream
+  }
+
+  static async start(context: Mocha.Context): Promise<KeyedCluster> {
+    const bin = requirePostgres(context)
+    const cluster = new KeyedCluster(bin, await DebianPostgres.primary(bin), await new Upstream().start())
+    await cluster.postgres.query(`create role gateway login password 'secret'`)
+    await cluster.postgres.query('create database gateway owner gateway')
+    return cluster
+  }
+
+  /** Starts the nodes, and configures the route and the callers. */
+  async populate(): Promise<void> {
+    const first = await this.addNode()
+    await first.launch()
+    const consumers = Array.from({ length: callers }, (_, i) => ({
+      username: `caller-${i}`,
+      keyauth_credentials: [{ key: `key-${i}` }],
+      plugins: i % 2 === 1 ? [{ name: 'request-termination', config: { status_code: 403 } }] : [],
+    }))
+    const routes = [{ name: 'shop', paths: ['/shop'], plugins: [{ name: 'key-auth' }] }]
+    const services = [{ name: 'shop', url: this.#upstream.url, routes }]
+    const config = JSON.stringify({ _format_version: '3.0', services, consumers })
+    const { status, text } = await first.askGateway('POST', '/config', { config })
+    expect(status, text).to.equal(201)
+    await Promise.all([1, 2].map(async () => (await this.addNode()).launch()))
+    await this.settled()
+  }
+
+  /** Returns a node that is not launched yet. */
+  async addNode(): Promise<NodeProcess> {
+    const login = { host: '127.0.0.1', port: this.postgres.port, user: 'gateway', password: 'secret' }
+    const postgres = { ...login, database: 'gateway' }
+    const node = await NodeProcess.prepare(postgres, { postgres, cluster: patientCluster })
+    this.nodes.push(node)
+    return node
+  }
+
+  async removeNode(node: NodeProcess): Promise<void> {
+    this.nodes.splice(this.nodes.indexOf(node), 1)
+    node.signal('SIGTERM')
+    await node.ended()
+    await node.remove()
+  }
+
+  /** Runs a client program of Postgres as the gateway's user. */
+  async client(program: string, ...args: string[]): Promise<string> {
+    const env = { PGHOST: this.postgres.dir, PGPORT: String(this.postgres.port), PGUSER: 'gateway' }
+    return (await promisify(execFile)(join(this.#bin, program), args, { env })).stdout.trim()
+  }
+
+  /** Runs statements in the gateway's database, as the superuser. */
+  sql(text: string): Promise<string> {
+    return this.client('psql', '-XAt', '-U', 'troop', '-d', 'gateway', '-v', 'ON_ERROR_STOP=1', '-c', text)
+  }
+
+  async loseDatabase(): Promise<void> {
+    await this.postgres.query('drop database gateway with (force)')
+    await this.postgres.query('create database gateway owner gateway')
+  }
+
+  troop(node: NodeProcess, ...words: string[]): Promise<{ code: number | null; stdout: string }> {
+    return new Promise((resolve) => {
+      const args = [troopProgram, ...words, '-c', node.configPath]
+      const child = execFile(process.execPath, args, (_, stdout) => resolve({ code: child.exitCode, stdout }))
+    })
+  }
+
+  async kill(node: NodeProcess): Promise<void> {
+    node.signal('SIGKILL')
+    await node.ended()
+  }
+
+  /** Returns why the node cannot use its datastore, as `/health` says. */
+  async conditionOf(node: NodeProcess): Promise<string | undefined> {
+    return (await node.askGateway('GET', '/health')).body.datastore.condition
+  }
+
+  /** Sends one request each for a new caller, a new banned caller and an unknown key. */
+  async visit(node: NodeProcess, statuses: Statuses = {}): Promise<Statuses> {
+    const caller = this.#nextCaller.get(node) ?? 0
+    this.#nextCaller.set(node, (caller + 2) % callers)
+    const keys = { allowed: `key-${caller}`, banned: `key-${caller + 1}`, unknown: `other-${caller}` }
+    const visits = Object.entries(keys).map(async ([kind, apikey]) => {
+      const { status } = await node.call('/shop', { headers: { apikey } })
+      statuses[kind] = { ...statuses[kind], [status]: (statuses[kind]?.[status] ?? 0) + 1 }
+    })
+    await Promise.all(visits)
+    return statuses
+  }
+
+  /** Visits the nodes until `during` has ended. */
+  async underTraffic(nodes: readonly NodeProcess[], during: () => Promise<void>): Promise<Statuses> {
+    const statuses: Statuses = {}
+    let isOver = false
+    const loops = nodes.map(async (node) => {
+      for (; !isOver; await systemClock.sleep(50)) await this.visit(node, statuses)
+    })
+    await during().finally(() => {
+      isOver = true
+    })
+    await Promise.all(loops)
+    return statuses
+  }
+
+  /** Returns the status and `X-Troop-Applied` of a new write. */
+  async write(node: NodeProcess): Promise<string> {
+    const { status, headers } = await node.askGateway('POST', '/consumers', {
+      username: `new-${++this.#writes}`,
+    })
+    return `${status} ${headers.get('x-troop-applied') ?? 'nowhere'}`
+  }
+
+  /** Waits until a write through each node counts all of them, and each could start from its copy. */
+  async settled(): Promise<void> {
+    const { length } = this.nodes
+    for (const node of this.nodes)
+      await until(async () => (await this.write(node)) === `201 ${length}/${length}`)
+    for (const node of this.nodes) {
+      const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
+      await until(async () => !!(await readReceipt(receiptFile, await readCopyId(controlFile)))?.leaseEndsAt)
+    }
+  }
+
+  async remove(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.remove()))
+    await Promise.all([this.#upstream.stop(), this.postgres.remove()])
+  }
+}
+
+/** Every caller got the status that the configuration demands. */
+export function expectRight({ allowed, banned, unknown }: Statuses): void {
+  const seen = [allowed, banned, unknown].map((counts) => Object.keys(counts ?? {}))
+  expect(seen, JSON.stringify({ allowed, banned, unknown })).to.deep.equal([['200'], ['403'], ['401']])
+}
