@@ -8,9 +8,10 @@ import {
   applyFlags,
   askReport,
 } from '../src/cli/config/applying-command.ts'
-import { openingLines, parseUndone, undoneLines } from '../src/cli/config/undo-words.ts'
+import { momentFlag } from '../src/cli/config/moment.ts'
+import { openingLines, parseUndone, undoneLines, wordsOfUndone } from '../src/cli/config/undo-words.ts'
 import type { ReportedError } from '../src/reports/configuration-change.ts'
-import { nameOfRange, type UndoReport, undoReport } from '../src/reports/undo.ts'
+import { nameOfRange, type UndoReport, type UndoRequest, undoReport } from '../src/reports/undo.ts'
 
 interface UndoOptions extends ApplyOptions {
   readonly 'allow-opening': boolean
@@ -23,20 +24,26 @@ export class Undo extends ApplyingCommand {
   static override examples = [
     'troop undo 10432',
     'troop undo 10428..10432 --dry-run',
+    'troop undo --since 10m --by deck',
     'troop undo route orders-write --message "the old path is still in use"',
   ]
   static override args = {
     change: Args.string({
-      required: true,
       ignoreStdin: true,
       description: 'a position, a range such as 10428..10432, or a kind of entity such as route',
     }),
     name: Args.string({ ignoreStdin: true, description: 'of the entity whose last change is taken back' }),
   }
   static override flags = {
+    since: momentFlag('take back the changes after this: 10432, 10m, 21:40 or "2026-03-01 21:40"'),
+    until: momentFlag('with --since, only changes up to this'),
+    by: Flags.string({
+      helpValue: '<author>',
+      description: 'only changes whose author has this in the name',
+    }),
+    tags: Flags.string({ helpValue: '<a,b>', description: 'only changes of a row that has all these tags' }),
     'allow-opening': Flags.boolean({
-      description:
-        'do not ask before a guard goes or a credential is valid again; --yes does not include this',
+      description: 'do not ask before requests can pass that are refused now; --yes does not include this',
     }),
     ...applyFlags,
   }
@@ -44,7 +51,7 @@ export class Undo extends ApplyingCommand {
   override async run(): Promise<void> {
     this.printsJsonErrors = this.argv.includes('--json')
     const { args, flags } = await this.parse(Undo)
-    const undone = parseUndone(args.change, args.name)
+    const undone = parseUndone(args.change, args.name, flags)
     const admin = await this.findAdmin(flags)
     const request = { ...undone, message: flags.message }
     const plan = await askReport(admin, '/config/undo/plan', request, 'Planning', undoReport)
@@ -53,7 +60,7 @@ export class Undo extends ApplyingCommand {
     if (flags['dry-run']) return this.endDryRun(plan, subjectOf(plan), flags)
     const refusal = await agreement(plan, flags)
     if (refusal) return this.end({ ...plan, outcome: 'refused', errors: [refusal] }, 'the undo', flags)
-    await this.#undo(admin, plan, flags)
+    await this.#undo(admin, plannedChanges(undone, plan), plan, flags)
   }
 
   #printUndo(plan: UndoReport): void {
@@ -61,23 +68,38 @@ export class Undo extends ApplyingCommand {
     this.printPlan(plan, openingLines(plan, this.output.paint))
   }
 
-  /** Names the positions of the plan, since the entity may have a newer change by now. */
-  async #undo(admin: AdminAccess, plan: UndoReport, flags: UndoOptions): Promise<void> {
-    const range = rangeOf(plan)
+  async #undo(
+    admin: AdminAccess,
+    undone: Partial<UndoRequest>,
+    plan: UndoReport,
+    flags: UndoOptions,
+  ): Promise<void> {
     const request = {
-      ...range,
+      ...undone,
       planned_at: plan.position,
       allow_opening: flags['allow-opening'] || plan.openings.length > 0,
       message: flags.message,
       timeout_ms: flags.timeout,
     }
-    const words = range.until === range.position ? range.position : `${range.position}..${range.until}`
-    this.retry = `Run ${this.undoCommand(words, flags)}. It changes nothing if the undo was saved.`
+    this.retry = `Run ${this.undoCommand(wordsOfUndone(undone), flags)}. It changes nothing if the undo was saved.`
     const startedAt = systemClock.monotonic()
     const report = await askReport(admin, '/config/undo', request, 'Undoing', undoReport)
     const subject = report.outcome === 'refused' ? 'the undo' : subjectOf(plan)
     this.end(report, subject, flags, Math.round(systemClock.monotonic() - startedAt))
   }
+}
+
+/**
+ * Names the positions of the plan, since there may be newer changes by now. The filters stay, so a node of 0.3.0 refuses
+ * the request, and does not take back the whole range.
+ */
+function plannedChanges(
+  { since, actor, tags }: Partial<UndoRequest>,
+  plan: UndoReport,
+): Partial<UndoRequest> {
+  const { position, until } = rangeOf(plan)
+  const start = since === undefined ? { position } : { since }
+  return { ...start, until, ...(actor && { actor }), ...(tags && { tags }) }
 }
 
 function rangeOf({ undoes }: UndoReport): { position: number; until: number } {

@@ -1,6 +1,5 @@
 // Finds changes in the log, newest first. The index of migrations/history.ts finds the events about a row.
 import { type RawBuilder, sql } from 'kysely'
-import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { LogEvent } from '../event-log/event.ts'
 import { historyLimits, type LoggedChange, toLoggedChange } from '../event-log/history.ts'
@@ -36,6 +35,11 @@ export interface FoundChanges {
   readonly until: Position | null
 }
 
+export interface TableEvent extends LoggedChange {
+  /** The position by which people name its change. */
+  readonly change: Position
+}
+
 type Window = Pick<ChangeSearch, 'after' | 'until'>
 
 interface Match {
@@ -49,8 +53,8 @@ const firstWindow = 1000
 const windowGrowth = 16
 const narrowWindowMax = 50_000
 
-/** Events per statement of `rewindTable`. All of them can belong to the table. */
-const rewoundAtOnce = 5000
+/** Events per statement of `readTables`. All of them can belong to the tables. */
+const scannedAtOnce = 5000
 
 /** The index has the subjects of deletions a second time, hashed with it. */
 const deletionSeed = 1
@@ -135,25 +139,25 @@ export async function findNewest(
   return undefined
 }
 
-/** Returns the rows of `table` as they were at `after`, given the `rows` that it has at `until`. */
-export async function rewindTable(
+/** Returns the events of some tables in a window, oldest first. */
+export async function readTables(
   log: ChangeLog,
-  table: string,
-  rows: readonly Row[],
+  tables: readonly string[],
   { after, until }: Window,
-): Promise<Row[]> {
-  const byId = new Map(rows.map((row) => [row.id, row]))
-  for (let end = until; end > after; end -= rewoundAtOnce) {
-    const window = { after: Math.max(after, end - rewoundAtOnce), until: end }
-    const events = await log.select<LogEvent>(sql`
-      select ${eventColumns} from events
-      where ${isWithin(window)} and ${member('entity')} = ${table} order by position desc`)
-    for (const { old, new: next } of events.map(toLoggedChange)) {
-      if (next) byId.delete(next.id)
-      if (old) byId.set(old.id, old)
-    }
+): Promise<TableEvent[]> {
+  const events: TableEvent[] = []
+  for (let start = after; start < until; start += scannedAtOnce) {
+    const window = { after: start, until: Math.min(until, start + scannedAtOnce) }
+    const rows = await log.select<LogEvent & { last: Position }>(sql`
+      with found as (
+        select * from events where ${isWithin(window)} and ${member('entity')} = any(${tables}::text[])
+      ), ends as materialized (
+        select first as start, ${lastOfEvent} as last from (select distinct first from found) event
+      )
+      select ${eventColumns}, last from found join ends on start = first order by position`)
+    events.push(...rows.map((row) => ({ ...toLoggedChange(row), change: row.last })))
   }
-  return [...byId.values()]
+  return events
 }
 
 /**

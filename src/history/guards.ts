@@ -1,85 +1,114 @@
-// The plugins of a configuration that refuse requests, and the routes that they stand on.
+// The plugins of a configuration that bear on who is let in, and the requests that they run for.
 import type { Json, Row } from '../base/json.ts'
 import type { StoredRows } from '../declarative/matching.ts'
+import { isGuard, roleOf } from './plugin-roles.ts'
 
-/** The shipped plugins that are not meant to refuse requests. All others count as guards, also limits and custom ones. */
-export const harmlessPlugins: ReadonlySet<Json | undefined> = new Set([
-  'correlation-id',
-  'cors',
-  'datadog',
-  'file-log',
-  'grpc-gateway',
-  'grpc-web',
-  'http-log',
-  'loggly',
-  'opentelemetry',
-  'prometheus',
-  'proxy-cache',
-  'redirect',
-  'request-transformer',
-  'response-transformer',
-  'statsd',
-  'syslog',
-  'tcp-log',
-  'udp-log',
-  'zipkin',
-])
-
-export function isGuard(plugin: Row): boolean {
-  return plugin.enabled !== false && !harmlessPlugins.has(plugin.name)
-}
+type Id = Json | undefined
 
 export class Guards {
-  /** The routes of a group have the same protocols and equal guards, so one of them can stand for all. */
+  readonly all: readonly Row[]
+  /** The routes of a group have the same protocols and equal plugins, so one of them can stand for all. */
   readonly routeGroups: readonly (readonly Row[])[]
-  readonly #all: ReadonlySet<Row>
-  /** By the id of the route, else of the service. Null is the key of the guards for all routes. */
-  readonly #bySubject: ReadonlyMap<Json, readonly Row[]>
-  readonly #serviceIds: ReadonlyMap<Json | undefined, Json | undefined>
-  readonly #deniedGroups: ReadonlySet<Json | undefined>
+  /** Consumers can have a million guards on all routes. This list has one of each name, which stands for the rest. */
+  readonly ofConsumersAnywhere: readonly Row[]
+  /**
+   * The guards and the plugins that intercept, except those that a consumer has on all routes. By the id of the route,
+   * else of the service. Null is the key of the global ones.
+   */
+  readonly #bySubject: ReadonlyMap<Id, readonly Row[]>
+  /** The guards that a consumer has on all routes, by its id. */
+  readonly #byConsumer: ReadonlyMap<Id, readonly Row[]>
+  readonly #routes: ReadonlyMap<Id, Row>
+  readonly #routesByService: ReadonlyMap<Id, readonly Row[]>
+  readonly #namesOfConsumers: ReadonlySet<Id>
 
   constructor(rows: StoredRows) {
-    const guards = rows.get('plugins')?.filter(isGuard) ?? []
-    const general = guards.filter(({ consumer }) => !consumer)
-    const acls = guards.filter(({ name }) => name === 'acl')
-    this.#all = new Set(guards)
-    this.#bySubject = Map.groupBy(general, ({ route, service }) => route ?? service ?? null)
-    this.#deniedGroups = new Set(acls.flatMap(({ config }) => ((config as Row).deny ?? []) as string[]))
+    const plugins = rows.get('plugins')?.filter((plugin) => roleOf(plugin) !== 'harmless') ?? []
     const routes = rows.get('routes') ?? []
+    const placed = plugins.filter((plugin) => !isOfConsumerAnywhere(plugin))
+    this.all = plugins.filter(isGuard)
+    const anywhere = this.all.filter(isOfConsumerAnywhere)
+    this.ofConsumersAnywhere = lastOfEach(anywhere, ({ name }) => name)
+    this.#byConsumer = Map.groupBy(anywhere, ({ consumer }) => consumer)
+    this.#bySubject = Map.groupBy(placed, ({ route, service }) => route ?? service ?? null)
+    this.#routes = new Map(routes.map((route) => [route.id, route]))
+    this.#routesByService = Map.groupBy(routes, ({ service }) => service)
+    this.#namesOfConsumers = new Set(this.all.filter(({ consumer }) => consumer).map(({ name }) => name))
     this.routeGroups = [...Map.groupBy(routes, (route) => this.#groupKeyOf(route)).values()]
-    this.#serviceIds = new Map(routes.map(({ id, service }) => [id, service]))
   }
 
-  has(plugin: Row): boolean {
-    return this.#all.has(plugin)
+  routesOf(service: Id): readonly Row[] {
+    return this.#routesByService.get(service) ?? []
   }
 
-  denies(group: Json | undefined): boolean {
-    return this.#deniedGroups.has(group)
+  /** Whether some consumer has its own configuration of this guard. */
+  differsByConsumer({ name }: Row): boolean {
+    return this.#namesOfConsumers.has(name)
   }
 
-  /** Returns the guards that run for the route. Of several with one name, that is the narrowest. */
-  runningOn({ id, service }: Row): readonly Row[] {
-    const widestFirst = this.#on([null, service ?? undefined, id])
-    return [...new Map(widestFirst.map((guard) => [guard.name, guard])).values()]
+  /**
+   * Returns the guards and the intercepting plugins that run for the route: of each name the narrowest for all callers,
+   * and the narrowest for each consumer. Those that a consumer has on all routes are left out.
+   */
+  runningOn(route: Row): readonly Row[] {
+    const plugins = this.#on([null, route.service ?? undefined, route.id]).filter((one) => isOn(one, route))
+    const widestFirst = plugins.sort((one, other) => precedenceOf(one) - precedenceOf(other))
+    return lastOfEach(widestFirst, ({ name, consumer }) => `${name} ${consumer ?? ''}`)
   }
 
-  /** Returns the other configurations of this guard plugin that cover the scope of `plugin`. */
-  overriddenBy(plugin: Row): readonly Row[] {
+  /** Returns the other guards that can run for a request for which `plugin` runs. */
+  beside(plugin: Row): readonly Row[] {
     const { route, service, consumer } = plugin
-    const isForAllRoutes = consumer && !route && !service
-    const candidates = isForAllRoutes
-      ? [...this.#bySubject.values()].flat()
-      : this.#on([route ?? undefined, service ?? this.#serviceIds.get(route) ?? undefined, null])
-    return candidates.filter((other) => other.name === plugin.name && other.id !== plugin.id)
+    const placed = this.#on(this.#subjectsAround(route, service))
+    const near = placed.filter((other) => !consumer || !other.consumer || other.consumer === consumer)
+    const anywhere = consumer ? (this.#byConsumer.get(consumer) ?? []) : this.ofConsumersAnywhere
+    return [...near, ...anywhere].filter((other) => isGuard(other) && other.id !== plugin.id)
+  }
+
+  /** Whether the guard applies in place of those that consumers have on all routes. */
+  hidesConsumers(guard: Row): boolean {
+    return this.ofConsumersAnywhere.some((other) => overrides(guard, other))
+  }
+
+  #subjectsAround(route: Id, service: Id): readonly Id[] {
+    if (route) return [route, this.#routes.get(route)?.service ?? undefined, null]
+    if (service) return [service, null, ...this.routesOf(service).map(({ id }) => id)]
+    return [...this.#bySubject.keys()]
   }
 
   #groupKeyOf(route: Row): string {
-    const guards = this.runningOn(route).map(({ name, config, protocols }) => [name, config, protocols])
-    return JSON.stringify([route.protocols, guards])
+    const plugins = this.runningOn(route).map((plugin) => {
+      const { name, config, protocols, consumer } = plugin
+      return [name, config, protocols, consumer, precedenceOf(plugin)]
+    })
+    return JSON.stringify([route.protocols, plugins])
   }
 
-  #on(subjects: readonly (Json | undefined)[]): readonly Row[] {
+  #on(subjects: readonly Id[]): Row[] {
     return subjects.flatMap((subject) => (subject === undefined ? [] : (this.#bySubject.get(subject) ?? [])))
   }
+}
+
+export function isOn(plugin: Row, { id, service }: Row): boolean {
+  return (plugin.route ?? id) === id && (plugin.service ?? service) === service
+}
+
+/** Whether `plugin` runs in place of `other` for a request that both are configured for. */
+export function overrides(plugin: Row, other: Row): boolean {
+  return plugin.name === other.name && precedenceOf(plugin) > precedenceOf(other)
+}
+
+function isOfConsumerAnywhere({ route, service, consumer }: Row): boolean {
+  return Boolean(consumer) && !route && !service
+}
+
+/** The order of `selectPlugins`, in which a consumer alone stands below a route with a service. */
+function precedenceOf({ route, service, consumer }: Row): number {
+  const place = (service ? 1 : 0) + (route ? 2 : 0)
+  if (!consumer) return place
+  return place === 0 ? 2.5 : 3 + place
+}
+
+export function lastOfEach<T>(items: readonly T[], keyOf: (item: T) => unknown): readonly T[] {
+  return [...new Map(items.map((item) => [keyOf(item), item])).values()]
 }

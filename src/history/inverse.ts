@@ -43,6 +43,8 @@ export interface Inverse {
 interface Images {
   readonly former: Row | undefined
   readonly left: Row | undefined
+  /** True if another change has written the row between two of the events. The undo would take that back, too. */
+  readonly isInterrupted: boolean
 }
 
 type RowsById = Map<string, Row>
@@ -93,11 +95,12 @@ class Inverter {
     const entity = this.#entity(kind)
     const rows: RowsById = new Map(this.#options.stored.get(kind)?.map((row) => [row.id as string, row]))
     this.#final.set(kind, rows)
-    for (const [id, { former, left }] of imagesOf(entity, this.#eventsOf(kind))) {
+    for (const [id, { former, left, isInterrupted }] of imagesOf(entity, this.#eventsOf(kind))) {
       if (isSameRow(entity, former, left)) continue
       const current = rows.get(id)
       if (isSameRow(entity, current, former)) this.#kept++
-      else if (!isSameRow(entity, current, left)) this.#block(kind, (current ?? left) as Row)
+      else if (isInterrupted || !isSameRow(entity, current, left))
+        this.#block(kind, (current ?? left ?? former) as Row)
       else {
         this.#changes.push(this.#change(kind, current, former))
         if (former) rows.set(id, former)
@@ -187,7 +190,11 @@ function imagesOf(entity: Entity, events: readonly RowChange[]): ReadonlyMap<str
       const [former, left] = [event.old, event.new].map((row) =>
         row?.id === id ? { ...blank, ...row } : undefined,
       )
-      images.set(id, { former, ...images.get(id), left })
+      const earlier = images.get(id)
+      const isInterrupted = earlier
+        ? earlier.isInterrupted || !isSameRow(entity, earlier.left, former)
+        : false
+      images.set(id, { former, ...earlier, left, isInterrupted })
     }
   }
   return images

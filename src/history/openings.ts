@@ -1,32 +1,70 @@
-// Finds the parts of an undo that can let requests pass that are refused now. In doubt a change counts as one: a needless
-// question costs less than an open route.
-import { isDeepStrictEqual } from 'node:util'
-import type { Json, Row } from '../base/json.ts'
+// Finds the parts of an undo that can let requests pass that are refused now. A change counts as one unless a rule for
+// its kind finds it harmless: a needless question costs less than an open route.
+import type { Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
-import { isCredential } from '../declarative/entry.ts'
 import type { StoredRows } from '../declarative/matching.ts'
 import type { Change } from '../declarative/plan.ts'
-import type { Entity } from '../model/schema.ts'
+import type { GatewayModel } from '../model/model.ts'
 import type { Opening } from '../reports/undo.ts'
-import { Guards, isGuard } from './guards.ts'
+import { actOf, CallerOpenings } from './caller-openings.ts'
+import { FormerGuards, type GuardHistory } from './former-guards.ts'
+import { GuardComparison, type Weakness } from './guard-comparison.ts'
+import { Guards, overrides } from './guards.ts'
 import type { Inverse } from './inverse.ts'
-import { canShadow, matchingFields } from './route-overlap.ts'
+import { isGuard, roleOf } from './plugin-roles.ts'
+import { canShadow } from './route-overlap.ts'
 
 export interface OpeningOptions {
-  readonly entities: ReadonlyMap<string, Entity>
+  readonly model: GatewayModel
   readonly stored: StoredRows
-  /** The plugins as they were before the changes. Only an undo that `restoresAccess` needs them. */
-  readonly formerPlugins: readonly Row[]
+  /** Only an undo with a change that `needsHistory` needs its events. */
+  readonly history: GuardHistory
   readonly nowMs: number
 }
+
+/** The rule that judges each kind of entity. Every change of another kind is an opening. */
+export const entityRules: ReadonlyMap<string, Rule> = new Map([
+  ['services', 'service'],
+  ['routes', 'route'],
+  ['plugins', 'plugin'],
+  ['consumers', 'consumer'],
+  ['acls', 'group'],
+  ['basicauth_credentials', 'credential'],
+  ['hmacauth_credentials', 'credential'],
+  ['jwt_secrets', 'credential'],
+  ['keyauth_credentials', 'credential'],
+  ['oauth2_credentials', 'credential'],
+  ['mtls_auth_credentials', 'mapping'],
+  ['ca_certificates', 'trusted'],
+  ['key_sets', 'trusted'],
+  ['keys', 'trusted'],
+  ['vaults', 'vault'],
+  // These prove to others who the gateway is.
+  ['certificates', 'harmless'],
+  ['snis', 'harmless'],
+  // These choose a server for a request that has passed all guards.
+  ['upstreams', 'harmless'],
+  ['targets', 'harmless'],
+])
+
+type Rule =
+  | ('service' | 'route' | 'plugin')
+  | ('consumer' | 'group' | 'credential' | 'mapping' | 'trusted' | 'vault')
+  | 'harmless'
 
 /** These fields have no effect on a request. */
 const descriptiveFields = ['tags', 'instance_name', 'created_at']
 
-/** These fields decide which requests reach which server, by the kind of their entity. */
-const accessFields: Readonly<Record<string, readonly string[]>> = {
-  routes: [...matchingFields, 'service'],
-  services: ['enabled', 'host', 'port', 'path'],
+/** These fields do not decide which requests reach which server, by the kind of their entity. */
+const forwardingFields: Readonly<Record<string, readonly string[]>> = {
+  routes: [
+    ...['name', 'https_redirect_status_code', 'strip_path', 'path_handling', 'preserve_host'],
+    ...['request_buffering', 'response_buffering'],
+  ],
+  services: [
+    ...['name', 'protocol', 'retries', 'connect_timeout', 'write_timeout', 'read_timeout'],
+    ...['client_certificate', 'ca_certificates', 'tls_verify', 'tls_verify_depth'],
+  ],
 }
 
 /** So many pairs of routes take about a second. Beyond that, any two routes count as overlapping. */
@@ -37,62 +75,90 @@ export function findOpenings(inverse: Inverse, options: OpeningOptions): Opening
   return inverse.changes.flatMap((change) => finder.openingOf(change) ?? [])
 }
 
+/** Whether the change brings something back that may have had guards. */
+export function needsHistory(change: Change): boolean {
+  return restoresAccess(change) || (change.kind === 'consumers' && !change.before)
+}
+
 /** Whether the change brings back a way for requests to reach a server. */
-export function restoresAccess({ kind, before, after, fields }: Change): boolean {
-  const deciding = accessFields[kind]
-  if (!deciding || !after) return false
-  return !before || fields.some((field) => deciding.includes(field))
+function restoresAccess({ kind, before, after, fields }: Change): boolean {
+  const harmless = forwardingFields[kind]
+  if (!harmless || !after) return false
+  return !before || fields.some((field) => !harmless.includes(field) && !descriptiveFields.includes(field))
 }
 
 class OpeningFinder {
-  readonly #inverse: Inverse
-  readonly #options: OpeningOptions
-  readonly #former: Guards
+  readonly #labels: Inverse['labels']
   readonly #now: Guards
   readonly #afterwards: Guards
-  /** As they are afterwards. */
-  readonly #routesByService: ReadonlyMap<Json | undefined, readonly Row[]>
-  readonly #deletedIds: ReadonlySet<unknown>
+  readonly #comparison: GuardComparison
+  readonly #former: FormerGuards
+  readonly #callers: CallerOpenings
+  /** The ids of the rows that the undo deletes or brings back. */
+  readonly #passingIds: ReadonlySet<unknown>
   readonly #canShadow: typeof canShadow
 
-  constructor(inverse: Inverse, options: OpeningOptions) {
-    const { changes, final } = inverse
-    const routes = final.get('routes') ?? []
-    this.#inverse = inverse
-    this.#options = options
-    this.#former = new Guards(new Map([['plugins', options.formerPlugins]]))
-    this.#now = new Guards(options.stored)
-    this.#afterwards = new Guards(final)
-    this.#routesByService = Map.groupBy(routes, ({ service }) => service)
-    this.#deletedIds = new Set(changes.filter(({ after }) => !after).map(({ before }) => before?.id))
-    const pairs = changes.filter(({ kind }) => kind === 'routes').length * routes.length
+  constructor({ changes, final, labels }: Inverse, { model, stored, history, nowMs }: OpeningOptions) {
+    const [now, afterwards] = [new Guards(stored), new Guards(final)]
+    this.#labels = labels
+    this.#now = now
+    this.#afterwards = afterwards
+    this.#comparison = new GuardComparison(model, now, afterwards)
+    this.#former = new FormerGuards(history, stored, final, afterwards)
+    this.#callers = new CallerOpenings({ stored, final, now, afterwards, nowMs })
+    const passing = changes.filter(({ action }) => action !== 'update')
+    this.#passingIds = new Set(passing.map(({ before, after }) => (before ?? after)?.id))
+    const pairs = changes.filter(({ kind }) => kind === 'routes').length * (final.get('routes')?.length ?? 0)
     this.#canShadow = pairs > routePairsMax ? () => true : canShadow
   }
 
   openingOf(change: Change): Opening | undefined {
     const { action, kind: entity, label, before, after, fields } = change
     if (action === 'update' && fields.every((field) => descriptiveFields.includes(field))) return undefined
-    const isAboutGuard = ['plugins', 'routes', 'services'].includes(entity)
-    const effect = isAboutGuard ? this.#effectOnGuards(change) : this.#effectOnCredentials(change)
+    const effect = this.#effectOf(change)
     if (effect === undefined) return undefined
-    const id = (before ?? after)?.id as string
-    return { kind: isAboutGuard ? 'guard' : 'credential', entity, id, label, message: `${label} ${effect}` }
+    const kind = ['plugins', 'routes', 'services'].includes(entity) ? 'guard' : 'credential'
+    return { kind, entity, id: (before ?? after)?.id as string, label, message: `${label} ${effect}` }
   }
 
-  #effectOnGuards(change: Change): string | undefined {
-    if (change.kind === 'plugins') return this.#effectOfPlugin(change)
-    return change.kind === 'routes' ? this.#effectOfRoute(change) : this.#effectOfService(change)
+  #effectOf(change: Change): string | undefined {
+    const callers = this.#callers
+    switch (entityRules.get(change.kind)) {
+      case 'harmless':
+        return undefined
+      case 'service':
+        return this.#effectOfService(change)
+      case 'route':
+        return this.#effectOfRoute(change)
+      case 'plugin':
+        return this.#effectOfPlugin(change)
+      case 'consumer':
+        return this.#effectOfConsumer(change)
+      case 'group':
+        return callers.ofGroup(change, this.#passingIds.has(change.before?.consumer))
+      case 'credential':
+        return callers.ofCredential(change)
+      case 'mapping':
+        return callers.ofMapping(change)
+      case 'trusted':
+        return callers.ofTrusted(change)
+      case 'vault':
+        return callers.ofVault(change)
+      case undefined:
+        return `${actOf(change)}, and its plugin may let callers in by that`
+    }
   }
 
-  /** The routes of a service that comes back have changes of their own. */
+  /** The routes of a service that is deleted or comes back have changes of their own. */
   #effectOfService(change: Change): string | undefined {
     const { before, after, fields } = change
-    if (!before || !after || !restoresAccess(change)) return undefined
-    for (const route of this.#routesByService.get(after.id) ?? []) {
+    if (!after || !restoresAccess(change)) return undefined
+    if (!before) return comesBackWithout(this.#former.ofRestoredService(after))
+    for (const route of this.#afterwards.routesOf(after.id)) {
       const moved = fields.includes('enabled') && this.#effectOfSwitch(after, route)
       if (moved) return moved
-      const lost = after.enabled && this.#guardsLostSince(route)
-      if (lost) return `is reached by ${this.#inverse.labels.of('routes', route)} without its former ${lost}`
+      const lost = after.enabled && this.#former.ofRoute(route)
+      if (lost) return `is reached by ${this.#labels.of('routes', route)} without its former ${lost}`
     }
     return undefined
   }
@@ -102,38 +168,25 @@ class OpeningFinder {
     return service.enabled ? this.#requestsTakenBy(route) : this.#requestsLostBy(route)
   }
 
-  #effectOfPlugin({ before, after, fields }: Change): string | undefined {
-    if (!before || !isGuard(before)) {
-      const overridden = after && isGuard(after) ? this.#afterwards.overriddenBy(after) : []
-      const wider = overridden.find((guard) => this.#now.has(guard))
-      return wider && `applies in place of ${this.#inverse.labels.of('plugins', wider)}`
-    }
-    if (after) return isGuard(after) ? `gets its former ${joinWithAnd(fields)}` : 'is switched off'
-    // The change of a deleted route tells where its requests go.
-    const losesSubject = [before.route, before.service, before.consumer].some((id) =>
-      this.#deletedIds.has(id),
-    )
-    return losesSubject ? undefined : 'is deleted'
-  }
-
   #effectOfRoute(change: Change): string | undefined {
-    const { before, after } = change
+    const { before, after, fields } = change
     if (!after) return before && this.#requestsLostBy(before)
     if (!restoresAccess(change)) return undefined
+    const lost = before ? this.#former.ofRoute(after) : this.#former.ofRestoredRoute(after)
     const moved = (before && this.#requestsLostBy(before)) ?? this.#requestsTakenBy(after)
-    if (moved) return moved
-    const lost = this.#guardsLostSince(after)
-    return lost ? `comes back without its former ${lost}` : undefined
+    // The addresses of the clients of a TCP route do the work of ip-restriction.
+    const isUnfenced = fields.includes('sources') && (before?.sources as Row[] | null)?.length
+    return comesBackWithout(lost) ?? moved ?? (isUnfenced ? 'gets its former sources' : undefined)
   }
 
   #requestsLostBy(route: Row): string | undefined {
     if (this.#now.runningOn(route).length === 0) return undefined
     for (const group of this.#afterwards.routeGroups) {
       const heir = group.find((other) => this.#canShadow(route, other))
-      const lost = heir && this.#guardsLost(route, heir)
-      if (!lost) continue
-      if (heir.id === route.id) return `runs without its ${lost}`
-      return `can leave requests to ${this.#inverse.labels.of('routes', heir)}, which lacks its ${lost}`
+      const weakness = heir && this.#comparison.weaknessOf(route, heir)
+      if (!weakness) continue
+      if (heir.id === route.id) return describeWeakness(weakness, 'runs without')
+      return `can leave requests to ${this.#labels.of('routes', heir)}, which ${describeWeakness(weakness)}`
     }
     return undefined
   }
@@ -141,58 +194,47 @@ class OpeningFinder {
   #requestsTakenBy(route: Row): string | undefined {
     for (const group of this.#now.routeGroups) {
       const owner = group.find((other) => this.#canShadow(route, other))
-      const lost = owner && this.#guardsLost(owner, route)
-      if (lost)
-        return `can take requests of ${this.#inverse.labels.of('routes', owner)}, and lacks its ${lost}`
+      const weakness = owner && this.#comparison.weaknessOf(owner, route)
+      if (weakness)
+        return `can take requests of ${this.#labels.of('routes', owner)}, and ${describeWeakness(weakness)}`
     }
     return undefined
   }
 
-  /** Names the guards that a request no longer meets if it goes to the route `to`. The text is empty if it meets all. */
-  #guardsLost(from: Row, to: Row): string {
-    // A guard that the undo itself changes has an opening of its own.
-    const replaces = (other: Row, guard: Row) =>
-      (other.id === guard.id || hasSameSettings(other, guard)) &&
-      protocolsMissed(to, other).every((protocol) => protocolsMissed(from, guard).includes(protocol))
-    return nameLost(this.#now.runningOn(from), this.#afterwards.runningOn(to), replaces)
-  }
-
-  /** Names the guards that the route had before the changes, and that later changes have removed or altered. */
-  #guardsLostSince(route: Row): string {
-    const replaces = (other: Row, guard: Row) =>
-      hasSameSettings(other, guard) && isDeepStrictEqual(other.protocols, guard.protocols)
-    return nameLost(this.#former.runningOn(route), this.#afterwards.runningOn(route), replaces)
-  }
-
-  #effectOnCredentials({ kind, before, after, fields }: Change): string | undefined {
-    const { entities, nowMs } = this.#options
-    if (kind === 'vaults') return after && 'gives its former secrets'
-    if (!isCredential(entities.get(kind) as Entity)) return undefined
-    if (after) {
-      if (after.expires_at && Number(after.expires_at) <= nowMs) return undefined
-      return before ? `is valid with its former ${joinWithAnd(fields)}` : 'is valid again'
+  #effectOfPlugin({ before, after, fields }: Change): string | undefined {
+    if (before && isGuard(before)) {
+      if (after) return isGuard(after) ? `gets its former ${joinWithAnd(fields)}` : 'is switched off'
+      return this.#passesWithSubject(before) ? undefined : 'is deleted'
     }
-    const liftsBan =
-      kind === 'acls' && !this.#deletedIds.has(before?.consumer) && this.#now.denies(before?.group)
-    return liftsBan ? 'is deleted, and an acl plugin denies this group' : undefined
+    return (after && this.#effectOnOthers(after)) ?? (before && this.#effectOnOthers(before))
+  }
+
+  #effectOnOthers(plugin: Row): string | undefined {
+    if (roleOf(plugin) === 'harmless' || this.#passesWithSubject(plugin)) return undefined
+    const others = this.#now.beside(plugin)
+    const wider = isGuard(plugin) && others.find((guard) => overrides(plugin, guard))
+    if (wider) return `applies in place of ${this.#labels.of('plugins', wider)}`
+    const passed = others.find((guard) => this.#comparison.canGetPast(plugin, guard))
+    return passed && `can get requests past ${this.#labels.of('plugins', passed)}`
+  }
+
+  /** True if the plugin comes or goes with its route, service or consumer, whose change then tells the effect. */
+  #passesWithSubject({ route, service, consumer }: Row): boolean {
+    return [route, service, consumer].some((id) => id && this.#passingIds.has(id))
+  }
+
+  #effectOfConsumer(change: Change): string | undefined {
+    const { before, after } = change
+    const isDenied = (group: Row[string] | undefined) => this.#callers.isDenied(group)
+    const lost = after && !before ? this.#former.ofRestoredConsumer(after, isDenied) : undefined
+    return comesBackWithout(lost) ?? this.#callers.ofConsumer(change)
   }
 }
 
-function nameLost(
-  guards: readonly Row[],
-  remaining: readonly Row[],
-  replaces: (other: Row, guard: Row) => boolean,
-): string {
-  const lost = guards.filter((guard) => !remaining.some((other) => replaces(other, guard)))
-  return lost.length > 0 ? joinWithAnd(lost.map(({ name }) => name as string)) : ''
+function comesBackWithout(lost: string | undefined): string | undefined {
+  return lost && `comes back without its former ${lost}`
 }
 
-function hasSameSettings(one: Row, other: Row): boolean {
-  return one.name === other.name && isDeepStrictEqual(one.config, other.config)
-}
-
-/** Returns the protocols of the route for which the guard does not run. */
-function protocolsMissed(route: Row, guard: Row): string[] {
-  const covered = (guard.protocols ?? []) as string[]
-  return ((route.protocols ?? []) as string[]).filter((protocol) => !covered.includes(protocol))
+function describeWeakness({ isLost, names }: Weakness, lacks = 'lacks'): string {
+  return `${isLost ? lacks : 'has a plugin that can get requests past'} its ${names}`
 }

@@ -4,16 +4,6 @@ import type { Row } from '../base/json.ts'
 /** A route that has one of these can win over a route with a longer path. */
 const conditions = ['hosts', 'methods', 'headers', 'snis', 'sources', 'destinations']
 
-/** The fields that decide which requests a route takes. */
-export const matchingFields = [
-  ...conditions,
-  'paths',
-  'protocols',
-  'regex_priority',
-  'expression',
-  'priority',
-]
-
 /** Whether `winner` can take requests that would go to `loser` without it. */
 export function canShadow(winner: Row, loser: Row): boolean {
   // Routes with an expression win over all others. Two states of one route do not compete.
@@ -22,8 +12,18 @@ export function canShadow(winner: Row, loser: Row): boolean {
   if (!somePair(winner, loser, 'hosts', isSameHost)) return false
   if (!somePair(winner, loser, 'methods', (one, other) => one === other)) return false
   if (somePair(winner, loser, 'paths', liesWithin)) return true
-  const isNarrower = conditions.some((field) => isSet(winner, field) && !isSet(loser, field))
-  return isNarrower && somePair(loser, winner, 'paths', liesWithin)
+  return isNarrower(winner, loser) && somePair(loser, winner, 'paths', liesWithin)
+}
+
+/** Whether `one` has a criterion of priority.ts in its favour that counts more than the length of a path. */
+function isNarrower(one: Row, other: Row): boolean {
+  const headersOf = ({ headers }: Row) => Object.keys(headers ?? {}).length
+  const hasWildcard = ({ hosts }: Row) => ((hosts ?? []) as string[]).some((host) => host.includes('*'))
+  return (
+    conditions.some((field) => isSet(one, field) && !isSet(other, field)) ||
+    headersOf(one) > headersOf(other) ||
+    (isSet(one, 'hosts') && !hasWildcard(one) && hasWildcard(other))
+  )
 }
 
 /** A route without the field takes all values. */
@@ -34,7 +34,7 @@ function somePair(one: Row, other: Row, field: string, fits: (a: string, b: stri
 
 function isSet(route: Row, field: string): boolean {
   const value = route[field]
-  return Array.isArray(value) ? value.length > 0 : Boolean(value)
+  return Object.keys(value ?? {}).length > 0
 }
 
 /** Routes for TCP, TLS and UDP have listeners of their own. */

@@ -14,11 +14,11 @@ import type { ReportedError } from '../reports/configuration-change.ts'
 import { describeReach } from '../reports/reach.ts'
 import { nameOfRange, type UndoRange } from '../reports/undo.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
-import { rewindTable } from './change-search.ts'
+import { noGuardHistory, readGuardHistory } from './former-guards.ts'
 import { type Inverse, invert } from './inverse.ts'
 import { withoutIssuing } from './issued-changes.ts'
 import { describeObstacles } from './obstacles.ts'
-import { findOpenings, restoresAccess } from './openings.ts'
+import { findOpenings, needsHistory } from './openings.ts'
 
 export interface UndoPlannerOptions {
   readonly changeLog: ChangeLog
@@ -27,7 +27,7 @@ export interface UndoPlannerOptions {
 }
 
 /** All events of a range are in memory at once. The limit is five times that of a file. */
-const eventsMax = 100_000
+export const eventsMax = 100_000
 
 const lossHint =
   'A restore of the datastore, or a failover, drops the newest changes together with their events.'
@@ -45,25 +45,26 @@ export class UndoPlanner implements UndoPlanning {
   }
 
   async plan(range: UndoRange, { stored, position: head }: Snapshot): Promise<UndoPlan | ReportedError[]> {
-    const logged = await this.#read(range, head)
-    if (!Array.isArray(logged)) return [logged]
+    const all = await this.#read(range, head)
+    if (!Array.isArray(all)) return [all]
+    const { logged = [], skipped = [] } = groupByChoice(all, range)
     const changes = withoutIssuing(logged, this.#entities)
     const events = changes.flatMap((change) => change.events)
     const unfit = this.#findUnfit(logged, range)
     if (unfit) return [unfit]
 
     const { changeLog, model, clock } = this.#options
-    const options = { entities: model.entities, stored, nowMs: clock.now() }
-    const inverse = invert({ ...options, events })
+    const nowMs = clock.now()
+    const inverse = invert({ entities: model.entities, stored, nowMs, events })
+    const undone = { until: events.at(-1)?.position ?? head, skipped }
     const errors = [
-      ...(await describeObstacles(changeLog, inverse.obstacles, events.at(-1)?.position ?? head)),
+      ...(await describeObstacles(changeLog, inverse.obstacles, undone)),
       ...this.#findMissingPlugins(inverse),
     ]
     if (errors.length > 0) return errors
-    const since = { after: (events[0]?.position ?? head) - 1, until: head }
-    const formerPlugins = inverse.changes.some(restoresAccess)
-      ? await rewindTable(changeLog, 'gateway_plugins', stored.get('plugins') ?? [], since)
-      : []
+    const history = inverse.changes.some(needsHistory)
+      ? await readGuardHistory(changeLog, events, head)
+      : noGuardHistory
     return {
       changes: inverse.changes,
       kept: inverse.kept,
@@ -72,7 +73,7 @@ export class UndoPlanner implements UndoPlanning {
       undoes: changes
         .filter((change) => this.#isConfiguration(change))
         .map(({ position, actor, atMs }) => ({ position, actor, at: new Date(atMs).toISOString() })),
-      openings: findOpenings(inverse, { ...options, formerPlugins }),
+      openings: findOpenings(inverse, { model, stored, history, nowMs }),
     }
   }
 
@@ -155,6 +156,11 @@ export class UndoPlanner implements UndoPlanning {
       .filter(({ kind, after }) => kind === 'plugins' && after && isMissing(after))
       .map(({ label }) => impossible(`${label} cannot come back: this node does not have that plugin`))
   }
+}
+
+function groupByChoice(changes: readonly WholeChange[], { only }: UndoRange) {
+  const chosen = only && new Set(only)
+  return Object.groupBy(changes, ({ position }) => (!chosen || chosen.has(position) ? 'logged' : 'skipped'))
 }
 
 function tablesOf(events: readonly LoggedChange[]): string[] {

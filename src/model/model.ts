@@ -77,6 +77,11 @@ export class GatewayModel {
     return this.#options.plugins.find(({ name }) => name === plugin)?.streams
   }
 
+  /** Plugins with a higher priority run first. */
+  priorityOf(plugin: unknown): number | undefined {
+    return this.#options.plugins.find(({ name }) => name === plugin)?.priority
+  }
+
   /** What `GET /schemas/vaults/{name}` returns; undefined for an unknown kind of vault. */
   vaultDocument(name: string): JsonObject | undefined {
     const type = vaultTypes.get(name)

@@ -1,9 +1,12 @@
 // Changes that are to be taken back, and the effect, as the Admin API and the command line report them. Members are only
 // ever added.
 import { z } from 'zod'
-import { configurationReport, configurationRequest } from './configuration-change.ts'
+import { isStorable } from '../base/text.ts'
+import { configurationReport, configurationRequest, moment } from './configuration-change.ts'
 
 const position = z.int().min(0)
+/** An empty one would choose all changes. */
+const filter = z.string().min(1).refine(isStorable, 'has a character that cannot be stored')
 
 export const undoRequest = z
   .strictObject({
@@ -14,8 +17,14 @@ export const undoRequest = z
       .string()
       .regex(/^[0-9a-f]{64}$/, 'expected 64 lower-case hex digits')
       .exactOptional(),
-    /** Any position of the last change of a range. */
-    until: position.exactOptional(),
+    /** Any position of the last change of a range. With `since`, it can be a time. */
+    until: moment.exactOptional(),
+    /** In place of `position`: the changes after this, as the history lists them. */
+    since: moment.exactOptional(),
+    /** With `since` or `position`: only the changes whose author has this in the name. */
+    actor: filter.exactOptional(),
+    /** With `since` or `position`: only the changes of a row that has all these tags. */
+    tags: z.array(filter).min(1).exactOptional(),
     /** With `name`, in place of `position`: the last change of this entity. For example `routes`. */
     entity: z.string().min(1).exactOptional(),
     /** Its name or id. */
@@ -25,17 +34,25 @@ export const undoRequest = z
     ...configurationRequest.pick({ message: true, planned_at: true, timeout_ms: true }).shape,
   })
   .refine(
-    ({ position, until, entity, name }) =>
-      position === undefined
-        ? entity !== undefined && name !== undefined && until === undefined
-        : entity === undefined && name === undefined,
-    { path: ['position'], message: 'expected either a position, or an entity and its name' },
+    ({ position, since, until, actor, tags, entity, name }) =>
+      position === undefined && since === undefined
+        ? entity !== undefined && name !== undefined && (until ?? actor ?? tags) === undefined
+        : (entity ?? name) === undefined && (position === undefined || since === undefined),
+    { path: ['position'], message: 'expected either a position, or since, or an entity and its name' },
   )
+  .refine(({ since, until }) => typeof until !== 'string' || since !== undefined, {
+    path: ['until'],
+    message: 'a time needs since',
+  })
+  .refine(({ digest, actor, tags }) => digest === undefined || (actor ?? tags) === undefined, {
+    path: ['digest'],
+    message: 'a digest cannot be combined with a filter',
+  })
   .refine(({ position, digest }) => digest === undefined || position !== undefined, {
     path: ['digest'],
     message: 'a digest needs a position',
   })
-  .refine(({ position = 0, until = position }) => until >= position, {
+  .refine(({ position = 0, until = position }) => typeof until === 'string' || until >= position, {
     path: ['until'],
     message: 'a range cannot end before it begins',
   })
@@ -47,11 +64,14 @@ export interface UndoRange {
   readonly until?: number
   /** Of the log at `position`, if the caller knows it. */
   readonly digest?: string
+  /** The positions of the changes that a filter has chosen. The other changes of the range stay. */
+  readonly only?: readonly number[]
 }
 
-/** `change 10432`, or `the range 10428..10432` */
-export function nameOfRange({ position, until = position }: UndoRange): string {
-  return until === position ? `change ${position}` : `the range ${position}..${until}`
+/** `change 10432`, `the range 10428..10432` or `3 changes of the range 10428..10432` */
+export function nameOfRange({ position, until = position, only }: UndoRange): string {
+  if (until === position) return `change ${position}`
+  return `${only ? `${only.length} changes of ` : ''}the range ${position}..${until}`
 }
 
 const undoneChange = z.object({
@@ -65,7 +85,7 @@ export type UndoneChange = z.infer<typeof undoneChange>
 
 /** A part of an undo that can let requests pass that are refused now. */
 const opening = z.object({
-  /** `guard` or `credential`. */
+  /** `guard` for a plugin, a route or a service, and `credential` for a row that a guard may read. */
   kind: z.string(),
   entity: z.string(),
   id: z.string(),

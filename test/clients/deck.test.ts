@@ -7,6 +7,7 @@ import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { isPassword } from '../../src/tables/password-hash.ts'
 import { certificate, certificateKey, rootCertificate } from '../support/certificate.ts'
+import { CommandLine } from '../support/command-line.ts'
 import { requireShared } from '../support/contract-folder.ts'
 import { type DeckChange, DeckEngine } from '../support/deck-engine.ts'
 import { NodeGroup } from '../support/node-group.ts'
@@ -231,6 +232,31 @@ describe('decK', () => {
       expect(await statuses('/goods')).deep.equal([200, 403, 401, 200, 403, 401])
       const { password } = (await first.askGateway('GET', '/basic-auths/anna')).body
       expect(await isPassword('sesame', password)).equal(true)
+    })
+
+    it('has a sync undone as a whole, and not a route of it without its guard', async () => {
+      const line = await CommandLine.on(group.database)
+      const undo = (...words: readonly string[]) =>
+        line.troop('undo', ...words, '--yes', '--admin', first.gatewayAdmin)
+      try {
+        await deck.sync(fileOf(shop('3.0')))
+        const since = (await first.askGateway('GET', '/history?size=1')).body.data[0].position
+        await deck.sync(fileOf({ services: [{ name: 'shop', url: group.upstream.url }] }))
+
+        const alone = await undo('route', 'goods')
+        expect(alone.stdout).match(
+          /! opens: route goods comes back without its former .*key-auth.* in changes? \d+/,
+        )
+        expect([alone.code, await statuses('/goods')]).deep.equal([1, Array(6).fill(404)])
+
+        const whole = await undo('--since', String(since), '--by', 'admin-api', '--allow-opening')
+        expect(whole.stdout).match(/^Undo of \d+ changes between these: \d+ by admin-api 127.0.0.1$/m)
+        expect(whole.stdout).not.include('without its former')
+        expect([whole.code, await statuses('/goods')]).deep.equal([0, [200, 403, 401, 200, 403, 401]])
+        await expectNoDifference(fileOf(shop('3.0')))
+      } finally {
+        await line.remove()
+      }
     })
 
     it('changes the entities that a file changes, and no others', async () => {

@@ -6,14 +6,12 @@ import { systemClock } from '../../src/base/clock.ts'
 import type { Database } from '../../src/database/database.ts'
 import { migrateUp } from '../../src/database/migrate.ts'
 import { ChangeLog } from '../../src/history/change-log.ts'
-import { harmlessPlugins } from '../../src/history/guards.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
 import { migrationModules } from '../../src/node/host/datastore.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
-import { gatewayPlugins } from '../../src/plugins/plugins.ts'
 import type { UndoReport } from '../../src/reports/undo.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
-import { certificate, certificateKey } from '../support/certificate.ts'
+import { certificate, certificateKey, rootCertificate } from '../support/certificate.ts'
 import { type GatewayAdmin, patientDatabase, startGatewayAdmin } from '../support/gateway-admin.ts'
 import { openDatabase } from '../support/log.ts'
 import { testDatabase } from '../support/postgres.ts'
@@ -257,6 +255,15 @@ describe('undo', () => {
     const withRoutes = (...routes: readonly string[]) =>
       apply(`services: [{ name: s, host: s.test, routes: [${routes.join(', ')}] }]`)
     const guarded = '{ name: admin, paths: [/admin], plugins: [{ name: key-auth }] }'
+    const create = async (path: string, body: object): Promise<string> =>
+      (await ask('POST', path, body)).body.id
+    const by = (act: string, position: number) => `which admin-api 127.0.0.1 ${act} in change ${position}`
+
+    // The rows are new, since the guards that an earlier test has taken from them would count.
+    beforeEach(async () => {
+      await apply('consumers: [{ username: other }]')
+      await apply(shop)
+    })
 
     it('a guard that goes', async () => {
       const body = { name: 'ip-restriction', config: { allow: ['10.0.0.0/8'] } }
@@ -373,20 +380,87 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
         const position = await write('DELETE', '/routes/orders-read')
         const opening = 'guard: route orders-read comes back without its former jwt'
         expect(await openingsOf(position)).to.deep.equal([])
-        await write('PATCH', guard, { config: { anonymous: 'ann' } })
-        expect(await openingsOf(position)).to.deep.equal([opening])
-        await write('DELETE', guard)
-        expect(await openingsOf(position)).to.deep.equal([opening])
+        const changed = await write('PATCH', guard, { config: { anonymous: 'ann' } })
+        expect(await openingsOf(position)).to.deep.equal([`${opening}, ${by('changed', changed)}`])
+        const deleted = await write('DELETE', guard)
+        expect(await openingsOf(position)).to.deep.equal([`${opening}, ${by('deleted', deleted)}`])
         await write('POST', path, { name: 'jwt' })
         expect(await openingsOf(position)).to.deep.equal([])
       })
     }
 
+    for (const path of ['/routes/orders-read/plugins', '/services/orders/plugins', '/plugins']) {
+      it(`a route whose guard in ${path} was deleted just before it`, async () => {
+        const deleted = await write('DELETE', `/plugins/${await create(path, { name: 'jwt' })}`)
+        await write('POST', '/consumers', { username: 'between' })
+        const position = await write('DELETE', '/routes/orders-read')
+        expect(await openingsOf(position)).to.deep.equal([
+          `guard: route orders-read comes back without its former jwt, ${by('deleted', deleted)}`,
+        ])
+        expect((await plan({ position: deleted, until: position })).openings).to.deep.equal([])
+      })
+    }
+
+    it('a service whose guard was switched off just before it was deleted', async () => {
+      const guard = await create('/services/orders/plugins', { name: 'jwt' })
+      const changed = await write('PATCH', `/plugins/${guard}`, { enabled: false })
+      await write('DELETE', '/routes/orders-read')
+      expect(await openingsOf(await write('DELETE', '/services/orders'))).to.deep.equal([
+        `guard: service orders comes back without its former jwt, ${by('changed', changed)}`,
+      ])
+    })
+
+    it('a consumer whose bans were deleted just before it', async () => {
+      await write('POST', '/plugins', { name: 'acl', config: { deny: ['staff'] } })
+      const ban = await create('/consumers/ann/plugins', { name: 'request-termination' })
+      const unbanned = await write('DELETE', `/plugins/${ban}`)
+      const left = await write('DELETE', '/consumers/ann/acls/staff')
+      await write('DELETE', '/consumers/ann/key-auth/k-ann')
+      expect(await openingsOf(await write('DELETE', '/consumers/ann'))).to.deep.equal([
+        `credential: consumer ann comes back without its former request-termination and group staff, which admin-api 127.0.0.1 deleted in changes ${unbanned} and ${left}`,
+      ])
+    })
+
+    it('nothing for a guard that went before the route came, or while only an address was wrong', async () => {
+      await write('DELETE', `/plugins/${await create('/services/orders/plugins', { name: 'jwt' })}`)
+      expect(await openingsOf(await write('PATCH', '/services/orders', { port: 1 }))).to.deep.equal([])
+      await write('POST', '/services/orders/routes', { name: 'later', paths: ['/later'] })
+      expect(await openingsOf(await write('DELETE', '/routes/later'))).to.deep.equal([])
+    })
+
+    it('a consumer that a client certificate can name', async () => {
+      const remove = async () => {
+        await write('POST', '/consumers', { username: 'till-1' })
+        return write('DELETE', '/consumers/till-1')
+      }
+      expect(await openingsOf(await remove())).to.deep.equal([])
+      const ca_certificates = [await create('/ca_certificates', { cert: rootCertificate })]
+      await write('POST', '/plugins', { name: 'mtls-auth', config: { ca_certificates } })
+      expect(await openingsOf(await remove())).to.deep.equal([
+        'credential: consumer till-1 comes back, and mtls-auth can take callers for it',
+      ])
+      expect(await openingsOf(await write('PATCH', '/consumers/ann', { username: 'gone' }))).to.deep.equal([
+        'credential: consumer gone gets its former username, and mtls-auth can take callers for it',
+      ])
+      expect(await openingsOf(await write('POST', '/consumers', { username: 'new' }))).to.deep.equal([])
+    })
+
+    it('a TCP route that gets its former clients', async () => {
+      const withSource = (ip: string) =>
+        apply(
+          `services: [{ name: db, url: "tcp://db.test:1", routes: [{ name: db, protocols: [tcp], sources: [{ ip: ${ip} }] }] }]`,
+        )
+      await withSource('10.0.0.0/8')
+      expect(await openingsOf(await withSource('10.1.0.0/16'))).to.deep.equal([
+        'guard: route db gets its former sources',
+      ])
+    })
+
     it('a service that gets its former address after its route has lost a guard', async () => {
       const position = await write('PATCH', '/services/orders', { host: 'public.test' })
       await run(`delete from gateway_plugins where name = 'key-auth'`)
       expect(await openingsOf(position)).to.deep.equal([
-        'guard: service orders is reached by route orders-read without its former key-auth',
+        `guard: service orders is reached by route orders-read without its former key-auth, which someone deleted in change ${await head()}`,
       ])
     })
 
@@ -417,6 +491,16 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
         () => write('POST', '/plugins', { name: 'prometheus' }),
         () => write('POST', '/consumers/ann/key-auth', { key: 'k-2' }),
         () => write('PATCH', '/consumers/ann/key-auth/k-ann', { tags: ['old'] }),
+        () => write('POST', '/upstreams', { name: 'pool' }),
+        () => write('POST', '/upstreams/pool/targets', { target: 'wrong.test:1' }),
+        () => write('DELETE', '/upstreams/pool'),
+        () => write('POST', '/certificates', { cert: certificate, key: certificateKey, snis: ['a.test'] }),
+        () => write('DELETE', '/snis/a.test'),
+        () => write('POST', '/ca_certificates', { cert: rootCertificate }),
+        () => write('POST', '/plugins', { name: 'request-transformer' }),
+        () => write('POST', '/consumers', { username: 'bob' }),
+        () => write('PATCH', '/routes/orders-read', { paths: ['/wrong'], strip_path: false }),
+        () => write('PATCH', '/services/orders', { enabled: false }),
         () => write('DELETE', '/routes/orders-read'),
         () =>
           withRoutes('{ name: shop, paths: [/shop] }').then(() =>
@@ -426,12 +510,60 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ]
       for (const change of writes) expect(await openingsOf(await change()), String(change)).to.deep.equal([])
     })
+  })
 
-    it('every plugin but the shipped ones that are listed as harmless', () => {
-      const harmless = gatewayPlugins.filter(
-        ({ name, authenticates }) => harmlessPlugins.has(name) && !authenticates,
+  describe('by the filters of the history', () => {
+    const writeAs = async (actor: string, statement: string) => {
+      await run(`select set_config('troop.actor', '${actor}', true); ${statement}`)
+      return head()
+    }
+    const addConsumer = (actor: string, name: string) =>
+      writeAs(actor, `insert into gateway_consumers (id, username) values (gen_random_uuid(), '${name}')`)
+    const setPort = (actor: string, port: number) =>
+      writeAs(actor, `update gateway_services set port = ${port}`)
+
+    it('takes back the changes of one author, and leaves those between them', async () => {
+      const since = await head()
+      const first = await setPort('deck 10.0.0.1', 1)
+      await addConsumer('jon', 'between')
+      const last = await addConsumer('deck 10.0.0.1', 'synced')
+      await addConsumer('jon', 'later')
+      const expected = ['update service orders', 'delete consumer synced']
+      expect(labels(await plan({ position: first, until: await head(), actor: 'deck' }))).to.deep.equal(
+        expected,
       )
-      expect(harmless).to.have.length(harmlessPlugins.size)
+      const report = await undo({ since, actor: 'DECK' })
+      expect(labels(report)).to.deep.equal(expected)
+      expect(report.undoes.map(({ position }) => position)).to.deep.equal([first, last])
+      expect((await ask('GET', '/history?size=1')).body.data[0].message).to.equal(
+        `undo of 2 changes of the range ${first}..${last}`,
+      )
+    })
+
+    it('chooses by time, and takes a change back whole if one of its rows has the tags', async () => {
+      const tagged = await write('PATCH', '/routes/orders-read', { tags: ['team'] })
+      const since = new Date((await new ChangeLog(database).changeAt(tagged))?.atMs ?? 0).toISOString()
+      await addConsumer('jon', 'untagged')
+      await write('DELETE', '/routes/orders-read')
+      expect(await plan({ since, tags: ['team'] })).to.include({ create: 3, delete: 0 })
+      expect(await plan({ since })).to.include({ create: 3, delete: 1 })
+      expect(await plan({ since, until: tagged + 1 })).to.include({ create: 0, delete: 1 })
+    })
+
+    it('changes nothing if another author has written one of the rows in between', async () => {
+      const since = await head()
+      await setPort('deck', 1)
+      const other = await writeAs('jon', 'update gateway_services set retries = 0')
+      await setPort('deck', 2)
+      expect(reasons(await undo({ since, actor: 'deck' }))).to.deep.equal([
+        `jon changed service orders in change ${other}`,
+      ])
+    })
+
+    it('says so if nothing matches', async () => {
+      expect(reasons(await undo({ since: 0, actor: 'nobody' }))).to.deep.equal([
+        'the log has no change of the configuration that matches',
+      ])
     })
   })
 
@@ -515,6 +647,11 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
         { position: 1, name: 'a' },
         { position: 2, until: 1 },
         { position: 1, dry_run: true },
+        { actor: 'admin' },
+        { since: 1, actor: '' },
+        { since: 1, tags: [] },
+        { since: 1, position: 2 },
+        { entity: 'route', name: 'orders-read', actor: 'admin' },
       ])
         expect((await ask('POST', '/config/undo', body)).status, JSON.stringify(body)).to.equal(400)
     })
@@ -598,6 +735,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
         (await new ChangeLog(database, { keepEvents, keepDays }).reach()).limit
       const limits = [await limitWith(2, 90), await limitWith(3, 1e-9), await limitWith(3, 90)]
       expect(limits).to.deep.equal(['log.keep_events', 'log.keep_days', null])
+      expect(reasons(await undo({ since: position - 1 }))[0]).to.match(/^the log does not reach back to /)
     })
   })
 })

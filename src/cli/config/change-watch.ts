@@ -32,7 +32,7 @@ export const watchFlags = {
   })(),
   'allow-opening': Flags.boolean({
     dependsOn: ['watch'],
-    description: 'with --watch, undo even if that removes a guard or makes a credential valid again',
+    description: 'with --watch, undo even if that can let requests pass that are refused now',
   }),
 }
 

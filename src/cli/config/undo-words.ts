@@ -1,13 +1,54 @@
 // Reads the arguments of `troop undo`, and words the parts of its plan that the plan of a file lacks.
 import { Errors } from '@oclif/core'
+import { joinWithAnd, splitList } from '../../base/list.ts'
+import { shellWord } from '../../dev/shell.ts'
+import type { Moment } from '../../reports/configuration-change.ts'
 import type { UndoReport, UndoRequest } from '../../reports/undo.ts'
 import { agoCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 
-/** A longer range is told by its ends. */
+/** A longer range is told by its ends and its authors. */
 const listedMax = 10
 
-export function parseUndone(change: string, name: string | undefined): Partial<UndoRequest> {
+/** The flags that `troop history` has, too. */
+export interface UndoFilters {
+  readonly since: Moment | undefined
+  readonly until: Moment | undefined
+  readonly by: string | undefined
+  readonly tags: string | undefined
+}
+
+export function parseUndone(
+  change: string | undefined,
+  name: string | undefined,
+  { since, until, by, tags }: UndoFilters,
+): Partial<UndoRequest> {
+  // An unset variable in a script must not choose the changes of everybody.
+  if (by === '' || (tags !== undefined && splitList(tags).length === 0))
+    throw new Errors.CLIError(`--${by === '' ? 'by' : 'tags'}: expected a value`)
+  const filters = { ...(by && { actor: by }), ...(tags && { tags: splitList(tags) }) }
+  if (change === undefined) {
+    if (since !== undefined) return { since, ...(until !== undefined && { until }), ...filters }
+    throw new Errors.CLIError('Expected a change such as 10432, a kind and a name, or --since')
+  }
+  if ((since ?? until) !== undefined)
+    throw new Errors.CLIError(`Expected either "${change}" or --${since === undefined ? 'until' : 'since'}`)
+  const named = parseChange(change, name)
+  if (named.entity === undefined || (by ?? tags) === undefined) return { ...named, ...filters }
+  throw new Errors.CLIError('--by and --tags need --since or a range such as 10428..10432')
+}
+
+/** Returns the words after `troop undo` that choose the same changes of a range again. */
+export function wordsOfUndone({ position, since, until, actor, tags }: Partial<UndoRequest>): string {
+  const range = until === position ? [position] : [`${position}..${until}`]
+  return [
+    ...(since === undefined ? range : ['--since', since, '--until', until]),
+    ...(actor ? ['--by', shellWord(actor)] : []),
+    ...(tags ? ['--tags', shellWord(tags.join())] : []),
+  ].join(' ')
+}
+
+function parseChange(change: string, name: string | undefined): Partial<UndoRequest> {
   const [, first, last = first] = /^(\d{1,15})(?:\.\.(\d{1,15}))?$/.exec(change) ?? []
   if (first === undefined && name !== undefined) return { entity: change, name }
   if (first === undefined || name !== undefined) {
@@ -27,7 +68,10 @@ export function undoneLines({ undoes }: UndoReport, nowMs: number): string[] {
       `Undo of change ${position} by ${actor ?? 'someone'}, ${agoCell(nowMs - Date.parse(at))}`,
   )
   if (lines.length <= listedMax) return lines
-  return lines.toSpliced(1, lines.length - 2, `Undo of ${lines.length - 2} changes between these`)
+  const between = undoes.slice(1, -1)
+  const byAuthor = Map.groupBy(between, ({ actor }) => actor ?? 'someone')
+  const authors = joinWithAnd([...byAuthor].map(([author, { length }]) => `${length} by ${author}`))
+  return lines.toSpliced(1, between.length, `Undo of ${between.length} changes between these: ${authors}`)
 }
 
 export function openingLines({ openings }: UndoReport, paint: Paint): string[] {

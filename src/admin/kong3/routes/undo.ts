@@ -3,7 +3,7 @@ import type { RouterContext } from '@koa/router'
 import { undoRefusal } from '../../../declarative/configuration.ts'
 import { createRun, type ServiceOptions } from '../../../declarative/configuration-service.ts'
 import type { ChangeLog } from '../../../history/change-log.ts'
-import { findLastChange } from '../../../history/last-change.ts'
+import { chooseChanges } from '../../../history/chosen-changes.ts'
 import { UndoPlanner } from '../../../history/undo-planner.ts'
 import { type UndoRange, undoRequest } from '../../../reports/undo.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'
@@ -18,6 +18,7 @@ interface UndoRouteOptions extends ServiceOptions, DeliveryOptions {
 }
 
 const list: Schema = { type: 'array', items: { type: 'object' } }
+const moment: Schema = { type: ['integer', 'string'] }
 const request = objectOf(
   {},
   {
@@ -26,7 +27,10 @@ const request = objectOf(
       ...text,
       description: 'as an apply reports it; refuses another change that has `position` now',
     },
-    until: { ...count, description: 'of the last change of a range' },
+    until: { ...moment, description: 'the position of the last change of a range; with `since` also a time' },
+    since: { ...moment, description: 'in place of `position`: the changes after this position or time' },
+    actor: { ...text, description: 'only the changes whose author has this in the name' },
+    tags: { type: 'array', items: text, description: 'only the changes of a row that has all of these' },
     entity: { ...text, description: 'with `name`, for the last change of an entity; for example `routes`' },
     name: { ...text, description: 'the name or the id of the entity' },
     allow_opening: { type: 'boolean', description: 'agree to the `openings` of the plan' },
@@ -64,10 +68,10 @@ export function undoRoutes(options: UndoRouteOptions): readonly Route[] {
 
   const answer = async (ctx: RouterContext, actor?: string): Promise<void> => {
     const asked = parseRequest(undoRequest, (await readInput(ctx)).input)
-    const { entity = '', name = '' } = asked
-    const position = asked.position ?? (await findLastChange(options, entity, name))
-    if (typeof position !== 'number') return send(ctx, 400, undoRefusal([position]))
-    const located = { ...asked, position }
+    const range = await chooseChanges(options, asked)
+    if ('code' in range) return send(ctx, 400, undoRefusal([range]))
+    const { until: _, ...rest } = asked
+    const located = { ...rest, ...range }
     const size = (await countEvents(located)) * charactersPerEvent
     const result = await run(size, (service) => service.undo(located, actor))
     sendResult(ctx, await deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms }))
@@ -86,7 +90,8 @@ export function undoRoutes(options: UndoRouteOptions): readonly Route[] {
     {
       method: 'post',
       path: '/config/undo',
-      summary: 'Takes a change, a range of changes or the last change of an entity back, all or nothing',
+      summary:
+        'Takes back a change, a range, the changes that filters choose, or the last change of an entity, all or nothing',
       body,
       responses,
       handle: (ctx) => answer(ctx, actorOf(ctx)),

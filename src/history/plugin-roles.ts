@@ -1,0 +1,64 @@
+// Says for each shipped plugin how it bears on who is let in. A plugin that is not listed here can do anything.
+import type { Json, JsonObject, Row } from '../base/json.ts'
+
+const namesByRole = {
+  /** They decide about no request. */
+  harmless: [
+    'correlation-id',
+    'cors',
+    'datadog',
+    'file-log',
+    'grpc-gateway',
+    'grpc-web',
+    'http-log',
+    'loggly',
+    'opentelemetry',
+    'prometheus',
+    'redirect',
+    'response-transformer',
+    'statsd',
+    'syslog',
+    'tcp-log',
+    'udp-log',
+    'zipkin',
+  ],
+  /** They refuse nothing, but they edit or answer a request before the guards with a lower priority see it. */
+  intercepts: ['proxy-cache', 'request-transformer'],
+  /** They can only refuse, so one more of them lets nobody in. */
+  refuses: [
+    'acl',
+    'acme',
+    'bot-detection',
+    'ip-restriction',
+    'rate-limiting',
+    'request-size-limiting',
+    'request-termination',
+    'response-ratelimiting',
+    'standard-webhooks',
+  ],
+  /** They tell later guards who calls. They read no rows but credentials and the rows that their settings name. */
+  identifies: ['basic-auth', 'forward-auth', 'hmac-auth', 'jwt', 'key-auth', 'ldap-auth', 'oauth2', 'oidc'],
+  /** They identify callers too, and can take a caller for a consumer that has no credential. */
+  'finds-consumers': ['mtls-auth', 'openid-connect', 'session'],
+  /** They run the code of users. */
+  unknown: ['post-function', 'pre-function'],
+} as const
+
+export type PluginRole = keyof typeof namesByRole
+
+export const pluginRoles: ReadonlyMap<Json | undefined, PluginRole> = new Map(
+  Object.entries(namesByRole).flatMap(([role, names]) => names.map((name) => [name, role as PluginRole])),
+)
+
+export function roleOf({ name, enabled, config }: Row): PluginRole {
+  if (enabled === false) return 'harmless'
+  const { skip_consumer_lookup, consumer_claim } = (config ?? {}) as JsonObject
+  if (name === 'mtls-auth' && skip_consumer_lookup === true) return 'identifies'
+  if (name === 'openid-connect' && !(consumer_claim as Json[] | null)?.length) return 'identifies'
+  return pluginRoles.get(name) ?? 'unknown'
+}
+
+export function isGuard(plugin: Row): boolean {
+  const role = roleOf(plugin)
+  return role !== 'harmless' && role !== 'intercepts'
+}
