@@ -190,20 +190,18 @@ describe('restarts without Postgres', () => {
     expect(await statusOf(nodes[0], 'key-2')).to.equal(200)
   })
 
-  it('refuses a restart while the log is locked, and lets a start wait for the lock', async () => {
+  it('starts from its copy while the log is locked, and registers when the lock is gone', async () => {
     const [node] = nodes
     const lock = `pg_advisory_lock(hashtextextended('troop:public', 0))`
     const holder = `from pg_stat_activity where wait_event = 'PgSleep'`
     const locking = group.database.query(`select ${lock}, pg_sleep(600)`).catch(() => undefined)
     await until(async () => (await group.database.query(`select ${holder}`)).length > 0)
-    const { code, stdout } = await command(node, 'restart')
-    expect(stdout).to.include('Not restarted: Postgres takes no changes')
-    expect(code).to.equal(1)
-    expect(await statusOf(node, 'key-2')).to.equal(200)
     await end(node, 'SIGKILL')
-    const { started } = await launchWaiting(node, /lock timeout/)
+    await node.launch()
+    expect(node.output).to.include('serves from its local copy').and.include('Postgres takes no changes')
+    expect(await statusOf(node, 'key-2')).to.equal(200)
     await group.database.query(`select pg_terminate_backend(pid) ${holder}`)
-    await Promise.all([locking, started])
+    await Promise.all([locking, node.logged(/the start from the local copy is completed/)])
     await settled()
   })
 
@@ -295,9 +293,8 @@ describe('restarts without Postgres', () => {
     await end(resumed, 'SIGKILL')
     await resumed.launch()
     await server.start()
-    await resumed.logged(/the start from the local copy (cannot be|is) completed/)
+    await resumed.logged(/the datastore has no tables of troop/)
     expect(await group.database.query(`select from pg_tables where schemaname = 'public'`)).to.deep.equal([])
-    expect(resumed.output).to.include('the datastore lacks tables or migrations')
     for (const node of [resumed, running]) {
       expect(await statusOf(node, 'key-200')).to.equal(200)
       expect(await statusOf(node, 'key-1')).to.equal(403)

@@ -199,7 +199,7 @@ export class Agent {
     gate.attach({
       heldCluster: async () => (options.bringsConfiguration ? undefined : this.#heldCluster()),
       onMended: () => {
-        if (this.position !== null) this.#follower.reset('reset')
+        if (this.position !== null) this.#follower.reset('other-history')
       },
     })
     this.#prune = new LogPruner({ log, clock, random, logger }, retention)
