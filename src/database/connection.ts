@@ -16,7 +16,7 @@ export class Connection implements PostgresPoolClient {
   /** Of each statement; undefined for that of the pool. */
   timeoutMs: number | undefined
   /** Takes the first statement of each transaction through the gate, which supplies its guard; see gated-pool.ts. */
-  passGate: ((send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
+  passGate: ((text: string, send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
   #guard: string | undefined
 
   constructor(client: Session, onAnswer: () => void, giveBack: (isBroken: boolean) => void) {
@@ -50,7 +50,7 @@ export class Connection implements PostgresPoolClient {
   query(sql: unknown, parameters: readonly unknown[] = []): unknown {
     if (typeof sql !== 'string') throw new TypeError('cursors are not used here')
     if (!this.passGate || !this.#client.settings.beginsTransaction(sql)) return this.#query(sql, parameters)
-    return this.passGate((guard) => this.#queryGuarded(sql, parameters, guard))
+    return this.passGate(sql, (guard) => this.#queryGuarded(sql, parameters, guard))
   }
 
   readonly queryUngated = (sql: string, parameters: readonly unknown[] = []): Promise<unknown> =>

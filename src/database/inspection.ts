@@ -1,6 +1,7 @@
 // Finds out in which condition a Postgres datastore is. gate.ts decides whether a node may use it.
 import { type RawBuilder, sql } from 'kysely'
 import { isAgreed } from './agreement.ts'
+import { currentFingerprint } from './fingerprint.ts'
 import type { Flaw, Inspection } from './gate.ts'
 import { type AnyDatabase, one } from './migration-session.ts'
 import { missingBasicPart, missingPart, schemaTables } from './parts.ts'
@@ -24,9 +25,7 @@ interface Contents {
   readonly pending: string | null
   readonly cluster: string | null
   readonly hasRoutes: boolean
-  readonly lowestTable: number
-  readonly highestTable: number
-  readonly generation: string
+  readonly fingerprint: string
 }
 
 /** Reads only the system catalogs, so it never waits for a lock. */
@@ -65,7 +64,7 @@ export async function inspect(
     flaw: flawOf(found),
     cluster: found.cluster,
     isWanted: isAgreed || found.hasRoutes,
-    fingerprint: guardOf(found),
+    fingerprint: found.fingerprint,
   }
 }
 
@@ -92,27 +91,5 @@ function contentsQuery(tables: readonly string[], needed: NeededMigrations): Raw
       coalesce(${sql.join([...pending, sql`null`])}) as pending,
       ${exists('cluster') ? sql`(select id from cluster)` : sql`null`} as cluster,
       ${sql.join([...routeTables.filter(exists).map(hasRows), sql`false`], sql` or `)} as "hasRoutes",
-      "lowestTable", "highestTable", ${sql.raw(generationOf('"lowestTable"', '"highestTable"'))} as generation
-    from (select min(oid) as "lowestTable", max(oid) as "highestTable" from ${schemaTables} t) span`
-}
-
-/**
- * A text that changes with the server, the database, the table of the log, and the number of working triggers, which
- * includes those of foreign keys. A range of oids takes one scan of an index.
- */
-function generationOf(lowestTable: string, highestTable: string): string {
-  return `concat_ws(' ', extract(epoch from pg_postmaster_start_time()),
-    (select oid from pg_database where datname = current_database()), to_regclass('events')::oid,
-    (select count(*) from pg_trigger where tgrelid between ${lowestTable} and ${highestTable} and tgenabled <> 'D'))`
-}
-
-/**
- * Returns a statement that fails unless the datastore is still the inspected one. SQL cannot raise an error, so it reads
- * a setting that does not exist. It also locks `events` against a drop until the transaction ends: a restore drops all
- * tables before it creates the first, so the transaction cannot meet a half-filled one.
- */
-function guardOf({ lowestTable, highestTable, generation }: Contents): string {
-  const current = generationOf(`'${lowestTable}'`, `'${highestTable}'`)
-  return `select current_setting(case ${current} when '${generation}' then 'role' else 'troop.datastore_has_changed' end)
-    where not exists (select from events where false)`
+      ${currentFingerprint} as fingerprint`
 }

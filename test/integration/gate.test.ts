@@ -51,7 +51,7 @@ describe('the gate of the datastore', () => {
   }
 
   for (const [statement, detail] of Object.entries(damages)) {
-    it(`refuses the very next statement after: ${statement}`, async () => {
+    it(`refuses the next write, and reads from then on, after: ${statement}`, async () => {
       expect(await read()).to.equal('done')
       await owned.query(statement)
       const refusal = `datastore-away incomplete: the datastore is half restored: ${detail}`
@@ -59,6 +59,18 @@ describe('the gate of the datastore', () => {
       expect(await owned.query('select from consumers')).to.deep.equal([])
     })
   }
+
+  it('reads no table that a restore has just replaced', async () => {
+    expect(await read()).to.equal('done')
+    await owned.query('alter table events rename to former; create table events as select * from former')
+    expect(await read()).to.include('datastore-away incomplete')
+  })
+
+  it('notices a missing trigger without any write', async () => {
+    expect(await read()).to.equal('done')
+    await owned.query('drop trigger log_change on consumers')
+    await until(async () => (await read()).includes('incomplete'))
+  })
 
   it('refuses a commit if the trigger was dropped after the transaction began', async () => {
     const writing = database.transaction(

@@ -1,0 +1,33 @@
+// The fingerprint of a Postgres datastore, and the guard: a statement that fails unless the datastore still has it.
+import { sql } from 'kysely'
+import { schemaTables } from './parts.ts'
+
+/**
+ * `tables` shows that the tables are the inspected ones, so their rows can be trusted. `triggers` also shows that a change
+ * would reach the log. It costs the server about five times as much.
+ */
+export type Scope = 'tables' | 'triggers'
+
+/** Changes with the server, the database and the table of the log. */
+const tables = `concat(extract(epoch from pg_postmaster_start_time()), '@', pg_relation_filepath(to_regclass('events')))`
+
+/** Includes the triggers of foreign keys. A range of oids takes one scan of an index. */
+function triggers(lowestOid: string, highestOid: string): string {
+  return `(select count(*) from pg_trigger where tgrelid between ${lowestOid} and ${highestOid} and tgenabled <> 'D')`
+}
+
+export const currentFingerprint = sql<string>`(
+  select concat_ws(' ', ${sql.raw(tables)}, lowest, highest, ${sql.raw(triggers('lowest', 'highest'))})
+  from (select min(oid) as lowest, max(oid) as highest from ${schemaTables} t) span)`
+
+/**
+ * SQL cannot raise an error, so the guard reads a setting that does not exist. It also locks `events` against a drop until
+ * the transaction ends: a restore drops all tables before it creates the first, so the transaction meets no half-filled one.
+ */
+export function guardOf(fingerprint: string, scope: Scope): string {
+  const [place, lowest, highest, count] = fingerprint.split(' ')
+  const conditions = [`${tables} = '${place}'`]
+  if (scope === 'triggers') conditions.push(`${triggers(`'${lowest}'`, `'${highest}'`)} = ${count}`)
+  return `select current_setting(case when ${conditions.join(' and ')} then 'role' else 'troop.datastore_has_changed' end)
+    from (select count(*) from events where false) locked`
+}
