@@ -158,7 +158,9 @@ async function flock(handle: FileHandle, mode: 'shared' | 'exclusive'): Promise<
     if (code === 1) return 'taken'
     throw new Error(`it ended with ${signal ?? code}`)
   } catch (cause) {
-    if (codeOf(cause) === 'ENOENT') return { unsupported: 'the program flock is not installed' }
+    // EACCES also results from a missing program, if PATH names a folder that this user may not enter.
+    if (['ENOENT', 'EACCES'].includes(codeOf(cause) ?? ''))
+      return { unsupported: 'the program flock is not installed' }
     throw new TroopError('lock-failed', 'could not run flock to lock a directory', { cause })
   }
 }
