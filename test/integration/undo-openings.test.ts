@@ -20,7 +20,18 @@ import { configuredKinds } from '../../src/model/stored.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { gatewayPlugins } from '../../src/plugins/plugins.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { applicationIds, changesOf, rowsOf, slotsOf, targets } from '../support/drawn-configurations.ts'
+import {
+  applicationIds,
+  callerSlots,
+  configurationsOf,
+  type PluginSample,
+  routeSlots,
+  rowsOf,
+  type Slot,
+  type SlotOptions,
+  targets,
+  undosOf,
+} from '../support/drawn-configurations.ts'
 import { TestGateway } from '../support/gateway.ts'
 import {
   type Caller,
@@ -39,6 +50,22 @@ const modelOf = (plugins = pluginTypes([])) =>
 const model = modelOf()
 const kinds = configuredKinds(model.entities)
 const guardNames = gatewayPlugins.map(({ name }) => name).filter((name) => isGuard({ name }))
+
+type Target = (typeof targets)[number]
+type Request = readonly [Target, Caller]
+
+const anyTarget = targets[0] as Target
+
+interface Search {
+  readonly slots: readonly Slot[]
+  /** See `undosOf`. */
+  readonly varied: readonly string[]
+  readonly requests: readonly Request[]
+  /** See `GuardSample`. */
+  readonly counts: boolean
+  readonly seed: number
+  readonly numRuns: number
+}
 
 /** Returns the events that lead from one configuration to the other. */
 function eventsBetween(former: StoredRows, now: StoredRows): TableEvent[] {
@@ -132,7 +159,7 @@ describe('the openings of an undo', () => {
       served = rows
     }
 
-    async function send(target: (typeof targets)[number], { headers, certificate }: Caller) {
+    async function send(target: Target, { headers, certificate }: Caller) {
       const options = { host: '127.0.0.1', path: target.path, headers: { ...target.headers, ...headers } }
       const tls = { ...certificate, rejectUnauthorized: false, port: gateway.tlsPort, agent: agents[1] }
       const request = certificate
@@ -144,9 +171,9 @@ describe('the openings of an undo', () => {
       return response
     }
 
-    async function pluginOf(name: string, config: JsonObject): Promise<JsonObject> {
-      const forConsumers = !pluginTypes([]).find((type) => type.name === name)?.fields.consumer
-      return { name, config: await route.complete(name, config), forConsumers }
+    async function pluginOf(name: string, config: JsonObject): Promise<PluginSample> {
+      const isForConsumers = !pluginTypes([]).find((type) => type.name === name)?.fields.consumer
+      return { name, config: await route.complete(name, config), isForConsumers }
     }
 
     const pluginsOf = (...names: readonly string[]) =>
@@ -154,78 +181,81 @@ describe('the openings of an undo', () => {
         names.flatMap((name) => samples[name]?.configs.map((config) => pluginOf(name, config)) ?? []),
       )
 
-    const slotsWith = (guards: readonly JsonObject[], otherPlugins = guards) =>
-      slotsOf({
-        port: upstream.port,
-        authorities: surroundings.authorities.map(({ cert }) => cert),
-        guards,
-        otherPlugins,
-      })
+    function optionsWith(guards: readonly PluginSample[], otherPlugins = guards): SlotOptions {
+      const authorities = surroundings.authorities.map(({ cert }) => cert)
+      return { port: upstream.port, authorities, guards, otherPlugins }
+    }
 
     /** Returns the cookie of a session of each person. */
     async function signIn(): Promise<string[]> {
       const plugins = await Promise.all([pluginOf('key-auth', {}), pluginOf('session', sessionConfig)])
-      const slots = slotsWith(plugins)
+      const slots = callerSlots(optionsWith(plugins))
       const cookies: string[] = []
-      for (const [drawn] of fc.sample(changesOf(slots, []), { seed: 1, numRuns: 1000 })) {
+      for (const drawn of fc.sample(configurationsOf(slots), { seed: 1, numRuns: 100 })) {
         serve(rowsOf(model.entities, slots, drawn))
-        const { headers } = await send(targets[0] as never, {
-          headers: { apikey: people[cookies.length] as string },
-        })
+        const { headers } = await send(anyTarget, { headers: { apikey: people[cookies.length] as string } })
         cookies.push(...(headers['set-cookie']?.map((cookie) => cookie.replace(/;.*/, '')) ?? []))
         if (cookies.length === people.length) return cookies
       }
       throw new Error('no configuration has signed the people in')
     }
 
+    /** Fails if an undo without openings admits a refused request. Returns the statuses from before the undos. */
+    async function search({ slots, varied, requests, counts, seed, numRuns }: Search): Promise<Set<number>> {
+      const statusOf = async ([target, caller]: Request) => {
+        if (counts) await send(target, caller)
+        return (await send(target, caller)).statusCode as number
+      }
+      const seen = new Set<number>()
+      const property = fc.asyncProperty(undosOf(model.entities, slots, varied), async ({ now, formers }) => {
+        serve(now)
+        const before = await Promise.all(requests.map(statusOf))
+        for (const status of before) seen.add(status)
+        // No guard has refused a request that found no route.
+        const refused = requests.filter((_, at) => before[at] !== 200 && before[at] !== 404)
+        fc.pre(refused.length > 0)
+        for (const former of formers) {
+          const events = eventsBetween(former, now)
+          if (events.length === 0 || openingsOfUndo(former, now).length > 0) continue
+          serve(former)
+          const admitted = refused[(await Promise.all(refused.map(statusOf))).indexOf(200)]
+          if (admitted)
+            expect.fail(`the undo of ${JSON.stringify(events)} admits ${JSON.stringify(admitted)}`)
+        }
+      })
+      await fc.assert(property, { seed, numRuns, unbiased: true, endOnFailure: true })
+      return seen
+    }
+
     it('every kind of entity', async () => {
-      const drawn = slotsWith(await pluginsOf('acl')).map(({ kind }) => kind)
+      const drawn = routeSlots(optionsWith(await pluginsOf('acl'))).map(({ kind }) => kind)
       expect([...new Set(drawn)]).to.have.members([...kinds])
     })
 
-    for (const name of guardNames)
+    for (const [at, name] of guardNames.entries())
       it(name, async () => {
         const sample = samples[name]
         if (!sample) expect.fail(`guard-samples.ts lacks ${name}`)
-        const others = await pluginsOf('key-auth', 'key-auth', 'acl', 'ip-restriction', 'request-termination')
+        const { callers, reads = [], counts = false, effort = 1 } = sample
+        const others = await pluginsOf('key-auth', 'acl', 'acl', 'ip-restriction', 'request-termination')
         others.push(await pluginOf('request-transformer', { remove: { headers: ['x-stop'] } }))
-        const slots = slotsWith(await pluginsOf(name), others)
-        const usual = [{}, { headers: { apikey: 'ann' } }, { headers: { apikey: 'bob', 'x-stop': '1' } }]
-        const requests = targets.flatMap((target) =>
-          [...usual, ...sample.callers].map((caller) => ({ target, caller })),
-        )
-        const statusOf = async ({ target, caller }: (typeof requests)[number]) => {
-          if (sample.counts) await send(target, caller)
-          return (await send(target, caller)).statusCode
-        }
-        const seen = new Set<number | undefined>()
-
-        const favoured = ['routes', 'plugins', 'consumers', ...(sample.reads ?? [])]
-        const property = fc.asyncProperty(changesOf(slots, favoured), async (drawn) => {
-          const [former, now] = drawn.map((one) => rowsOf(model.entities, slots, one)) as [
-            StoredRows,
-            StoredRows,
-          ]
-          const events = eventsBetween(former, now)
-          fc.pre(events.length > 0 && openingsOfUndo(former, now).length === 0)
-          serve(now)
-          const before = await Promise.all(requests.map(statusOf))
-          // A request without a route is not refused by a guard.
-          const refused = requests.filter((_, at) => before[at] !== 200 && before[at] !== 404)
-          serve(former)
-          const after = await Promise.all(refused.map(statusOf))
-          for (const status of before) seen.add(status)
-          const admitted = refused.filter((_, at) => after[at] === 200)
-          const { plugins, routes, services } = Object.fromEntries(now)
-          if (admitted.length > 0)
-            expect.fail(JSON.stringify({ admitted, events, plugins, routes, services }))
+        const options = optionsWith(await pluginsOf(name), others)
+        const withKey = { headers: { apikey: 'ann' } }
+        const shared = { counts, seed: Number(process.env.UNDO_SEED ?? 40) * 100 + at }
+        const runs = Number(process.env.UNDO_RUNS ?? 10)
+        const ofCallers = await search({
+          ...{ ...shared, slots: callerSlots(options), numRuns: runs * effort },
+          varied: ['plugins', 'consumers', 'acls', ...reads],
+          requests: [{}, withKey, ...callers].map((caller) => [anyTarget, caller]),
         })
-        const { UNDO_RUNS = 12, UNDO_SEED = 40 } = process.env
-        const seed = Number(UNDO_SEED) * 100 + guardNames.indexOf(name)
-        await fc.assert(property, { seed, numRuns: Number(UNDO_RUNS), unbiased: true, endOnFailure: true })
-        expect([...seen])
-          .to.include(200)
-          .and.have.length.above(1)
+        const ofRoutes = await search({
+          ...{ ...shared, slots: routeSlots(options), numRuns: runs },
+          varied: ['services', 'routes', 'plugins'],
+          requests: targets.flatMap((target) =>
+            [withKey, ...callers.slice(0, 1)].map((caller): Request => [target, caller]),
+          ),
+        })
+        expect([...ofCallers, ...ofRoutes], 'the samples admit someone').to.include(200)
       })
   })
 })

@@ -1,7 +1,7 @@
 // Small configurations with every kind of entity, and changes of them, for fast-check. A configuration has a fixed set of
 // slots, each of which is empty or holds one of a few rows. Most of the rows overlap, so that they bear on each other.
 import fc from 'fast-check'
-import type { JsonObject, Row } from '../../src/base/json.ts'
+import type { Json, JsonObject, Row } from '../../src/base/json.ts'
 import type { StoredRows } from '../../src/declarative/matching.ts'
 import { blankRow, idsIn, referencesOf } from '../../src/declarative/plan.ts'
 import type { Entity } from '../../src/model/schema.ts'
@@ -21,14 +21,21 @@ export interface Slot {
 /** The fields of each slot. */
 export type Drawn = readonly (JsonObject | null)[]
 
+export interface PluginSample {
+  readonly name: string
+  /** With its defaults. */
+  readonly config: JsonObject
+  readonly isForConsumers: boolean
+}
+
 export interface SlotOptions {
   /** Of the server behind all services. */
   readonly port: number
   /** In PEM. */
   readonly authorities: readonly string[]
-  /** Names and complete settings. */
-  readonly guards: readonly JsonObject[]
-  readonly otherPlugins: readonly JsonObject[]
+  /** The settings of the guard under test. */
+  readonly guards: readonly PluginSample[]
+  readonly otherPlugins: readonly PluginSample[]
 }
 
 const serviceIds = ['11', '12'].map(idOf)
@@ -36,107 +43,158 @@ const routeIds = ['21', '22', '23'].map(idOf)
 const consumerIds = ['31', '32', '33'].map(idOf)
 const [certificateId, keySetId, upstreamId] = ['41', '42', '43'].map(idOf) as [string, string, string]
 
+const protocols = ['http', 'https']
+
 /** The id of the oauth2 application of each person. */
 export const applicationIds = ['51', '52'].map(idOf)
 
-/** Requests for these reach each route in turn. */
+/** Requests for these can reach different routes. */
 export const targets = [
-  ...['/a', '/a/b', '/c'].map((path) => ({ path, headers: { host: 'one.test' } })),
+  ...['/a', '/a/b'].map((path) => ({ path, headers: { host: 'one.test' } })),
   { path: '/a/b', headers: { host: 'two.test', 'x-v': '1', 'x-w': '1' } },
 ]
 
 const oneOf = <T>(...values: readonly T[]) => fc.constantFrom(...values)
-const mostly = <T>(usual: T, ...others: readonly T[]) =>
-  oneOf(usual, usual, ...others.map(() => usual), ...others)
+/** The usual value has a chance of more than a half. */
+const mostly = <T>(usual: T, ...others: readonly T[]) => oneOf(usual, ...others.map(() => usual), ...others)
+const orEmpty = (fields: fc.Arbitrary<JsonObject>, oneIn = 4) => fc.option(fields, { freq: oneIn })
 
-export function slotsOf({ port, authorities, guards, otherPlugins }: SlotOptions): readonly Slot[] {
-  let count = 100
-  const slot = (
-    kind: string,
-    fields: fc.Arbitrary<JsonObject>,
-    id = idOf(String(count++)),
-    freq = 6,
-  ): Slot => ({
-    ...{ kind, id },
-    fields: fc.option(fields, { freq }),
-  })
-  const service = fc.record({
-    ...{ protocol: oneOf('http'), host: oneOf('127.0.0.1'), port: oneOf(port), retries: oneOf(0, 1) },
-    enabled: mostly(true, false),
-  })
+type Unnamed = readonly [kind: string, fields: Slot['fields'], id?: string | undefined]
+
+/** One route with the guard, beside many ways to know and to ban callers. */
+export function callerSlots(options: SlotOptions): readonly Slot[] {
+  const { port, guards, otherPlugins } = options
+  const [service = null] = serviceIds
+  const anywhere = { route: oneOf(null), service: oneOf(null, service), enabled: oneOf(true) }
+  const other = orEmpty(pluginOf(otherPlugins, anywhere), 3)
+  return named([
+    ['services', oneOf({ protocol: 'http', host: '127.0.0.1', port, enabled: true }), serviceIds[0]],
+    ['routes', oneOf({ service, protocols, paths: ['/'] })],
+    ['plugins', orEmpty(pluginOf(guards, anywhere), 6)],
+    ['plugins', other],
+    ['plugins', other],
+    ...callers(options),
+  ])
+}
+
+/** Routes that overlap, with plugins of all scopes. */
+export function routeSlots(options: SlotOptions): readonly Slot[] {
+  const { port, guards, otherPlugins } = options
+  const address = { protocol: 'http', host: '127.0.0.1', port }
+  const service = mostly(true, true, false).map((enabled) => ({ ...address, enabled }))
   const route = fc.record({
     service: oneOf(...serviceIds),
-    protocols: oneOf(['http', 'https']),
-    paths: oneOf(['/'], ['/'], ['/a'], ['/a/b'], ['/c'], ['~/a/\\w']),
+    protocols: oneOf(protocols),
+    paths: oneOf(['/'], ['/'], ['/a'], ['/a/b'], ['~/a/\\w']),
     hosts: mostly(null, ['one.test'], ['*.test']),
     headers: mostly<JsonObject | null>(null, { 'x-v': ['1'] }, { 'x-v': ['1'], 'x-w': ['1'] }),
   })
-  const pluginOf = (samples: readonly JsonObject[]) =>
-    fc
-      .record({
-        sample: oneOf(...samples),
-        route: mostly(null, ...routeIds),
-        service: mostly(null, ...serviceIds),
-        consumer: oneOf(null, ...consumerIds),
-        enabled: mostly(true, false),
-      })
-      .map(({ sample: { forConsumers, ...sample }, consumer, ...scope }) => ({
-        ...{ ...sample, ...scope, protocols: ['http', 'https'] },
-        consumer: forConsumers ? consumer : null,
-      }))
-  const credentialsOf = (name: string, at: number) => {
-    const owned = (fields: JsonObject) =>
-      mostly(consumerIds[at] as string, consumerIds[1 - at] as string).map((consumer) => ({
-        ...fields,
-        consumer,
-      }))
-    return [
-      slot('keyauth_credentials', owned({ key: name })),
-      slot('basicauth_credentials', owned({ username: name, password: cheapHash(name) })),
-      slot('hmacauth_credentials', owned({ username: name, secret: name })),
-      slot('jwt_secrets', owned({ key: name, secret: name, algorithm: 'HS256' })),
-      slot('oauth2_credentials', owned({ name, client_id: name, client_secret: name }), applicationIds[at]),
-      slot('mtls_auth_credentials', owned({ subject_name: name }), undefined, 2),
-    ]
+  const scopes = {
+    route: oneOf(null, null, ...routeIds),
+    service: mostly(null, ...serviceIds),
+    enabled: mostly(true, true, false),
   }
+  return named([
+    ...serviceIds.map((id): Unnamed => ['services', orEmpty(service, 20), id]),
+    ...routeIds.map((id): Unnamed => ['routes', orEmpty(route, 5), id]),
+    ...[guards, guards, guards, otherPlugins].map(
+      (samples): Unnamed => ['plugins', orEmpty(pluginOf(samples, scopes))],
+    ),
+    ...callers(options),
+    ['certificates', orEmpty(oneOf({ cert: certificate, key: certificateKey })), certificateId],
+    ['snis', orEmpty(oneOf({ name: 'one.test', certificate: certificateId }))],
+    ['key_sets', orEmpty(oneOf({ name: 'ring' })), keySetId],
+    ['keys', orEmpty(oneOf({ kid: 'first', set: keySetId }))],
+    ['vaults', orEmpty(oneOf({ name: 'env', prefix: 'safe', config: {} }))],
+    ['upstreams', orEmpty(oneOf({ name: 'pool' })), upstreamId],
+    ['targets', orEmpty(oneOf({ upstream: upstreamId, target: `127.0.0.1:${port}`, weight: 100 }))],
+  ])
+}
+
+function callers({ authorities }: SlotOptions): Unnamed[] {
+  const [trusted = '', other = ''] = authorities
+  const consumerOf = (name: string) => fc.record({ username: mostly(name, name, `former ${name}`) })
   return [
-    ...serviceIds.map((id) => slot('services', service, id, 20)),
-    ...routeIds.map((id) => slot('routes', route, id)),
-    ...[guards, guards, otherPlugins, otherPlugins, otherPlugins].map((samples) =>
-      slot('plugins', pluginOf(samples)),
+    ...[...people, 'guest'].map(
+      (name, at): Unnamed => ['consumers', orEmpty(consumerOf(name), 5), consumerIds[at]],
     ),
-    ...[...people, 'guest'].map((name, at) =>
-      slot('consumers', fc.record({ username: mostly(name, `former ${name}`) }), consumerIds[at]),
-    ),
-    ...consumerIds.map((consumer) => slot('acls', oneOf({ consumer, group: 'staff' }), undefined, 2)),
+    ...consumerIds.map((consumer): Unnamed => ['acls', orEmpty(oneOf({ consumer, group: 'staff' }), 2)]),
     ...people.flatMap(credentialsOf),
-    slot('ca_certificates', fc.record({ cert: mostly(...(authorities as [string, string])) }), authorityId),
-    slot('certificates', oneOf({ cert: certificate, key: certificateKey }), certificateId),
-    slot('snis', oneOf({ name: 'one.test', certificate: certificateId })),
-    slot('key_sets', oneOf({ name: 'ring' }), keySetId),
-    slot('keys', oneOf({ kid: 'first', set: keySetId })),
-    slot('vaults', oneOf({ name: 'env', prefix: 'safe', config: {} })),
-    slot('upstreams', oneOf({ name: 'pool' }), upstreamId),
-    slot('targets', oneOf({ upstream: upstreamId, target: `127.0.0.1:${port}`, weight: 100 })),
+    [
+      'ca_certificates',
+      orEmpty(fc.record({ cert: mostly(trusted, trusted, trusted, other) }), 8),
+      authorityId,
+    ],
   ]
 }
 
-/**
- * Draws a configuration, and another one in which up to three slots differ.
- * @param favoured  kinds whose slots differ more often
- */
-export function changesOf(slots: readonly Slot[], favoured: readonly string[]): fc.Arbitrary<[Drawn, Drawn]> {
-  const edits = slots.map(({ kind, fields }, at) => ({
-    arbitrary: fc.tuple(fc.constant(at), fc.option(fields, { freq: 4 })),
-    weight: favoured.includes(kind) ? 6 : 1,
-  }))
-  const drawn = fc.tuple(...slots.map(({ fields }) => fields))
+function credentialsOf(name: string, at: number): Unnamed[] {
+  const owner = mostly(consumerIds[at] as string, consumerIds[1 - at] as string)
+  const owned = (fields: JsonObject, oneIn = 5) =>
+    orEmpty(
+      owner.map((consumer) => ({ ...fields, consumer })),
+      oneIn,
+    )
+  return [
+    ['keyauth_credentials', owned({ key: name })],
+    ['basicauth_credentials', owned({ username: name, password: cheapHash(name) })],
+    ['hmacauth_credentials', owned({ username: name, secret: name })],
+    ['jwt_secrets', owned({ key: name, secret: name, algorithm: 'HS256' })],
+    ['oauth2_credentials', owned({ name, client_id: name, client_secret: name }), applicationIds[at]],
+    ['mtls_auth_credentials', owned({ subject_name: name }, 2)],
+  ]
+}
+
+function pluginOf(
+  samples: readonly PluginSample[],
+  scopes: Record<string, fc.Arbitrary<Json>>,
+): fc.Arbitrary<JsonObject> {
   return fc
-    .tuple(drawn, fc.array(fc.oneof(...edits), { minLength: 1, maxLength: 3 }), fc.boolean())
-    .map(([one, edits, isReversed]) => {
-      const other = edits.reduce<Drawn>((all, [at, fields]) => all.with(at, fields), one)
-      return isReversed ? [other, one] : [one, other]
-    })
+    .tuple(oneOf(...samples), fc.record(scopes), oneOf(null, ...consumerIds))
+    .map(([{ name, config, isForConsumers }, scope, consumer]) => ({
+      ...{ name, config, protocols, ...scope },
+      consumer: isForConsumers ? consumer : null,
+    }))
+}
+
+function named(slots: readonly Unnamed[]): Slot[] {
+  return slots.map(([kind, fields, id], at) => ({ kind, fields, id: id ?? idOf(String(100 + at)) }))
+}
+
+export function configurationsOf(slots: readonly Slot[]): fc.Arbitrary<Drawn> {
+  return fc.tuple(...slots.map(({ fields }) => fields))
+}
+
+/**
+ * Draws a configuration, and others that an undo could lead to. Chance alone would seldom hit the one row that matters, so
+ * each slot of the `varied` kinds is emptied and replaced in turn. A few further undos change several slots of any kind.
+ */
+export function undosOf(
+  entities: ReadonlyMap<string, Entity>,
+  slots: readonly Slot[],
+  varied: readonly string[],
+): fc.Arbitrary<{ readonly now: StoredRows; readonly formers: readonly StoredRows[] }> {
+  const drawn = configurationsOf(slots)
+  const groups = fc.array(fc.array(fc.nat(slots.length - 1), { minLength: 2, maxLength: 6 }), {
+    minLength: 3,
+    maxLength: 3,
+  })
+  return fc.tuple(drawn, drawn, groups).map(([one, other, groups]) => {
+    const now = rowsOf(entities, slots, one)
+    // Without the rows that lack their owner, an owner can come back alone.
+    const kept = slots.map(
+      ({ kind, id }, at) => (now.get(kind)?.some((row) => row.id === id) && one[at]) || null,
+    )
+    const singles = slots.flatMap(({ kind }, at) =>
+      varied.includes(kind)
+        ? [...new Set([null, other[at] ?? null])].map((fields) => kept.with(at, fields))
+        : [],
+    )
+    const several = groups.map((group) =>
+      one.map((fields, at) => (group.includes(at) ? (other[at] ?? null) : fields)),
+    )
+    return { now, formers: [...singles, ...several].map((former) => rowsOf(entities, slots, former)) }
+  })
 }
 
 /** Leaves out the rows that Postgres would not keep: those without their owner, and a second plugin for one scope. */

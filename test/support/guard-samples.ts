@@ -19,13 +19,14 @@ export interface Caller {
 }
 
 export interface GuardSample {
-  /** The first one refuses a caller, or the request without headers. */
   readonly configs: readonly JsonObject[]
   readonly callers: readonly Caller[]
   /** The kinds of entities that the guard reads. */
   readonly reads?: readonly string[]
   /** Requests are sent twice, so that the first one uses the limit up. */
   readonly counts?: true
+  /** Multiplies the number of configurations, for a guard that decides by many rows. */
+  readonly effort?: number
 }
 
 /** Each has credentials whose names and secrets are its own name. */
@@ -109,6 +110,7 @@ export class GuardSamples {
           certificate: this.#issuing.issue(`/CN=${name}`, { by: this.authorities[0] as Issued }),
         })),
         reads: ['mtls_auth_credentials', 'ca_certificates'],
+        effort: 6,
       },
       oauth2: authenticating((name) => ({ authorization: `Bearer ${name}` }), 'oauth2_credentials', {
         ...{ enable_client_credentials: true, global_credentials: true, provision_key: 'key' },
@@ -121,6 +123,7 @@ export class GuardSamples {
           { ...byClaim, consumer_optional: true },
           { ...byClaim, anonymous: 'guest' },
         ],
+        effort: 4,
         callers: bearers,
       },
       'post-function': snippets,
@@ -137,6 +140,7 @@ export class GuardSamples {
       'request-termination': {
         configs: [{ status_code: 403 }, { status_code: 403, trigger: 'x-stop' }],
         callers: [{ headers: { 'x-stop': '1' } }],
+        effort: 4,
       },
       'response-ratelimiting': {
         configs: [1, 1e9].map((hour) => ({ limits: { units: { hour } }, policy: 'local', limit_by: 'ip' })),
