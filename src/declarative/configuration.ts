@@ -115,8 +115,7 @@ interface ReportedPlan
 
 interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
   readonly actor: string
-  /** For each statement. Default: `statementLimitMs`. */
-  readonly timeoutMs?: number
+  readonly isImport?: boolean
 }
 
 type Work = (rows: StoreTransaction, writeAll: () => Promise<void>) => Promise<void>
@@ -195,7 +194,7 @@ export class GatewayConfiguration {
     const unknown = [...made.otherRows.keys()].filter((name) => !tables.some((table) => table.name === name))
     if (unknown.length > 0) return { report: refusal([unknownTables(unknown)]) }
     let inserted = 0
-    const authorship = { ...request, actor, timeoutMs: importLimitMs }
+    const authorship = { ...request, actor, isImport: true }
     const applied = await this.#commit(made, writesOf(made), authorship, async (rows, writeAll) => {
       await writeAll()
       inserted = await insertOtherRows(rows, tables, made.otherRows)
@@ -227,7 +226,7 @@ export class GatewayConfiguration {
   async #commit(
     made: ReportedPlan,
     writes: readonly Change[],
-    { actor, message, planned_at: since = made.position, timeoutMs = statementLimitMs }: Authorship,
+    { actor, message, planned_at: since = made.position, isImport = false }: Authorship,
     work: Work = (_, writeAll) => writeAll(),
   ): Promise<Applied> {
     const changes = writes.map(({ kind, before, after }): RowChange => {
@@ -239,7 +238,11 @@ export class GatewayConfiguration {
     // Not after the commit: the nodes need the processor then, and other writes wait for them.
     const planned = this.#report(made)
     try {
-      const options = { timeoutMs, message }
+      const options = {
+        timeoutMs: isImport ? importLimitMs : statementLimitMs,
+        fillsTables: isImport,
+        message,
+      }
       const written = await this.#options.store.write(
         actor,
         (rows) => work(rows, () => writeAll(rows)),

@@ -73,6 +73,9 @@ export class PostgresStore extends PostgresReader implements Store {
     options: WriteOptions = {},
   ): Promise<WriteResult> {
     const run = async (trx: Kysely<Tables>) => {
+      // Triggers keep the plans that they made for empty tables. With a scan of the log for each row, 8,000 rows took 30 s.
+      // A scan that has no alternative then seems costly, and Postgres would compile it each time.
+      if (options.fillsTables) await sql`set local enable_seqscan = off; set local jit = off`.execute(trx)
       const transaction = new PostgresTransaction(trx)
       await work(transaction)
       return transaction.finish()

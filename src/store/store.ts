@@ -91,6 +91,8 @@ export interface WriteOptions {
   readonly timeoutMs?: number
   /** Transactions with the same text run one after the other, on whichever nodes. The text may hold a secret. */
   readonly subject?: string | undefined
+  /** True if the transaction may write many more rows than the datastore has, as an import does. */
+  readonly fillsTables?: boolean
 }
 
 export interface WriteResult {

@@ -223,7 +223,7 @@ describe('page of a cluster', () => {
     })
   }
 
-  it('says that the datastore does not answer, saves nothing, and goes on when it is back', async () => {
+  it('says that the datastore does not answer, reads the copy, saves nothing, and goes on when it is back', async () => {
     const page = await cluster.open('/routes/web')
     await field(page, 'Tags').fill('kept')
     await server.stop()
@@ -236,9 +236,13 @@ describe('page of a cluster', () => {
       await reads(fresh, '3 of 3 nodes agree')
       await inspect(fresh, 'cluster-datastore-away')
       await link(fresh, 'Routes').click()
-      await reads(fresh, 'The list of routes cannot be read')
-      await server.start()
       await reads(fresh, '1 route')
+      const notice = fresh.getByText(/reads from the local copy of its node, as of change \d+/)
+      await notice.waitFor()
+      await fresh.locator('#find').fill('web')
+      await fresh.getByLabel('Results').getByRole('link').first().waitFor()
+      await server.start()
+      await notice.waitFor({ state: 'detached' })
     } finally {
       await server.start()
     }

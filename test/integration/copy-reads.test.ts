@@ -152,18 +152,21 @@ describe('reads of the local copy', () => {
       const busy = await mkdtemp(join(dir, 'busy-'))
       const storage = new SqliteStorage(busy, parts.clock)
       const entities = [{ name: 'rows', version: 1, columns: [], lookups: [], isComplete: true }]
+      // Each commit rewrites one of the parts, and is large enough that SQLite begins a new log after it.
+      const [partCount, partRows] = [4, 50]
       const commit = (position: number) => {
-        const row = { image: JSON.stringify({ position, filling: 'x'.repeat(3000) }), keys: [] }
-        const writes = Array.from({ length: 200 }, (_, id) => ({ entity: 'rows', id: String(id), row }))
-        return storage.commit({ id: 'busy', stamp: { position, digest: '' }, rows: 200, entities }, writes)
+        const row = { image: JSON.stringify({ position, filling: 'x'.repeat(90_000) }), keys: [] }
+        const ids = Array.from({ length: partRows }, (_, i) => `${position % partCount} ${i}`)
+        const writes = ids.map((id) => ({ entity: 'rows', id, row }))
+        return storage.commit({ id: 'busy', stamp: { position, digest: '' }, rows: 0, entities }, writes)
       }
       let position = 0
-      await commit(position)
-      for (let round = 0; round < 5; round++) {
-        const reading = readSnapshot(busy, parts.clock)
-        for (let i = 0; i < 6; i++) await commit(++position)
-        const { state, rows } = await reading
-        expect(rows.get('rows')?.map((row) => row.position)).to.eql(Array(200).fill(state.stamp.position))
+      while (position < partCount) await commit(++position)
+      for (let round = 0; round < 3; round++) {
+        const commits = [commit(++position), commit(++position)]
+        const [{ state, rows }] = await Promise.all([readSnapshot(busy, parts.clock), ...commits])
+        const ages = rows.get('rows')?.map((row) => state.stamp.position - Number(row.position))
+        expect(ages?.sort()).to.eql([0, 1, 2, 3].flatMap((age) => Array(partRows).fill(age)))
       }
       await storage.stop()
     })

@@ -12,7 +12,7 @@ import { workingDirAt } from '../../src/node/host/working-dir.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { troopProgram } from '../support/bundle.ts'
-import { certificate, certificateKey } from '../support/certificate.ts'
+import { certificate, certificateKey, rootCertificate } from '../support/certificate.ts'
 import type { Ran } from '../support/command-line.ts'
 import { shippedTables } from '../support/copy-node.ts'
 import { parts, until } from '../support/log.ts'
@@ -74,6 +74,20 @@ describe('a lost database', () => {
     await add(gateway, '/consumers/mira/badges', { code: 'gold' })
     await add(gateway, '/consumers/mira/key-auth', { key: 'brief', ttl: 3600 })
     await add(gateway, '/certificates', { cert: certificate, key: certificateKey, tags: ['managed-by-acme'] })
+    const authority = (await gateway('POST /ca_certificates', { cert: rootCertificate })).body.id
+    await add(gateway, '/services', {
+      name: 'tls',
+      url: 'https://a.test',
+      ca_certificates: [authority],
+      enabled: false,
+    })
+    await add(gateway, '/consumers/mira/mtls-auth', {
+      subject_name: 'mira',
+      ca_certificate: { id: authority },
+    })
+    await add(gateway, '/consumers/mira/acls', { group: 'on', tags: ['1:30'] })
+    await add(gateway, '/consumers/mira/plugins', { name: 'rate-limiting', config: { day: 1000 } })
+    await add(gateway, '/vaults', { name: 'env', prefix: 'mine' })
     await add(apis, '/apis', { name: 'v1', request_path: '/v1', upstream_url: upstream.url })
     await add(apis, '/apis/v1/plugins', { name: 'basic-auth' })
     // biome-ignore lint/suspicious/noTemplateCurlyInString: these texts must not be filled in

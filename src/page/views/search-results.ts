@@ -19,7 +19,7 @@ import {
 import { readChange } from '../parts/delivery.tsx'
 import { explainLink, readRefusals } from '../parts/refusals.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
-import { failedNodes, nodes } from '../state/cluster.ts'
+import { failedNodes, isDatastoreAway, nodes } from '../state/cluster.ts'
 import { href } from '../state/place.ts'
 import { canWrite } from '../state/rights.ts'
 import { authorOf, summarize } from '../words/change-summary.ts'
@@ -197,15 +197,21 @@ function rowResult({ kind, row }: FoundRow): Result {
   }
 }
 
+/** The local copy has the rows, but no changes. */
+async function findChanges(text: string, isNumber: boolean): Promise<readonly Change[]> {
+  if (isDatastoreAway.peek()) return []
+  if (!isNumber) return (await read<ChangeList>('/cluster/changes', { search: text, size: 3 })).data
+  const change = await readChange(Number(text))
+  return change ? [change] : []
+}
+
 /** Refused requests, nodes and a change with this number are `exact`, and come before the rows. */
 async function findOthers(text: string): Promise<Record<'exact' | 'changes', readonly Result[]>> {
   if (text === '') return { exact: [], changes: [] }
   const isNumber = /^\d{1,15}$/.test(text)
   const [refusals, changes] = await Promise.all([
     /^[\da-f]{8,32}$/.test(text) ? readRefusals() : undefined,
-    isNumber
-      ? readChange(Number(text)).then((change) => (change ? [change] : []))
-      : read<ChangeList>('/cluster/changes', { search: text, size: 3 }).then(({ data }) => data),
+    findChanges(text, isNumber),
   ])
   const members = nodes.peek().filter(({ name }) => isNodeNamed(name, text))
   const exact = [

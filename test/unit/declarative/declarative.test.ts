@@ -571,12 +571,13 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
   })
 
   it('name the most entities that there can be', async () => {
+    const hint = '"troop config import" writes a larger file to a new database'
     const consumers = Array.from({ length: 20_001 }, (_, i) => `- username: u${i}`)
     expect(await errorsOf(`${v3}consumers:\n${consumers.join('\n')}`)).to.deep.equal([
-      'kong.yml:20003: more than 20000 entities',
+      `kong.yml:20003: more than 20000 entities / ${hint}`,
     ])
     // Not parsed, which would take a minute.
     const many = JSON.stringify({ _format_version: '3.0', consumers: Array(500_000).fill({ username: 'u' }) })
-    expect(await errorsOf(many)).to.deep.equal(['kong.yml has more than 20000 entities'])
+    expect(await errorsOf(many)).to.deep.equal([`kong.yml has more than 20000 entities / ${hint}`])
   })
 })
