@@ -239,6 +239,8 @@ describe('page of a cluster', () => {
       await reads(fresh, '1 route')
       const notice = fresh.getByText(/reads from the local copy of its node, as of change \d+/)
       await notice.waitFor()
+      await fresh.goBack()
+      await reads(fresh, '3 of 3 nodes agree')
       await fresh.locator('#find').fill('web')
       await fresh.getByLabel('Results').getByRole('link').first().waitFor()
       await server.start()

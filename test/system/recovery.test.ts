@@ -20,6 +20,7 @@ import { addMarkedRows, markedFile, marker, showsSecret } from '../support/marke
 import { type DatastoreAddress, NodeProcess, patientCluster } from '../support/node-process.ts'
 import { type TestDatabase, type TestServer, testServer } from '../support/postgres.ts'
 import { root } from '../support/sources.ts'
+import { Traffic } from '../support/traffic.ts'
 
 const settings = {
   cluster: patientCluster,
@@ -37,7 +38,6 @@ describe('a lost database', () => {
   let lost: TestDatabase
   let upstream: Upstream
   let node: NodeProcess
-  let successor: NodeProcess | undefined
   let position: string
   let rowsBefore: unknown
   let exportBefore: string
@@ -51,9 +51,9 @@ describe('a lost database', () => {
     const { status, text } = await ask(`POST ${path}`, row)
     expect(status, text).to.be.below(300)
   }
-  const troop = (on: NodeProcess, ...words: string[]) =>
+  const troop = (...words: string[]) =>
     new Promise<Ran>((resolve) => {
-      const args = [troopProgram, ...words, '-c', on.configPath]
+      const args = [troopProgram, ...words, '-c', node.configPath]
       const child = execFile(process.execPath, args, (_, stdout, stderr) =>
         resolve({ code: child.exitCode, stdout, stderr }),
       )
@@ -114,7 +114,7 @@ describe('a lost database', () => {
   })
 
   after(async () => {
-    await Promise.all([node?.remove(), successor?.remove(), upstream?.stop()])
+    await Promise.all([node?.remove(), upstream?.stop()])
     await server?.remove()
   })
 
@@ -140,7 +140,7 @@ describe('a lost database', () => {
   })
 
   it('can be exported from the copy of a running node', async () => {
-    const { code, stderr } = await troop(node, 'config', 'export', '--copy', '-o', file)
+    const { code, stderr } = await troop('config', 'export', '--copy', '-o', file)
     expect(code, stderr).to.equal(0)
     expect(stderr).to.include(`position ${position},`).and.include('2 of apis').and.not.include('!')
   })
@@ -150,28 +150,36 @@ describe('a lost database', () => {
     await node.ended()
     const folder = join(node.dir, 'elsewhere')
     await cp(join(node.dir, 'work', 'copy'), folder, { recursive: true })
-    expect((await troop(node, 'config', 'export', '--copy-dir', folder)).stdout).to.equal(
+    expect((await troop('config', 'export', '--copy-dir', folder)).stdout).to.equal(
       await readFile(file, 'utf8'),
     )
 
     await node.launch()
     expect((await gateway('GET /consumers/mira/badges')).body.data).to.have.length(1)
-    const { stdout, stderr } = await troop(node, 'config', 'export')
+    const { stdout, stderr } = await troop('config', 'export')
     expect(stdout).to.equal(exportBefore)
     expect(stderr).to.include(`local copy, at position ${position}`)
   })
 
-  it('comes back by an import, with every row, id, key and password', async () => {
-    node.signal('SIGKILL')
+  it('comes back by an import under traffic, with every row, id, key and password', async () => {
+    const traffic = new Traffic(node, ['/key-auth?apikey=brief'])
     await server.start()
-    await lost.query('create database successor')
-    const address = { ...lost, database: 'successor' }
-    successor = await NodeProcess.prepare(address, settings)
-    const imported = await troop(successor, 'config', 'import', file)
-    expect(imported.code, imported.stdout).to.equal(0)
-    expect(await readRows(address)).to.eql(rowsBefore)
+    await node.logged(/the start from the local copy is completed/)
+    await until(async () => (await gateway('GET /health')).body.copy === 'complete')
+    const neighbour = await server.database()
+    await neighbour.query(`drop database ${lost.database} with (force)`)
+    await neighbour.query(`create database ${lost.database}`)
+    expect((await gateway('GET /routes/shop')).headers.get(copyHeader)).not.to.equal(null)
 
-    await successor.launch()
+    const imported = await troop('config', 'import', file)
+    expect(imported.code, imported.stdout).to.equal(0)
+    expect(await readRows(lost)).to.eql(rowsBefore)
+    await until(
+      async () => (await gateway('PATCH /routes/shop', {})).headers.get('x-troop-applied') === '1/1',
+    )
+    await until(async () => !(await gateway('GET /routes/shop')).headers.has(copyHeader))
+    expect((await traffic.stop()).get('/key-auth?apikey=brief')).to.have.all.keys('200')
+
     const login = { Authorization: `Basic ${btoa(`mira:${marker}`)}` }
     const requests = {
       '/key-auth': { apikey: '$KEY' },
@@ -180,12 +188,10 @@ describe('a lost database', () => {
       '/v1': login,
     }
     for (const [path, headers] of Object.entries(requests)) {
-      expect((await successor.call(path, { headers })).status, path).to.equal(200)
-      expect((await successor.call(path)).status, path).to.equal(401)
+      expect((await node.call(path, { headers })).status, path).to.equal(200)
+      expect((await node.call(path)).status, path).to.equal(401)
     }
-    expect((await successor.askGateway('GET', '/config', undefined, writer)).body.config).to.equal(
-      exportBefore,
-    )
+    expect((await gateway('GET /config')).body.config).to.equal(exportBefore)
   })
 })
 
