@@ -11,7 +11,7 @@ import { ManualClock } from '../../support/manual-clock.ts'
 
 const hourMs = 60 * 60 * 1000
 const dayMs = 24 * hourMs
-const deadRoute = { id: 'r', name: 'admin', paths: ['~/a{2000}'] }
+const deadRoute = { id: 'r', name: 'admin', paths: ['~/a{2000}{2}'] }
 
 describe('ProblemMonitor', () => {
   let clock: ManualClock
