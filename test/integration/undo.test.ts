@@ -445,6 +445,15 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(await openingsOf(await write('POST', '/consumers', { username: 'new' }))).to.deep.equal([])
     })
 
+    it('a transformer that hides from a later guard what it looks for', async () => {
+      await write('POST', '/plugins', { name: 'request-termination', config: { trigger: 'x-stop' } })
+      const config = { remove: { headers: ['x-stop'] } }
+      const transformer = await create('/services/orders/plugins', { name: 'request-transformer', config })
+      expect(await openingsOf(await write('DELETE', `/plugins/${transformer}`))).to.deep.equal([
+        'guard: plugin request-transformer on service orders can get requests past plugin request-termination',
+      ])
+    })
+
     it('a TCP route that gets its former clients', async () => {
       const withSource = (ip: string) =>
         apply(

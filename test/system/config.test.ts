@@ -1,5 +1,8 @@
 // `troop config apply` and `troop config export`, as people and scripts use them.
+
+import { once } from 'node:events'
 import { readFile, stat, writeFile } from 'node:fs/promises'
+import https from 'node:https'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
@@ -8,7 +11,9 @@ import { askAdmin } from '../../src/cli/admin-client.ts'
 import { refusal } from '../../src/declarative/configuration.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { CommandLine, type Ran } from '../support/command-line.ts'
+import { Issuing } from '../support/issuing.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
+import { requireProgram } from '../support/program.ts'
 
 const first = `_format_version: "3.0"
 services:
@@ -299,6 +304,37 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       )
       const allowed = await watch('opened', guarded, '--watch', '10m', '--allow-opening')
       expect([allowed.code, await statusOf('opened')]).to.deep.equal([5, 200])
+    })
+
+    it('keep the revocation of a client certificate, although its client goes on calling', async function () {
+      requireProgram(this, 'openssl')
+      const issuing = new Issuing()
+      const by = issuing.authority('tills')
+      const { cert, key } = issuing.issue('/CN=till-1', { by })
+      issuing.stop()
+      const url = `https://${(await line.status()).status.listeners.proxy_listen_ssl}/till`
+      const call = async () => {
+        const [response] = await once(https.get(url, { cert, key, rejectUnauthorized: false }), 'response')
+        return response.resume().statusCode
+      }
+      const id = '6c2f4d2f-9b3e-4a8f-8d4c-1e2f3a4b5c6d'
+      const config = { ca_certificates: [id], revocation_check_mode: 'SKIP' }
+      const revoked = {
+        ...JSON.parse(fileOf('till', { plugins: [{ name: 'mtls-auth', config }] })),
+        ca_certificates: [{ id, cert: by.cert }],
+      }
+      const flags = ['--yes', '--prune', '--tags', 'till']
+      await apply(JSON.stringify({ ...revoked, consumers: [{ username: 'till-1' }] }), ...flags)
+      for (let i = 0; i < 100; i++) expect(await call()).to.equal(200)
+
+      let isRunning = true
+      const running = apply(JSON.stringify(revoked), ...flags, '--watch', '10m').finally(() => {
+        isRunning = false
+      })
+      while (isRunning) await Promise.all([call(), systemClock.sleep(20)])
+      const { code, stderr } = await running
+      expect([code, await call()]).to.deep.equal([6, 401])
+      expect(stderr).to.include('consumer till-1 comes back, and mtls-auth can take callers for it')
     })
 
     it('stay if they are harmless', async () => {

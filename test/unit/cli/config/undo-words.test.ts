@@ -1,0 +1,47 @@
+import { expect } from 'chai'
+import {
+  parseUndone,
+  type UndoFilters,
+  undoneLines,
+  wordsOfUndone,
+} from '../../../../src/cli/config/undo-words.ts'
+import { undoRefusal } from '../../../../src/declarative/configuration.ts'
+
+const unset: UndoFilters = { since: undefined, until: undefined, by: undefined, tags: undefined }
+
+describe('the words of troop undo', () => {
+  it('keep the filters in the command that repeats an undo', () => {
+    const filters = { ...unset, by: 'deck ci', tags: 'a,b' }
+    expect(wordsOfUndone(parseUndone('3..9', undefined, filters))).to.equal(
+      "3..9 --by 'deck ci' --tags 'a,b'",
+    )
+    expect(wordsOfUndone(parseUndone(undefined, undefined, { ...filters, since: 2, until: 9 }))).to.equal(
+      "--since 2 --until 9 --by 'deck ci' --tags 'a,b'",
+    )
+  })
+
+  it('are refused if they could choose more than was meant', () => {
+    for (const [change, name, filters] of [
+      [undefined, undefined, {}],
+      [undefined, undefined, { by: 'deck' }],
+      [undefined, undefined, { since: 1, by: '' }],
+      [undefined, undefined, { since: 1, tags: ',' }],
+      ['7', undefined, { since: 1 }],
+      ['7', undefined, { until: 9 }],
+      ['route', 'orders', { by: 'deck' }],
+    ] as const)
+      expect(() => parseUndone(change, name, { ...unset, ...filters }), JSON.stringify(filters)).to.throw(/./)
+  })
+
+  it('name each author of a long range', () => {
+    const at = new Date(0).toISOString()
+    const undoes = Array.from({ length: 12 }, (_, position) => ({
+      position,
+      at,
+      actor: position === 5 ? 'jon' : 'deck',
+    }))
+    expect(undoneLines({ ...undoRefusal([]), undoes }, 0)[1]).to.equal(
+      'Undo of 10 changes between these: 9 by deck and 1 by jon',
+    )
+  })
+})
