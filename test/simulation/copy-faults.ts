@@ -197,7 +197,7 @@ function diskFault(trouble: Trouble): FaultSpec {
   }
 }
 
-function withCopy(world: World, draw: number): SimulatedNode | undefined {
+export function withCopy(world: World, draw: number): SimulatedNode | undefined {
   const node = servingBut(world, draw)
   return node?.directory.disk && node
 }
@@ -208,14 +208,14 @@ export function cutOff(world: World, { host }: SimulatedNode, ends: Ends): void 
 }
 
 /** The datastore refuses the connections of a machine, so its node need not wait for a timeout. */
-function refuse({ server }: World, host: string, ends: Ends): void {
+export function refuse({ server }: World, host: string, ends: Ends): void {
   server.refused.push(host)
   server.breakAll(host)
   ends.add(() => server.refused.splice(server.refused.indexOf(host), 1))
 }
 
 /** By a kill, a power loss or a stop. */
-function restart(world: World, node: SimulatedNode, how: number): void {
+export function restart(world: World, node: SimulatedNode, how: number): void {
   if (how < 0.35) {
     node.process.kill()
     reboot(world, node)

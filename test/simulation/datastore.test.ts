@@ -21,7 +21,14 @@ async function simulated(): Promise<DatastoreWorld> {
       const host = `10.0.0.${++clients}`
       const process = new Process({ scheduler, random: chanceFor(clients, 'process') })
       return simulatedForms(
-        new Session(server, process, host, { read() {}, listens() {}, pulls() {}, beat() {} }),
+        new Session(server, process, host, {
+          read() {},
+          listens() {},
+          pulls() {},
+          beat() {},
+          commits() {},
+          registers() {},
+        }),
       )
     },
     async age(name, byMs) {

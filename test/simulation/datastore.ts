@@ -4,6 +4,7 @@ import type { Row } from '../../src/base/json.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { RegistrationRef } from '../../src/database/database.ts'
+import type { Flaw, Inspection } from '../../src/database/gate.ts'
 import { eventDigest } from '../../src/event-log/digest.ts'
 import type { LogEvent, Operation } from '../../src/event-log/event.ts'
 import type { Page } from '../../src/event-log/event-log.ts'
@@ -19,6 +20,8 @@ export interface State extends Stamp {
   readonly tables: Tables
   readonly changes: readonly RowChange[]
   readonly before: State | undefined
+  /** The id of its cluster. A datastore that is created again has another one. */
+  readonly cluster: string
   /** Lives of those that had not left, by name. */
   readonly registered: ReadonlyMap<string, Position>
 }
@@ -42,6 +45,21 @@ export interface NodeRow {
 export interface Committed {
   readonly stamp: Stamp
   readonly nodes: readonly RegistrationRef[]
+}
+
+export interface Dump {
+  readonly events: readonly LogEvent[]
+  readonly history: readonly State[]
+  readonly nodes: ReadonlyMap<string, NodeRow>
+  readonly secret: string | undefined
+}
+
+type Condition = 'whole' | 'half-restored' | 'no-tables'
+
+const flaws: Readonly<Record<Condition, Flaw | undefined>> = {
+  whole: undefined,
+  'half-restored': { kind: 'incomplete', detail: 'it lacks the triggers of the log' },
+  'no-tables': { kind: 'no-tables' },
 }
 
 /** A page is small here, so that there are several. */
@@ -69,19 +87,93 @@ export class Datastore {
   replicaLagMs = 0
   /** What its clock shows too much. */
   #skewMs = 0
+  #condition: Condition = 'whole'
+  /** Counts the times that tables or triggers were dropped or created, or another server took over. */
+  #generation = 0
+  /** Returns true for the tables that a running restore has filled. */
+  #isFilled: (table: string) => boolean = () => true
+  #isAgreed = false
+  /** The clusters that have had a route or the agreement of a person. */
+  readonly #wanted = new Set<string>()
 
   constructor(scheduler: Scheduler, random: Random) {
     this.#scheduler = scheduler
     this.#random = random
-    const body = JSON.stringify({
-      at: this.now(),
-      entity: 'log',
-      operation: 'genesis',
-      cluster: random.uuid(),
-    })
+    this.create()
+  }
+
+  get condition(): Condition {
+    return this.#condition
+  }
+
+  get fingerprint(): string {
+    return String(this.#generation)
+  }
+
+  inspect(): Inspection {
+    const hasTables = this.#condition !== 'no-tables'
+    return {
+      flaw: flaws[this.#condition],
+      cluster: hasTables && this.#secret !== undefined ? this.head.cluster : null,
+      isWanted: this.#isAgreed || (hasTables && hasRoutes(this.tablesAt(this.head))),
+      fingerprint: this.fingerprint,
+    }
+  }
+
+  /** Runs the migrations, which make a new cluster. */
+  create(): void {
+    const cluster = this.#random.uuid()
+    const body = JSON.stringify({ at: this.now(), entity: 'log', operation: 'genesis', cluster })
     const genesis = { position: 0, first: 0, digest: eventDigest('', 0, body), body }
-    this.#events.push(genesis)
-    this.#enter(genesis, new Map(), [])
+    this.#load({ events: [genesis], history: [], nodes: new Map(), secret: undefined })
+    this.#enter(genesis, new Map(), [], cluster)
+    this.#become('whole')
+  }
+
+  dump(): Dump {
+    return {
+      events: [...this.#events],
+      history: [...this.#history],
+      nodes: this.#nodes,
+      secret: this.#secret,
+    }
+  }
+
+  /** `head` stays the last state, although no statement can read it. */
+  drop(): void {
+    this.#isAgreed = false
+    this.#become('no-tables')
+  }
+
+  /** Replaces the datastore by the log of the dump and some of its tables. The triggers come with `endRestore`. */
+  beginRestore(dump: Dump, isFilled: (table: string) => boolean): void {
+    this.#load(dump)
+    this.#isAgreed = false
+    this.#isFilled = isFilled
+    this.#become('half-restored')
+  }
+
+  endRestore(): void {
+    this.#become('whole')
+  }
+
+  /** As `troop migrations up`. */
+  agree(): void {
+    if (this.#condition === 'no-tables') this.create()
+    this.#isAgreed = true
+    this.#wanted.add(this.head.cluster)
+  }
+
+  /** Returns true if nodes of another cluster have ever had a reason to follow this one. */
+  wasWanted(cluster: string): boolean {
+    return this.#wanted.has(cluster)
+  }
+
+  /** Returns the tables as a statement finds them. */
+  tablesAt({ tables }: State): Tables {
+    return this.#condition === 'whole'
+      ? tables
+      : new Map([...tables].filter(([name]) => this.#isFilled(name)))
   }
 
   /** By its own clock. */
@@ -113,7 +205,7 @@ export class Datastore {
 
   credentials(offered: string): { id: string; secret: string } {
     this.#secret ??= offered
-    return { id: 'simulated', secret: this.#secret }
+    return { id: this.head.cluster, secret: this.#secret }
   }
 
   /** What a replica shows now. */
@@ -124,6 +216,7 @@ export class Datastore {
 
   /** Positions, digests, what is to be told and who must acknowledge: all at one instant, as under the log's lock. */
   commit(actor: string | null, work: (changes: Changes) => void): Committed {
+    if (this.#condition !== 'whole') return this.#unlogged()
     const changes = new Changes(this.head.tables)
     work(changes)
     return this.#append(changes.list, actor, changes.tables)
@@ -137,6 +230,7 @@ export class Datastore {
     readonly changed: number
   } {
     const changed = change(this.#nodes)
+    if (this.#condition !== 'whole') return { committed: this.#unlogged(), changed: changed.length }
     const list: RowChange[] = []
     const rows = new Map(this.#nodes)
     const position = this.head.position
@@ -208,6 +302,7 @@ export class Datastore {
     const { first: oldest } = this.#events[0] as LogEvent
     const lost = this.#history.findIndex((state) => state.position > position && state.first > oldest)
     if (lost < 0) return
+    this.#generation++
     this.#history = this.#history.slice(0, lost)
     this.#events = this.#events.filter(({ position: at }) => at <= this.head.position)
     this.#nodes = this.#nodesAt.get(this.head) ?? new Map()
@@ -215,6 +310,23 @@ export class Datastore {
 
   uuid(): string {
     return this.#random.uuid()
+  }
+
+  #load({ events, history, nodes, secret }: Dump): void {
+    this.#events = [...events]
+    this.#history = [...history]
+    this.#nodes = nodes
+    this.#secret = secret
+  }
+
+  #become(condition: Condition): void {
+    this.#condition = condition
+    this.#generation++
+  }
+
+  /** Without triggers, a write leaves no event. Its rows are not kept here, since the oracle fails at its commit. */
+  #unlogged(): Committed {
+    return { stamp: this.head, nodes: [] }
   }
 
   #append(list: readonly RowChange[], actor: string | null, tables: Tables): Committed {
@@ -231,19 +343,25 @@ export class Datastore {
       digest = eventDigest(digest, position, body)
       this.#events.push({ position, first, digest, body })
     }
-    const state = this.#enter(this.#events.at(-1) as LogEvent, tables, list)
+    const state = this.#enter(this.#events.at(-1) as LogEvent, tables, list, this.head.cluster)
     for (const tell of this.watchers) tell(state)
     for (const tell of this.listeners) tell(first)
     return { stamp: { position: state.position, digest: state.digest }, nodes }
   }
 
-  #enter({ position, first, digest }: LogEvent, tables: Tables, changes: readonly RowChange[]): State {
+  #enter(
+    { position, first, digest }: LogEvent,
+    tables: Tables,
+    changes: readonly RowChange[],
+    cluster: string,
+  ): State {
     const before = this.#history.at(-1)
     const rows = [...this.#nodes.values()].filter(({ life, status }) => life !== null && status !== 'left')
     const registered = new Map(rows.map(({ name, life }) => [name, life as Position]))
     const state: State = {
-      ...{ position, first, digest, at: this.#scheduler.now, tables, changes, before, registered },
+      ...{ position, first, digest, at: this.#scheduler.now, tables, changes, before, registered, cluster },
     }
+    if (hasRoutes(tables)) this.#wanted.add(cluster)
     this.#states.set(digest, state)
     this.#history.push(state)
     this.#nodesAt.set(state, this.#nodes)
@@ -260,6 +378,10 @@ export class Datastore {
       return [{ name, life, lapsesMs: Math.max(0, bound - (now - forcedAt)), expired: false }]
     })
   }
+}
+
+function hasRoutes(tables: Tables): boolean {
+  return ['apis', 'gateway_routes'].some((name) => tables.get(name)?.size)
 }
 
 /** A page that ends where its last whole transaction does. */

@@ -19,6 +19,8 @@ export interface Trouble {
 const stepMs = { most: 2, slowPart: 0.05, slowMost: 40 } as const
 
 export class Disk {
+  /** The copies that were set aside, oldest first. */
+  readonly aside: unknown[] = []
   readonly #scheduler: Scheduler
   readonly #random: Random
   /** The durable content of each file comes first, then its unflushed versions. Undefined stands for no content. */

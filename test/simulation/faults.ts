@@ -3,6 +3,7 @@
 import { ambushes } from './ambushes.ts'
 import { copyFaults } from './copy-faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
+import { restoreFaults } from './restore-faults.ts'
 import { datastoreHost } from './session.ts'
 import type { World } from './world.ts'
 
@@ -331,6 +332,7 @@ export const faultSpecs = {
   },
   ...ambushes,
   ...copyFaults,
+  ...restoreFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 export type FaultKind = keyof typeof faultSpecs

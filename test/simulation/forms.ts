@@ -1,5 +1,6 @@
 // The simulated forms of what an agent needs of the datastore, statement for statement as those in Postgres.
 import { isDeepStrictEqual } from 'node:util'
+import { codeOf } from '../../src/base/errors.ts'
 import type { Row } from '../../src/base/json.ts'
 import type { Stamp, Stamped } from '../../src/base/stamp.ts'
 import { cacheKey } from '../../src/catalog/keys.ts'
@@ -10,6 +11,9 @@ import type {
   RegistrationState,
   Registry,
 } from '../../src/cluster/membership/registry.ts'
+import { DatastoreUnusable } from '../../src/database/errors.ts'
+import { asRefusalOfWrites } from '../../src/database/gate.ts'
+import type { LogPage } from '../../src/event-log/history.ts'
 import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { writeEach } from '../../src/store/row-changes.ts'
 import type {
@@ -44,11 +48,11 @@ export function simulatedForms(session: Session): AgentDatastore {
       hasBoth: (one, other) => session.ask((datastore) => datastore.has(one) && datastore.has(other)),
       prune: ({ keepEvents }) => session.ask((datastore) => datastore.prune(keepEvents), 'commit'),
     },
-    history: { read: () => Promise.reject(new Error('nobody reads the log in a simulation')) },
+    history: { read: ({ after }) => session.ask((datastore) => emptyPageAfter(datastore, after)) },
     subscribe: session.subscribe,
     store: new SimulatedStore(session),
     registry: new SimulatedRegistry(session),
-    gate: { attach: () => undefined },
+    gate: session.gate,
   }
 }
 
@@ -60,6 +64,12 @@ export function keysOf(table: string): string {
 /** The key under which a watcher learns that a whole table was read for the local copy. */
 export function copyOf(table: string): string {
   return `copy of ${table}`
+}
+
+/** Nodes read the history only to compare a digest. */
+function emptyPageAfter({ events, head }: Datastore, after: number): LogPage {
+  const digest = events.find(({ position }) => position === after)?.digest ?? null
+  return { events: [], until: after, digest, firstKept: events[0]?.position ?? 0, head: stampOf(head) }
 }
 
 function stampOf({ position, digest }: Stamp): Stamp {
@@ -109,21 +119,24 @@ export class SimulatedStore extends SimulatedReader implements Store {
     source: ReadSource,
     relations: readonly Relation[] = [],
   ): Promise<FoundRows> {
-    return this.#session.ask((datastore) => {
+    const read = (datastore: Datastore) => {
       const state = source === 'primary' ? datastore.head : datastore.replica()
       for (const values of keys) this.#session.watcher.read(cacheKey(lookup, values), state)
-      const value = rowsUnder(state.tables, entity, lookup, keys)
-      const related = follow(state.tables, value, relations)
+      const tables = datastore.tablesAt(state)
+      const value = rowsUnder(tables, entity, lookup, keys)
+      const related = follow(tables, value, relations)
       for (const one of related) this.#session.watcher.read(cacheKey(one.lookup, [one.key]), state)
       return { value, stamp: stampOf(state), related }
-    })
+    }
+    return source === 'primary' ? this.#session.ask(read) : this.#session.askReplica(read)
   }
 
   /** Of one snapshot, in two steps: things happen in between. */
   async scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
-    const state = await this.#session.ask(({ head }) => {
+    const state = await this.#session.ask((datastore) => {
+      const { head } = datastore
       for (const { name } of entities) this.#session.watcher.read(name, head)
-      return head
+      return { ...head, tables: datastore.tablesAt(head) }
     })
     let count = 0
     for (const entity of entities) {
@@ -137,8 +150,11 @@ export class SimulatedStore extends SimulatedReader implements Store {
   }
 
   page(entity: Table, { columns, after, size }: KeyPage): Promise<Stamped<Row[]>> {
-    return this.#session.ask(({ head }) => {
-      const rows = rowsOf(head.tables, entity.name).filter(({ id }) => after === null || String(id) > after)
+    return this.#session.ask((datastore) => {
+      const { head } = datastore
+      const rows = rowsOf(datastore.tablesAt(head), entity.name).filter(
+        ({ id }) => after === null || String(id) > after,
+      )
       const page = rows.sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1)).slice(0, size)
       if (columns) this.#session.watcher.read(keysOf(entity.name), head)
       else this.#watchPass(entity, head, after === null, page.length < size)
@@ -161,7 +177,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
   }
 
   protected look<T>(look: (tables: Tables) => T): Promise<T> {
-    return this.#session.ask(({ head }) => look(head.tables))
+    return this.#session.ask((datastore) => look(datastore.tablesAt(datastore.head)))
   }
 
   /** A table counts as copied after its last page, and as of its first. */
@@ -316,18 +332,31 @@ export class SimulatedRegistry implements Registry {
   }
 
   requireWritable(): Promise<void> {
-    return this.#session.ask(() => undefined, 'commit')
+    return this.#session
+      .ask(() => undefined, 'commit')
+      .catch((error) => {
+        if (codeOf(error) === 'outcome-unknown')
+          throw new DatastoreUnusable('locked', 'Postgres takes no changes, since a commit does not end')
+        throw asRefusalOfWrites(error) ?? error
+      })
   }
 
   register(node: NodeIdentity, replaced: number | undefined): Promise<number | undefined> {
-    return this.#session.ask((datastore) => {
+    const { watcher } = this.#session
+    const registering = this.#session.ask((datastore) => {
       const { committed, changed } = datastore.commitNodes((rows) => {
         const old = rows.get(node.name)
         if (old && old.life !== (replaced ?? null)) return []
         return [[node.name, { ...rowOf(datastore, node), created_at: old?.created_at ?? datastore.now() }]]
       })
-      return changed > 0 ? committed.stamp.position : undefined
+      if (changed === 0) return undefined
+      watcher.registers('committed')
+      return committed.stamp.position
     }, 'commit')
+    return registering.catch((error) => {
+      if (codeOf(error) === 'outcome-unknown') watcher.registers('unknown')
+      throw error
+    })
   }
 
   async rejoin(name: string, life: number, intervalMs: number): Promise<void> {
@@ -357,7 +386,8 @@ export class SimulatedRegistry implements Registry {
       standing = row?.life ?? undefined
       const isHeld = row?.life === life && row.status !== 'left'
       // A server that takes no changes says so before it says anything else.
-      if (this.#session.server.mode === 'read-only') throw readOnly()
+      const refusal = this.#session.server.refusalOfWrites()
+      if (refusal) throw refusal
       if (isHeld) datastore.touchNode(name, { last_seen: datastore.now(), applied })
       const holding: RegistrationState = isHeld
         ? 'held'
@@ -472,10 +502,4 @@ function registered(datastore: Datastore, row: NodeRow): RegisteredNode {
     expired: datastore.isExpired(row),
     refusesAfterMs: row.refuses_after_ms,
   }
-}
-
-function readOnly(): Error {
-  return Object.assign(new Error('cannot execute UPDATE in a read-only transaction'), {
-    code: 'datastore-error',
-  })
 }

@@ -24,6 +24,7 @@ const members = 'src/cluster/membership/membership-state.ts'
 const cluster = 'src/cluster/cluster.ts'
 const receipt = 'src/local-copy/receipt.ts'
 const keeper = 'src/local-copy/receipt-keeper.ts'
+const gate = 'src/database/gate.ts'
 const resumption = 'src/node/agent/resumption.ts'
 
 export const mutations: readonly Mutation[] = [
@@ -439,6 +440,55 @@ export const mutations: readonly Mutation[] = [
     'a copy that is asked first is not read again after a purge',
     'src/local-copy/local-copy.ts',
     'if (this.#options.isAskedFirst) this.#content?.reread(entity)',
+    '',
+  ),
+  one(
+    'the gate lets a half-restored datastore pass',
+    gate,
+    'await this.requireMigratable(inspection)\n    if (flaw) throw refusalOf(flaw)',
+    "if (flaw?.kind === 'no-tables') throw refusalOf(flaw)\n    await this.#requireOurs(inspection)",
+  ),
+  one(
+    'the gate takes a new fingerprint without a look at the datastore',
+    gate,
+    'if (this.#fingerprint === used) this.#fingerprint = undefined',
+    'this.#fingerprint = (await passage.inspect()).fingerprint',
+  ),
+  one(
+    'the gate lets an empty datastore of another cluster pass',
+    gate,
+    'if (held === undefined || held === cluster) return',
+    "if (held === undefined || flaw?.kind !== 'no-tables') return",
+  ),
+  one('the gate ignores the agreement of a person', gate, '    if (isWanted) return\n', ''),
+  one(
+    'a start migrates an emptied datastore without a look at the receipt',
+    'src/node/agent/agent.ts',
+    'clusterOf(await this.#resumption?.receipts.former())',
+    'undefined',
+  ),
+  one(
+    'the copy of a lost cluster is deleted instead of set aside',
+    'src/local-copy/local-copy.ts',
+    'if (!hasValue || ',
+    'if (true || ',
+  ),
+  one(
+    'a registration refused by a read-only or full datastore ends the start',
+    'src/node/agent/startup.ts',
+    'asRefusalOfWrites(thrown) ?? thrown',
+    'thrown',
+  ),
+  one(
+    'the receipt stays void after a refused registration',
+    cluster,
+    'if (!this.#mayHaveRegistered) await receipts?.revert()',
+    '',
+  ),
+  one(
+    'the receipt comes back after a registration without an answer',
+    cluster,
+    'this.#mayHaveRegistered ||= !refusalCodes.has(codeOf(error))',
     '',
   ),
 ]

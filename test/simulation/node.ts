@@ -38,7 +38,7 @@ import { SimulatedPort } from './port.ts'
 import { Process } from './process.ts'
 import { type Question, sendTo, upstreams } from './request.ts'
 import { type Server, Session, type SessionWatcher } from './session.ts'
-import { type CopyFile, SimulatedCopyStorage, simulatedReceipts } from './storage.ts'
+import { type CopyWatcher, SimulatedCopyStorage, simulatedReceipts } from './storage.ts'
 import { SimulatedWire } from './wire.ts'
 
 /** What outlives a process: its working directory. */
@@ -100,7 +100,7 @@ export interface SimulatedNodeOptions {
   /** Called just before the acknowledgement of a push leaves. */
   readonly onAcknowledge: (stamp: Stamp) => void
   readonly onWaiting: (delay: Delay) => void
-  readonly onCommit: (copy: CopyFile) => void
+  readonly copyWatcher: CopyWatcher
 }
 
 const listenPort = 7946
@@ -204,6 +204,7 @@ export class SimulatedNode {
       ...this.#copyOptions(),
       retention: { keepDays: 90, keepEvents: settings.keepEvents },
       settle: () => this.#upstreams.settle(),
+      saveLoss: async () => 'lost-changes.json',
       services: { clock, random, logger },
     })
     if (settings.hasTargets) this.agent.catalog.attach(new UpstreamFeed(this.agent.catalog, this.#upstreams))
@@ -213,11 +214,9 @@ export class SimulatedNode {
   async start(): Promise<void> {
     const { server, onWaiting } = this.#options
     const waits = this.directory.disk && this.settings.copy?.waitsAtStart
-    // As the check of the migrations.
-    const checkSchema = async () => void (await this.#session.ask(() => undefined))
     await this.agent.start(this.#resources, {
-      prepare: checkSchema,
-      checkSchema,
+      prepare: () => this.#session.migrate(),
+      checkSchema: () => this.#session.ask(() => undefined),
       onWaiting: (delay) => {
         const { error, obstacle, isCatchingUp } = delay
         this.obstacle = obstacle
@@ -359,12 +358,12 @@ export class SimulatedNode {
   }
 
   #copyOptions(): Pick<AgentOptions, 'copy' | 'resumption'> {
-    const { directory, host, settings, onCommit } = this.#options
+    const { directory, host, settings, copyWatcher } = this.#options
     const { disk } = directory
     if (!disk || !settings.copy) return {}
     const address = `${host}:${listenPort}`
     return {
-      copy: { ...settings.copy, storage: new SimulatedCopyStorage(disk, this.process, onCommit) },
+      copy: { ...settings.copy, storage: new SimulatedCopyStorage(disk, this.process, copyWatcher) },
       resumption: {
         receipts: simulatedReceipts(disk, this.process),
         mode: settings.copy.start,

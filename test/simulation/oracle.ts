@@ -13,6 +13,7 @@ import { copyOf, keysOf } from './forms.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Question } from './request.ts'
 import { RestartOracle } from './restart-oracle.ts'
+import { RestoreOracle } from './restore-oracle.ts'
 import { keysOfGatewayRow } from './routes.ts'
 import type { Tables } from './tables.ts'
 import { hasTarget, hasUpstream } from './targets.ts'
@@ -35,6 +36,9 @@ export type Claim =
   | 'refuse'
   | 'lease'
   | 'copy'
+  | 'whole'
+  | 'kept'
+  | 'start'
   | 'spread'
   | 'health'
 
@@ -90,6 +94,7 @@ const clockSlackMs = 3
 export class Oracle {
   violation: Violation | undefined
   readonly restarts: RestartOracle
+  readonly restores: RestoreOracle
   readonly #world: World
   readonly #records = new Map<SimulatedNode, Record>()
   /** The newest write that was answered complete, when all nodes refuse, and when. */
@@ -104,6 +109,7 @@ export class Oracle {
   constructor(world: World) {
     this.#world = world
     this.restarts = new RestartOracle(world)
+    this.restores = new RestoreOracle(world)
     world.datastore.watchers.add((state) => this.#committed(state))
   }
 
@@ -120,7 +126,12 @@ export class Oracle {
     this.#complete = undefined
   }
 
+  get hasLostWrites(): boolean {
+    return this.#historiesLost > 0
+  }
+
   watch(node: SimulatedNode): void {
+    this.restores.onStart(node)
     const record: Record = {
       ...{ states: [], lives: [], joined: undefined, reads: new Map(), lostReads: new Map(), loads: 0 },
       isOutlived: false,
@@ -168,6 +179,7 @@ export class Oracle {
         host === node.host && lives.some((one) => one.name === name && one.life === life),
     )
     if (!wasHere) this.fail('lease', `${node.label} resumes the life ${life}, which began on another machine`)
+    this.restores.checkResumed(node)
     this.registered(node, name, life)
   }
 
@@ -537,6 +549,7 @@ export class Oracle {
     if (!state || state.position !== position) {
       return this.fail('C1', `${node.label} jumped to ${position}, which the log never had`)
     }
+    this.restores.checkLoad(node, record.states.at(-1), state)
     record.lastJump = { from: record.states.at(-1), atMs: this.#world.scheduler.now }
     record.states.push(state)
     record.loads++

@@ -5,6 +5,7 @@ import { between, chanceFor, pick, whole } from './chance.ts'
 import { copyFaults } from './copy-faults.ts'
 import { type FaultKind, type FaultSpec, faultKinds, faultSpecs } from './faults.ts'
 import type { CopySettings, NodeSettings } from './node.ts'
+import { restoreFaults } from './restore-faults.ts'
 import { routeWeights } from './routes.ts'
 import { targetWeights } from './targets.ts'
 import { type OperationKind, operationWeights } from './workload.ts'
@@ -65,6 +66,7 @@ export function planOf(options: PlanOptions): Plan {
   const allowed = options.faults ?? [
     ...someFaults(random, isRefusing),
     ...(copy ? someCopyFaults(chanceFor(seed, 'copy faults')) : []),
+    ...someRestoreFaults(chanceFor(seed, 'restore faults'), isRefusing),
   ]
   // Drawn apart, so that the other seeds stay what they were before there were routes.
   const hasRoutes = chanceFor(seed, 'routes').fraction() < 0.5
@@ -103,16 +105,23 @@ function settingsOf(random: Random, isRefusing: boolean): NodeSettings {
 /** Some kinds of faults and not others, so that what they do together is seen, and what each does alone as well. */
 function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
   const part = pick(random, [0, 0.15, 0.3, 0.6])
-  const specs: Readonly<Record<FaultKind, FaultSpec>> = faultSpecs
-  // Nobody promises anything of a primary that comes back as an older one.
-  const possible = faultKinds.filter((kind) => {
-    const { losesWrites, breaksRefusal } = specs[kind]
-    return !needsCopy(kind) && (!isRefusing || !(losesWrites || breaksRefusal))
-  })
+  const possible = possibleFaults(isRefusing).filter((kind) => !needsCopy(kind) && !isOfRestores(kind))
   const chosen = possible.filter(() => random.fraction() < part)
   const ambush = pick(random, possible.filter(isAmbush))
   const isOneMore = part > 0 && random.fraction() < 0.5 && !chosen.includes(ambush)
   return isOneMore ? [...chosen, ambush] : chosen
+}
+
+function possibleFaults(isRefusing: boolean): FaultKind[] {
+  const specs: Readonly<Record<FaultKind, FaultSpec>> = faultSpecs
+  // Nobody promises anything of a primary that comes back as an older one.
+  return faultKinds.filter((kind) => !isRefusing || !(specs[kind].losesWrites || specs[kind].breaksRefusal))
+}
+
+/** A third of the seeds have some. */
+function someRestoreFaults(random: Random, isRefusing: boolean): FaultKind[] {
+  const part = pick(random, [0, 0, 0, 0, 0.5, 1])
+  return possibleFaults(isRefusing).filter((kind) => isOfRestores(kind) && random.fraction() < part)
 }
 
 /** Half of the seeds have copies, and all that are asked for a fault that needs one. */
@@ -138,6 +147,10 @@ function someCopyFaults(random: Random): FaultKind[] {
 
 function needsCopy(kind: FaultKind): boolean {
   return Object.hasOwn(copyFaults, kind)
+}
+
+function isOfRestores(kind: FaultKind): boolean {
+  return Object.hasOwn(restoreFaults, kind)
 }
 
 function isAmbush(kind: FaultKind): boolean {

@@ -31,7 +31,9 @@ export class RestartOracle {
 
   /** A node that has loaded another history from the datastore is not bound by the lost one any more. */
   onLoaded({ directory }: SimulatedNode, loaded: State): void {
-    const binds = (state: State) => isAtOrAfter(loaded, state) || !this.#isLost(state)
+    // A restore may have brought its former cluster back since the load began.
+    const binds = (state: State) =>
+      isAtOrAfter(loaded, state) || (state.cluster === loaded.cluster && !this.#isLost(state))
     this.#acknowledged.set(directory, this.#acknowledged.get(directory)?.filter(binds) ?? [])
   }
 

@@ -3,7 +3,13 @@
 import { withTimeout } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position } from '../../src/base/stamp.ts'
-import { DatastoreAway, DatastoreError, OutcomeUnknown } from '../../src/database/errors.ts'
+import {
+  DatastoreAway,
+  DatastoreError,
+  DatastoreUnusable,
+  OutcomeUnknown,
+} from '../../src/database/errors.ts'
+import { Gate, type Inspection } from '../../src/database/gate.ts'
 import type { Subscribe, Subscription } from '../../src/event-log/notification-listener.ts'
 import type { Datastore, State } from './datastore.ts'
 import type { Network } from './network.ts'
@@ -29,8 +35,8 @@ export class Server {
   readonly datastore: Datastore
   readonly network: Network
   readonly scheduler: Scheduler
-  /** `down` refuses; `read-only` answers questions and refuses changes. */
-  mode: 'up' | 'down' | 'read-only' = 'up'
+  /** `down` refuses; `read-only` and `full` answer questions and refuse changes. */
+  mode: 'up' | 'down' | 'read-only' | 'full' = 'up'
   /** Part of the statements that fail with an error of the server's own. */
   errorPart = 0
   /** When one last did. */
@@ -53,6 +59,13 @@ export class Server {
 
   isDownFor(host: string): boolean {
     return this.mode === 'down' || this.refused.includes(host)
+  }
+
+  /** Returns the error with which a write fails now; undefined if the server takes writes. */
+  refusalOfWrites(): DatastoreError | undefined {
+    if (this.mode === 'full') return new DatastoreError('could not extend file', undefined, '53100')
+    if (this.mode !== 'read-only') return undefined
+    return new DatastoreError('cannot execute in a read-only transaction', undefined, '25006')
   }
 
   /** Breaks the connections of one machine, or of all. */
@@ -121,6 +134,10 @@ export interface SessionWatcher {
   pulls(): void
   /** It has an answer to its heartbeat in this life; `standing` was the life under its name then, undefined if none. */
   beat(life: Position, standing: Position | undefined): void
+  /** The server carries out a write. */
+  commits(): void
+  /** A registration has committed, or its answer is lost. */
+  registers(outcome: 'committed' | 'unknown'): void
 }
 
 /** Locks `key`, unless it is null, and returns the result of `look`. */
@@ -129,6 +146,8 @@ export type Statement = <T>(key: string | null, look: () => T) => Promise<T>
 export class Session {
   readonly server: Server
   readonly watcher: SessionWatcher
+  readonly gate = new Gate()
+  readonly #replicaGate = new Gate()
   readonly #process: Process
   readonly #host: string
 
@@ -141,7 +160,27 @@ export class Session {
 
   /** One statement that writes nothing that is logged, or a transaction of one message. */
   ask<T>(execute: (datastore: Datastore) => T, kind: Kind = 'read'): Promise<T> {
-    return this.#send<T>((reply) => reply.resolve(execute(this.server.datastore)), kind)
+    return this.#pass<T>(this.gate, kind, (reply) => {
+      const result = execute(this.server.datastore)
+      if (kind === 'commit') this.watcher.commits()
+      reply.resolve(result)
+    })
+  }
+
+  askReplica<T>(execute: (datastore: Datastore) => T): Promise<T> {
+    return this.#pass<T>(this.#replicaGate, 'read', (reply) => reply.resolve(execute(this.server.datastore)))
+  }
+
+  /** As `migrateDatastore`. Its lock is not simulated, so the tables are created only if the inspection still holds. */
+  async migrate(): Promise<void> {
+    const { datastore } = this.server
+    const inspection = await this.#inspect()
+    if (!inspection.flaw) return
+    await this.gate.requireMigratable(inspection)
+    await this.#send<void>((reply) => {
+      if (datastore.fingerprint === inspection.fingerprint) datastore.create()
+      reply.resolve()
+    }, 'commit')
   }
 
   /**
@@ -149,7 +188,7 @@ export class Session {
    * the transaction because its client stands still or is cut off.
    */
   async transaction<T>(work: (execute: Statement) => Promise<() => T>): Promise<T> {
-    const { scheduler } = this.server
+    const { scheduler, datastore } = this.server
     const holder = {}
     const locks = new Set<string>()
     const release = () => {
@@ -165,12 +204,17 @@ export class Session {
         release()
       })
     }
-    const send = <S>(execute: (reply: Reply<S>) => void, kind: Kind) =>
-      this.#send<S>((reply) => {
+    /** The fingerprint with which the first statement has passed the gate. */
+    let guard: string | undefined
+    const send = <S>(execute: (reply: Reply<S>) => void, kind: Kind) => {
+      const run = (reply: Reply<S>) => {
         idle?.cancel()
+        guard ??= datastore.fingerprint
         if (isEnded) reply.reject(new DatastoreAway(new Error('terminated: idle in transaction')))
         else execute(reply)
-      }, kind)
+      }
+      return guard === undefined ? this.#pass(this.gate, kind, run) : this.#send(run, kind)
+    }
     const statement: Statement = (key, look) =>
       send((reply) => {
         const answer = () => {
@@ -200,7 +244,11 @@ export class Session {
       const commit = await work(statement)
       return await send<T>((reply) => {
         try {
-          reply.resolve(commit())
+          if (guard !== datastore.fingerprint)
+            throw new DatastoreUnusable('incomplete', 'the tables of the datastore are changing')
+          const result = commit()
+          this.watcher.commits()
+          reply.resolve(result)
         } finally {
           release()
         }
@@ -217,6 +265,25 @@ export class Session {
 
   /** As postgresSubscription: told while it lasts, and nothing of what was told before. */
   readonly subscribe: Subscribe = (hear) => new SimulatedSubscription(this, this.#process, this.#host, hear)
+
+  #pass<T>(gate: Gate, kind: Kind, execute: (reply: Reply<T>) => void): Promise<T> {
+    const { datastore } = this.server
+    return gate.pass({
+      inspect: () => this.#inspect(),
+      send: (fingerprint) =>
+        this.#send<T>((reply) => {
+          if (datastore.condition === 'no-tables')
+            throw new DatastoreError('relation "events" does not exist', undefined, '42P01')
+          if (fingerprint !== datastore.fingerprint)
+            throw new DatastoreError('unrecognized configuration parameter', undefined, '42704')
+          execute(reply)
+        }, kind),
+    })
+  }
+
+  #inspect(): Promise<Inspection> {
+    return this.#send((reply) => reply.resolve(this.server.datastore.inspect()), 'read')
+  }
 
   #send<T>(execute: (reply: Reply<T>) => void, kind: Kind): Promise<T> {
     const { network, scheduler } = this.server
@@ -263,10 +330,9 @@ export class Session {
   }
 
   #refusal(kind: Kind): Error | undefined {
-    const { mode, errorPart, random } = this.server
-    if (kind === 'commit' && mode === 'read-only') {
-      return new DatastoreError('cannot execute in a read-only transaction', undefined, '25006')
-    }
+    const { errorPart, random } = this.server
+    const refusal = kind === 'commit' && this.server.refusalOfWrites()
+    if (refusal) return refusal
     if (errorPart > 0 && random.fraction() < errorPart) {
       this.server.lastErrorMs = this.server.scheduler.now
       return new DatastoreError('out of memory', undefined, '53200')

@@ -19,16 +19,22 @@ export interface CopyFile {
   readonly tables: ReadonlyMap<string, ReadonlyMap<string, CopiedRow>>
 }
 
+export interface CopyWatcher {
+  onCommit(file: CopyFile): void
+  /** Called just before a copy is deleted without being set aside. */
+  onDelete(file: CopyFile): void
+}
+
 export class SimulatedCopyStorage implements CopyStorage {
   readonly #disk: Disk
   readonly #process: Process
-  readonly #onCommit: (file: CopyFile) => void
+  readonly #watcher: CopyWatcher
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(disk: Disk, process: Process, onCommit: (file: CopyFile) => void) {
+  constructor(disk: Disk, process: Process, watcher: CopyWatcher) {
     this.#disk = disk
     this.#process = process
-    this.#onCommit = onCommit
+    this.#watcher = watcher
   }
 
   async readState(): Promise<StoredCopy | undefined> {
@@ -39,19 +45,26 @@ export class SimulatedCopyStorage implements CopyStorage {
     return this.readState()
   }
 
-  async setAside(): Promise<string> {
-    await this.clear()
-    return 'aside'
+  setAside(): Promise<string> {
+    return this.#inOrder(async () => {
+      const file = this.#disk.peek<CopyFile>('copy')
+      await this.#disk.write(this.#process, 'copy', undefined)
+      return `aside-${this.#disk.aside.push(file)}`
+    })
   }
 
   clear(): Promise<void> {
-    return this.#inOrder(() => this.#disk.write(this.#process, 'copy', undefined))
+    return this.#inOrder(async () => {
+      const file = this.#disk.peek<CopyFile>('copy')
+      if (file) this.#watcher.onDelete(file)
+      await this.#disk.write(this.#process, 'copy', undefined)
+    })
   }
 
   commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
     return this.#inOrder(async () => {
       const file = { state, tables: written(this.#disk.peek<CopyFile>('copy')?.tables, writes) }
-      this.#onCommit(file)
+      this.#watcher.onCommit(file)
       await this.#disk.write(this.#process, 'copy', file)
       await this.#disk.flush(this.#process, 'copy')
     })

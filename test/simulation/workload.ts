@@ -65,9 +65,11 @@ export class Workload {
     this.#world = world
   }
 
-  /** So that there is something to serve from the beginning. */
+  /** Replaces all rows, so that there is something to serve from the beginning. */
   populate(): void {
     this.#world.datastore.commit('setup', (changes) => {
+      for (const entity of changes.tables.keys())
+        for (const row of changes.rows(entity)) changes.remove(entity, row)
       const made = () => ({ id: this.#world.datastore.uuid(), created_at: this.#world.datastore.now() })
       const [first] = paths.map((path) => changes.insert(api, apiRow(path, 0), made()))
       const [someone] = usernames

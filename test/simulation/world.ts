@@ -58,6 +58,8 @@ export class World {
   readonly chance: { readonly requests: ReturnType<typeof chanceFor> }
   /** Those that run, or stand still. */
   nodes: SimulatedNode[] = []
+  /** True from the loss of the datastore until a person has dealt with it. */
+  isRestoring = false
   readonly #seats: string[]
   readonly #incarnations = new Map<string, number>()
   /** By the calls that end them. */
@@ -158,15 +160,21 @@ export class World {
         listens: (isListening) => this.oracle.listens(node, isListening),
         pulls: () => this.oracle.pulls(node),
         beat: (life, standing) => this.oracle.beat(node, life, standing),
+        commits: () => this.oracle.restores.checkWrite(node),
+        registers: (outcome) => this.oracle.restores.onRegistration(node, outcome),
       },
       onSend: (target) => this.oracle.sentTo(node, target),
       onAcknowledge: (stamp) => this.oracle.acknowledged(node, stamp),
-      onWaiting: ({ obstacle, isCatchingUp }) => {
+      onWaiting: ({ error, obstacle, isCatchingUp }) => {
         if (obstacle === undefined) return
+        this.oracle.restores.checkRefusedStart(node, error, obstacle)
         trace.say(label, 'waits', { obstacle })
         this.marks.note(isCatchingUp ? 'start: waited for other nodes' : 'start: refused by the copy')
       },
-      onCommit: (copy) => checkCommit(this, node, copy),
+      copyWatcher: {
+        onCommit: (copy) => checkCommit(this, node, copy),
+        onDelete: (copy) => this.oracle.restores.checkDeletion(node, copy),
+      },
     })
     trace.say(label, 'starts')
     // It registers soon: what is read until then is to be read again.
@@ -185,6 +193,7 @@ export class World {
       },
       (error) => {
         trace.say(label, 'could not start', { error: String(error) })
+        this.oracle.restores.checkRefusedStart(node, error, String(error))
         this.marks.note(`start: ${(error as { code?: string }).code ?? error}`)
         node.process.kill()
         this.scheduler.after(restartMs, () => this.start(host, directory))
@@ -378,8 +387,9 @@ export class World {
     if (sentence === 'the receipt of the local copy cannot be written') {
       return !directory.disk?.isHealthySince(this.scheduler.now - aftermathMs)
     }
+    if (sentence === 'the datastore has lost changes') return this.oracle.hasLostWrites
     if (sentence === 'the start from the local copy cannot be completed') {
-      return this.plan.faults.some(({ kind }) => kind === 'datastore errors')
+      return this.marks.counts.has('fault: datastore errors')
     }
     return /^(log not read|full reload failed)$/.test(sentence) && this.plan.faults.length > 0
   }

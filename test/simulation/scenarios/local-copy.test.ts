@@ -39,6 +39,19 @@ describe('simulated cluster with local copies', () => {
       }))
   }
 
+  it('completes a start from the copy although Postgres returns with errors', () =>
+    withCopies(({ world, strike, run }) => {
+      const endOutage = strike('restart in an outage', 0, restarts.kill, 0.9)
+      run(1000)
+      const endErrors = strike('datastore errors', 0.99)
+      endOutage()
+      run(3000)
+      expect(world.marks.counts).to.include.keys('said: the start from the local copy cannot be completed')
+      endErrors()
+      run(3000)
+      expect(world.marks.counts.get('said: the start from the local copy is completed')).to.equal(3)
+    }))
+
   it('counts a node that has restarted without the datastore in the next write', () =>
     withCopies(({ node, change, strike, run }) => {
       strike('restart in a partition', 0, restarts.stop, 0.9)

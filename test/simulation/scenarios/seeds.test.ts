@@ -18,12 +18,6 @@ describe('simulated cluster with a seed that failed before', () => {
     }
   })
 
-  it('completes a start from the copy although Postgres returns with errors (2305)', async () => {
-    const { violation, lines } = await runPlan(planOf({ seed: 2305 }), 'lines')
-    expect(violation, lines.join('\n')).to.equal(undefined)
-    expect(lines.join('\n')).to.match(/cannot be completed.*the start from the local copy is completed/s)
-  })
-
   it('does not resume a life whose registration the node has not applied (8999)', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 8999 }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)

@@ -1,0 +1,113 @@
+// The claims about a datastore that is half restored, emptied, or refuses writes. C2 covers the reads of half-filled tables.
+import { DatastoreUnusable } from '../../src/database/errors.ts'
+import { asRefusalOfWrites } from '../../src/database/gate.ts'
+import type { Receipt } from '../../src/local-copy/receipt.ts'
+import type { State } from './datastore.ts'
+import type { SimulatedNode } from './node.ts'
+import type { CopyFile } from './storage.ts'
+import type { World } from './world.ts'
+
+/** The files that a process found, and its attempts to register. */
+interface Start {
+  readonly atMs: number
+  readonly receipt: Receipt | undefined
+  readonly copy: CopyFile | undefined
+  readonly registrations: Set<'committed' | 'unknown'>
+}
+
+export class RestoreOracle {
+  readonly #world: World
+  readonly #starts = new Map<SimulatedNode, Start>()
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  onStart(node: SimulatedNode): void {
+    const { disk } = node.directory
+    const files = { receipt: disk?.peek<Receipt>('receipt'), copy: disk?.peek<CopyFile>('copy') }
+    this.#starts.set(node, { ...files, atMs: this.#world.scheduler.now, registrations: new Set() })
+  }
+
+  onRegistration(node: SimulatedNode, outcome: 'committed' | 'unknown'): void {
+    this.#startOf(node).registrations.add(outcome)
+  }
+
+  /** The server has carried out a write of the node. */
+  checkWrite({ label }: SimulatedNode): void {
+    const { datastore, oracle } = this.#world
+    if (datastore.condition !== 'whole') oracle.fail('whole', `${label} commits a write that leaves no event`)
+  }
+
+  /** The node has loaded `state`, and was at `before`. */
+  checkLoad(node: SimulatedNode, before: State | undefined, state: State): void {
+    const { datastore, oracle } = this.#world
+    const held = before ? hasRows(before) && before.cluster : this.#clusterOnDisk(node)
+    if (!held || held === state.cluster || datastore.wasWanted(state.cluster)) return
+    oracle.fail(
+      'kept',
+      `${node.label} gives up its configuration for an empty cluster, and nobody has agreed`,
+    )
+  }
+
+  /** The node deletes its copy, and does not set it aside. */
+  checkDeletion(node: SimulatedNode, copy: CopyFile): void {
+    const { datastore, oracle } = this.#world
+    const held = datastore.state(copy.state.stamp.digest) as State
+    const loaded = datastore.state(node.applied.digest)
+    if (!isComplete(copy) || !hasRows(held) || !loaded || !this.#couldRead(node)) return
+    if (held.cluster === loaded.cluster || held.cluster === datastore.head.cluster) return
+    oracle.fail('kept', `${node.label} deletes its complete copy at ${held.position} for another cluster`)
+  }
+
+  /** The node waits or exits instead of starting from its copy. */
+  checkRefusedStart(node: SimulatedNode, error: unknown, reason: string): void {
+    if (!((asRefusalOfWrites(error) ?? error) instanceof DatastoreUnusable)) return
+    if (this.#startOf(node).registrations.size > 0 || !this.#hasValidCopy(node)) return
+    this.#world.oracle.fail('start', `${node.label} has a valid copy, and does not start: ${reason}`)
+  }
+
+  /** The node goes on with the life of its receipt. */
+  checkResumed(node: SimulatedNode): void {
+    if (!this.#startOf(node).registrations.has('committed')) return
+    this.#world.oracle.fail('lease', `${node.label} resumes a life that its own registration has ended`)
+  }
+
+  #hasValidCopy(node: SimulatedNode): boolean {
+    const { receipt, copy } = this.#startOf(node)
+    if (!receipt || !copy || !this.#couldRead(node) || node.settings.onStale === 'refuse') return false
+    const { copyId, stamp, registration, writtenAt, leaseEndsAt } = receipt
+    const now = node.process.clock.now()
+    const isOwn =
+      registration.name === node.directory.name && registration.address.startsWith(`${node.host}:`)
+    const isCurrent =
+      isComplete(copy) && copy.state.id === copyId && copy.state.stamp.position >= stamp.position
+    const hasLease = writtenAt <= now && now < (leaseEndsAt ?? 0)
+    return isOwn && isCurrent && (hasLease || node.settings.copy?.start === 'always')
+  }
+
+  /** Only the receipt tells a start which cluster its copy is of. */
+  #clusterOnDisk(node: SimulatedNode): string | undefined {
+    const { receipt } = this.#startOf(node)
+    const state = receipt && this.#world.datastore.state(receipt.stamp.digest)
+    return state && hasRows(state) && this.#couldRead(node) ? state.cluster : undefined
+  }
+
+  /** Returns true if neither trouble with the disk nor a pause has kept the process from its files. */
+  #couldRead(node: SimulatedNode): boolean {
+    const { atMs } = this.#startOf(node)
+    return node.directory.disk?.isHealthySince(atMs) === true && node.process.resumedAtMs < atMs
+  }
+
+  #startOf(node: SimulatedNode): Start {
+    return this.#starts.get(node) as Start
+  }
+}
+
+function hasRows({ tables }: State): boolean {
+  return [...tables.values()].some(({ size }) => size > 0)
+}
+
+function isComplete({ state }: CopyFile): boolean {
+  return state.entities.every((entity) => entity.isComplete)
+}

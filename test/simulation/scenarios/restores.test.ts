@@ -1,0 +1,72 @@
+// A datastore that answers but must not be used, and the way back from it.
+import { expect } from 'chai'
+import { askForEverything } from '../ambush-steps.ts'
+import type { CopySettings } from '../node.ts'
+import { type Scenario, scenario } from './scenario.ts'
+
+const copy: CopySettings = {
+  start: 'counted',
+  isAskedFirst: false,
+  pageRows: 1000,
+  queueBytesMax: 1_000_000,
+  waitsAtStart: true,
+  machinesWithout: 0,
+}
+
+/** The draw by which a restart is a kill, a power loss or a stop. */
+const restarts = { kill: 0, 'power loss': 0.5, stop: 0.9 }
+/** The draw by which all nodes restart. */
+const all = 0.9
+
+function withCopies(play: (scenario: Scenario) => void): Promise<void> {
+  return scenario(3, play, { copy })
+}
+
+describe('simulated cluster with an unusable datastore', () => {
+  for (const fault of ['half restored', 'emptied', 'writes refused'] as const) {
+    for (const [restart, how] of Object.entries(restarts)) {
+      it(`serves every key and takes no write after a ${restart} of all nodes (${fault})`, () =>
+        withCopies(({ world, node, change, strike, run }) => {
+          strike(fault, 0.499, how, all)
+          run(2500)
+          const resumed = world.nodes.filter(({ agent }) => agent.copyState.resumedMs !== undefined)
+          expect(resumed).to.have.length(3)
+          askForEverything(world)
+          const told = change(node(1))
+          run(500)
+          expect(told.answer).to.be.an('error')
+          expect(world.marks.counts.get('request: 503')).to.equal(undefined)
+        }))
+    }
+  }
+
+  it('follows the empty cluster of a new node only after a person has agreed, and sets the copies aside', () =>
+    withCopies(({ world, node, strike, run }) => {
+      const { datastore } = world
+      const former = datastore.head
+      const copiesAside = () => [1, 2, 3].map((number) => node(number).directory.disk?.aside.length)
+      strike('emptied', 0.991)
+      run(3000)
+      expect(node(4).applied.digest).to.equal(datastore.head.digest)
+      expect(node(1).applied.digest).to.equal(former.digest)
+      expect(copiesAside()).to.deep.equal([0, 0, 0])
+      datastore.agree()
+      run(3000)
+      expect(node(1).applied.digest).to.equal(datastore.head.digest)
+      expect(copiesAside()).to.deep.equal([1, 1, 1])
+    }))
+
+  it('starts from the copy if the registration is refused after the trial write', () =>
+    withCopies(({ node, strike, run }) => {
+      strike('registration refused', 0, 0, 0.9)
+      run(1000)
+      expect(node(1).agent.copyState.resumedMs).to.be.a('number')
+    }))
+
+  it('waits if a registration has lost its answer before the next one is refused', () =>
+    withCopies(({ node, strike, run }) => {
+      strike('registration unanswered')
+      run(2000)
+      expect(node(1).obstacle).to.equal('Postgres failed while this node registered')
+    }))
+})
