@@ -107,6 +107,9 @@ const listenPort = 7946
 const plugins = [correlationId, ipRestriction, keyAuth]
 const routePlugins = [guardRoutes, requestTermination]
 
+/** A start reads its name from a file. A node that resumes has its position by then, but no life yet. */
+const readNameMs = 8
+
 /** A worker gets them bit by bit, though no seed makes many. */
 const partRows = 1
 
@@ -178,6 +181,7 @@ export class SimulatedNode {
             options.onAcknowledge,
           ),
         identify: async (port) => {
+          if (directory.disk && directory.name) await clock.sleep(readNameMs)
           directory.name ??= this.#newName()
           return {
             name: directory.name,

@@ -391,7 +391,8 @@ export class World {
     if (sentence === 'the start from the local copy cannot be completed') {
       return this.marks.counts.has('fault: datastore errors')
     }
-    return /^(log not read|full reload failed)$/.test(sentence) && this.plan.faults.length > 0
+    const hasFaults = this.plan.faults.length > 0 || this.marks.counts.has('fault: datastore errors')
+    return /^(log not read|full reload failed)$/.test(sentence) && hasFaults
   }
 }
 

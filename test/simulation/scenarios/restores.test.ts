@@ -1,6 +1,7 @@
 // A datastore that answers but must not be used, and the way back from it.
 import { expect } from 'chai'
 import { askForEverything } from '../ambush-steps.ts'
+import { losePower } from '../copy-faults.ts'
 import type { CopySettings } from '../node.ts'
 import { type Scenario, scenario } from './scenario.ts'
 
@@ -54,6 +55,16 @@ describe('simulated cluster with an unusable datastore', () => {
       run(3000)
       expect(node(1).applied.digest).to.equal(datastore.head.digest)
       expect(copiesAside()).to.deep.equal([1, 1, 1])
+    }))
+
+  it('keeps its configuration if it reads the log of an empty cluster while it resumes its life', () =>
+    withCopies(({ world, node, strike, run }) => {
+      const former = world.datastore.head
+      strike('emptied', 0.991)
+      run(1000)
+      losePower(world, node(1))
+      run(2000)
+      expect(node(1).applied.digest).to.equal(former.digest)
     }))
 
   it('starts from the copy if the registration is refused after the trial write', () =>
