@@ -468,6 +468,12 @@ export const mutations: readonly Mutation[] = [
     'undefined',
   ),
   one(
+    'a start from the copy holds no cluster until it has resumed its life',
+    'src/node/agent/agent.ts',
+    'if (this.position === null || !life) return',
+    'if (this.position !== null && !life) return undefined\n    if (this.position === null) return',
+  ),
+  one(
     'the copy of a lost cluster is deleted instead of set aside',
     'src/local-copy/local-copy.ts',
     'if (!hasValue || ',

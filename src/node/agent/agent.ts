@@ -291,8 +291,10 @@ export class Agent {
   }
 
   async #heldCluster(): Promise<string | undefined> {
-    if (this.position === null) return clusterOf(await this.#resumption?.receipts.former())
-    return this.catalog.isEmpty ? undefined : this.cluster.savedLife?.credentials.id
+    const life = this.cluster.savedLife
+    // A start from the copy reads the log before it has resumed its life.
+    if (this.position === null || !life) return clusterOf(await this.#resumption?.receipts.former())
+    return this.catalog.isEmpty ? undefined : life.credentials.id
   }
 
   /** Must run before a full reload clears the recent transactions. */
