@@ -380,7 +380,7 @@ export class Datastore {
   }
 }
 
-function hasRoutes(tables: Tables): boolean {
+export function hasRoutes(tables: Tables): boolean {
   return ['apis', 'gateway_routes'].some((name) => tables.get(name)?.size)
 }
 

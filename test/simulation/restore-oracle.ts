@@ -2,7 +2,7 @@
 import { DatastoreUnusable } from '../../src/database/errors.ts'
 import { asRefusalOfWrites } from '../../src/database/gate.ts'
 import type { Receipt } from '../../src/local-copy/receipt.ts'
-import type { State } from './datastore.ts'
+import { hasRoutes, type State } from './datastore.ts'
 import type { SimulatedNode } from './node.ts'
 import type { CopyFile } from './storage.ts'
 import type { World } from './world.ts'
@@ -42,7 +42,7 @@ export class RestoreOracle {
   /** The node has loaded `state`, and was at `before`. */
   checkLoad(node: SimulatedNode, before: State | undefined, state: State): void {
     const { datastore, oracle } = this.#world
-    const held = before ? hasRows(before) && before.cluster : this.#clusterOnDisk(node)
+    const held = before ? this.#clusterAt(node, before) : this.#clusterOnDisk(node)
     if (!held || held === state.cluster || datastore.wasWanted(state.cluster)) return
     oracle.fail(
       'kept',
@@ -84,6 +84,13 @@ export class RestoreOracle {
       isComplete(copy) && copy.state.id === copyId && copy.state.stamp.position >= stamp.position
     const hasLease = writtenAt <= now && now < (leaseEndsAt ?? 0)
     return isOwn && isCurrent && (hasLease || node.settings.copy?.start === 'always')
+  }
+
+  /** A running node has its routes in memory, and its other rows only in a copy. */
+  #clusterAt(node: SimulatedNode, state: State): string | undefined {
+    const copy = node.directory.disk?.peek<CopyFile>('copy')
+    const hasCopy = copy && isComplete(copy) && copy.state.rows > 0 && this.#couldRead(node)
+    return hasRoutes(state.tables) || (hasCopy && hasRows(state)) ? state.cluster : undefined
   }
 
   /** Only the receipt tells a start which cluster its copy is of. */
