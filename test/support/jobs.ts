@@ -34,7 +34,7 @@ const longest = [
 export function jobsOf(suite = 'everyday'): readonly Job[] {
   if (suite === 'everyday') return everydayJobs()
   if (suite === 'slow') return slow.map((file) => [file])
-  if (suite === 'clients') return deal(testsIn('clients'), 2)
+  if (suite === 'clients') return clientJobs()
   if (suite === 'containers') return testsIn('containers').map((file) => [file])
   throw new Error(`there is no suite ${suite}, but everyday, slow, clients and containers`)
 }
@@ -48,6 +48,13 @@ function everydayJobs(): readonly Job[] {
     [...['fuzz', 'soak', 'model', 'bench'].flatMap(testsIn), ...testsOf('test/*.test.ts')],
     ...[...system].map((file) => [file]),
   ]
+}
+
+/** The tests of outages mostly wait, so they run beside the others. */
+function clientJobs(): readonly Job[] {
+  const outages = ['restores', 'unusable-postgres'].map((name) => `test/clients/${name}.test.ts`)
+  const others = testsIn('clients').filter((file) => !outages.includes(file))
+  return [...deal(others, 2), outages]
 }
 
 function testsIn(folder: string): string[] {
