@@ -39,6 +39,8 @@ const hints = {
     'look at pg_locks and pg_stat_activity: a session holds a lock, or a commit waits for a synchronous standby',
   'read-only':
     'if postgres.host is a standby, name the primary or list all servers in postgres.url; else check default_transaction_read_only',
+  denied:
+    'make postgres.user the owner of the tables, or grant it all rights on them; after a restore, repeat it with --no-owner as that user',
   full: 'free some space on the disk of the server',
 } as const
 

@@ -41,8 +41,16 @@ export interface GateUser {
   onMended(): void
 }
 
+const insufficientPrivilege = '42501'
+
 /** undefined_object from another fingerprint, undefined_table, lock_not_available and deadlock_detected. */
-const doubtfulStates: ReadonlySet<string | undefined> = new Set(['42704', '42P01', '55P03', '40P01'])
+const doubtfulStates: ReadonlySet<string | undefined> = new Set([
+  '42704',
+  '42P01',
+  '55P03',
+  '40P01',
+  insufficientPrivilege,
+])
 
 export class Gate {
   #user: GateUser | undefined
@@ -96,7 +104,8 @@ export class Gate {
 
   async #inspect(passage: Passage<unknown>): Promise<string> {
     const inspection = await passage.inspect().catch((error) => {
-      throw isDoubtful(error) ? refusalOf({ kind: 'incomplete', detail: 'its tables are changing' }) : error
+      if (!isDoubtful(error)) throw error
+      throw asDenial(error) ?? refusalOf({ kind: 'incomplete', detail: 'its tables are changing' })
     })
     const { flaw, fingerprint } = inspection
     this.#wasIncomplete ||= flaw?.kind === 'incomplete'
@@ -137,6 +146,12 @@ function refusalOf(flaw: Flaw): DatastoreUnusable {
   }
 }
 
+/** A restore by another user, with `--no-owner` or `--no-privileges`, leaves tables that the node may not use. */
+function asDenial(error: unknown): DatastoreUnusable | undefined {
+  if (!(error instanceof DatastoreError) || error.sqlState !== insufficientPrivilege) return undefined
+  return new DatastoreUnusable('denied', 'the datastore denies this node the use of its tables', error.cause)
+}
+
 /** Returns the error of a write as an outage if the datastore takes no writes at all; else undefined. */
 export function asRefusalOfWrites(error: unknown): DatastoreUnusable | undefined {
   if (!(error instanceof DatastoreError)) return undefined
@@ -152,6 +167,6 @@ export function asRefusalOfWrites(error: unknown): DatastoreUnusable | undefined
         error.cause,
       )
     default:
-      return undefined
+      return asDenial(error)
   }
 }

@@ -28,13 +28,19 @@ interface Contents {
   readonly fingerprint: string
 }
 
+/**
+ * A pooler keeps the sessions of a finished restore open, under its name. A running restore pauses far shorter than this.
+ * Postgres hides the state of another user's session, which therefore always counts.
+ */
+const isLeftOver = sql`coalesce(state = 'idle' and state_change < clock_timestamp() - interval '5 s', false)`
+
 /** Reads only the system catalogs, so it never waits for a lock. */
 const outlineQuery = sql<Outline>`
   select ${isAgreed} as "isAgreed", array(select name from ${schemaTables} t) as tables,
     exists (select from pg_proc where proname = 'append_event'
       and pronamespace = to_regnamespace(quote_ident(current_schema()))) as "hasLog",
     exists (select from pg_stat_activity
-      where datname = current_database() and application_name = 'pg_restore') as "isRestoring",
+      where datname = current_database() and application_name = 'pg_restore' and not ${isLeftOver}) as "isRestoring",
     (select min(name) from ${schemaTables} t join pg_locks on relation = t.oid
       where database = (select oid from pg_database where datname = current_database())
         and mode = 'AccessExclusiveLock' and pid is distinct from pg_backend_pid()

@@ -54,6 +54,11 @@ describe('nodes on a Postgres that cannot be used', () => {
       end: () => cluster.postgres.query(`select pg_terminate_backend(pid) ${sleepers}`),
       says: 'another session holds the table gateway_keyauth_credentials',
     },
+    'denies it the tables': {
+      begin: () => cluster.sql('revoke all on all tables in schema public from gateway'),
+      end: () => cluster.sql('grant all on all tables in schema public to gateway'),
+      says: 'denies this node the use of its tables',
+    },
     'lacks its synchronous standby': {
       begin: () => set('synchronous_standby_names', 'absent'),
       end: () => set('synchronous_standby_names', ''),

@@ -1,6 +1,7 @@
 // The test of whether a datastore is whole and ours, on a real Postgres.
 import { expect } from 'chai'
 import { sql } from 'kysely'
+import pg from 'pg'
 import { silentLogger } from '../../src/base/logger.ts'
 import { Database } from '../../src/database/database.ts'
 import { neededMigrations, ownModules } from '../../src/database/migrate.ts'
@@ -117,6 +118,25 @@ describe('the gate of the datastore', () => {
     await owned.query(`select pg_terminate_backend(pid) ${sleeper}`)
     await locking
     await until(async () => (await read()) === 'done')
+  })
+
+  it('waits for pg_restore, but not for the session that it leaves in a pooler', async () => {
+    const { host, port, user, password, database: name } = owned
+    const session = new pg.Client({
+      host,
+      port,
+      user,
+      password,
+      database: name,
+      application_name: 'pg_restore',
+    })
+    await session.connect()
+    try {
+      expect(await read()).to.include('pg_restore is connected to it')
+      await until(async () => (await read()) === 'done')
+    } finally {
+      await session.end()
+    }
   })
 
   it('migrates a whole datastore of 0.3.0, but no half-restored one', async () => {

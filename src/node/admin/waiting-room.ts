@@ -5,7 +5,7 @@ import { type Health, readyPaths } from '../../admin/server/routes/information.t
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
-import { LoginRefused } from '../../database/errors.ts'
+import { DatastoreUnusable, LoginRefused } from '../../database/errors.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 import type { Delay } from '../agent/startup.ts'
 import type { SystemServices } from '../host/datastore.ts'
@@ -58,8 +58,9 @@ export class WaitingRoom {
     const { config, foreground, services } = this.#options
     const isLimited = !foreground || config.strict_start
     const isOver = isLimited && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
-    // A wrong password does not heal by itself.
-    const isFinal = error instanceof LoginRefused || config.strict_start
+    // A wrong password or a missing right does not heal by itself.
+    const isDenied = error instanceof DatastoreUnusable && error.condition === 'denied'
+    const isFinal = error instanceof LoginRefused || isDenied || config.strict_start
     if (isOver || (isFinal && !isCatchingUp)) throw withObstacle(error, obstacle)
     await this.#announce(error, obstacle)
   }

@@ -7,6 +7,7 @@ import { systemRandom } from '../../base/random.ts'
 import { appliedNames, type LoadedConfig } from '../../config/config.ts'
 import { readCopyId } from '../../control/token.ts'
 import { Database } from '../../database/database.ts'
+import { asRefusalOfWrites } from '../../database/gate.ts'
 import { inspect } from '../../database/inspection.ts'
 import { neededMigrations, ownModules, requirePostgres15 } from '../../database/migrate.ts'
 import { clusterOf, findObstacle, noReceipt, type Receipt } from '../../local-copy/receipt.ts'
@@ -39,7 +40,8 @@ export async function requireRestartable(
   })
   try {
     await requireUsable(database)
-  } catch (error) {
+  } catch (thrown) {
+    const error = asRefusalOfWrites(thrown) ?? thrown
     if (codeOf(error) !== 'datastore-away' || !keepsCopy(config)) throw error
     const obstacle = receipt
       ? await findRestartObstacle(loaded, datastore, receipt, await wouldPause())
