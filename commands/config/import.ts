@@ -31,6 +31,7 @@ export class ConfigImport extends TroopCommand {
     const { report } = await withSchema(loaded, async (schema) => {
       this.printer.line('info', `Importing into ${schema.description}`)
       await schema.migrate((line) => this.printer.step(line))
+      await schema.foundCluster()
       return (await schema.configuration()).import(request, 'troop config import', flags.force)
     })
     printFaults(this.printer, report.warnings)

@@ -33,6 +33,8 @@ export interface Schema {
   migrate(report: (line: string) => void): Promise<void>
   /** See `agreeToDatastore`. */
   agree(): Promise<void>
+  /** See `foundCluster`. */
+  foundCluster(): Promise<void>
   /** Builds the missing indexes of the log, unless a node is doing that. */
   index(report: (line: string) => void): Promise<void>
   /** @param report  called with a line for each blocking session */
@@ -59,6 +61,10 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
       list: () => listMigrations(database.primary, migrationModules(plugins)),
       migrate: (report) => migrateDatastore(database, plugins, services, report),
       agree: () => agreeToDatastore(database),
+      foundCluster: async () => {
+        const { foundCluster } = await import('../node/host/stored-configuration.ts')
+        await foundCluster(database, services)
+      },
       index: async (report) => {
         const onBuilding = (name: string) => report(`Building the index ${name}; writes go on meanwhile`)
         const outcome = await buildLogIndexes(database, { clock: systemClock, onBuilding })

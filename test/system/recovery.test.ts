@@ -174,6 +174,8 @@ describe('a lost database', () => {
     const imported = await troop('config', 'import', file)
     expect(imported.code, imported.stdout).to.equal(0)
     expect(await readRows(lost)).to.eql(rowsBefore)
+    const identity = await lost.query('select from cluster, datastore_identity')
+    expect(identity, 'the next node to start must find the key that the others use').to.have.length(1)
     await until(
       async () => (await gateway('PATCH /routes/shop', {})).headers.get('x-troop-applied') === '1/1',
     )

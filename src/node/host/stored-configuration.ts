@@ -1,4 +1,6 @@
 // Applies and exports files in a process that has a datastore but no node. Running nodes get the changes from the log.
+import { separateCopy } from '../../cluster/membership/copied-datastore.ts'
+import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import type { Database } from '../../database/database.ts'
 import { GatewayConfiguration } from '../../declarative/configuration.ts'
 import { GatewayModel } from '../../model/model.ts'
@@ -15,4 +17,12 @@ export function openConfiguration(
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
   const tables = entitiesOf(plugins).filter(({ logged = true }) => logged)
   return new GatewayConfiguration({ model, clock, random, tables, store: new PostgresStore(database) })
+}
+
+/**
+ * Gives a new datastore its cluster id and secret, as the start of a node does. Running nodes create neither, so the next
+ * node to start would have a secret that the others do not know yet.
+ */
+export function foundCluster(database: Database, services: SystemServices): Promise<void> {
+  return separateCopy({ registry: new PostgresRegistry(database), ...services })
 }
