@@ -31,7 +31,7 @@ export interface CopyOptions {
 }
 
 export interface LocalCopyOptions extends CopyOptions {
-  /** Returns true if the log of the datastore has lost the stamp. Default: it never has. */
+  /** Returns true if the datastore may lack rows that it had at the stamp. Default: it never does. */
   readonly isLost?: (stamp: Stamp) => Promise<boolean>
   readonly clock: Clock
   readonly random: Random

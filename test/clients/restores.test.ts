@@ -102,6 +102,7 @@ describe('restores under running nodes', () => {
     await cluster.client('pg_dump', '-F', 'custom', '-f', dump(), 'gateway')
     expect((await writer.askGateway('DELETE', '/consumers/caller-998/key-auth/key-998')).status).to.equal(204)
     await cluster.kill(stopped)
+    const before = await copiesSetAside(stopped)
     await cluster.loseDatabase()
     const added = await cluster.addNode()
     let started: Promise<void> | undefined
@@ -123,6 +124,26 @@ describe('restores under running nodes', () => {
     expect(await problems()).to.include(report)
     await rm(join(logs, report))
     expect(await problems()).to.not.include(report)
-    expect(await readdir(join(stopped.dir, 'work', 'copy-set-aside'))).to.have.length(1)
+    expect(await copiesSetAside(stopped)).to.have.length(before.length + 1)
+  })
+
+  it('sets the copy aside after a restore that has the whole log, but lacks the rows of a table', async () => {
+    const [node] = cluster.nodes as [NodeProcess]
+    const before = await copiesSetAside(node)
+    const withoutPlugins = ['--exclude-table-data', 'gateway_plugins']
+    await cluster.client('pg_dump', '-F', 'custom', ...withoutPlugins, '-f', dump(), 'gateway')
+    await cluster.loseDatabase()
+    await restore('--section', 'pre-data', '--section', 'data')
+    await until(async () => (await cluster.conditionOf(node)) === 'incomplete')
+    await restore('--section', 'post-data')
+    await cluster.settled()
+    const [folder = ''] = (await copiesSetAside(node)).filter((one) => !before.includes(one))
+    const { stdout } = await cluster.troop(node, 'config', 'export', '--copy-dir', folder)
+    expect(stdout).to.include('name: key-auth')
   })
 })
+
+async function copiesSetAside({ dir }: NodeProcess): Promise<string[]> {
+  const parent = join(dir, 'work', 'copy-set-aside')
+  return (await readdir(parent).catch(() => [])).map((name) => join(parent, name))
+}

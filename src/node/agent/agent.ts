@@ -85,6 +85,8 @@ export class Agent {
   readonly #resumption: Resumption | undefined
   readonly #startup: Startup
   readonly #settle: NonNullable<AgentOptions['settle']>
+  /** True from the end of a restore until the copy of before it has made room. */
+  #isRestored = false
 
   constructor(options: AgentOptions) {
     const { datastore, entities, heartbeatIntervalMs, cluster, retention, services } = options
@@ -94,7 +96,12 @@ export class Agent {
     const { log, history, subscribe, store, registry, gate } = datastore
     this.events = new EventFeed(history)
     const copyLogger = services.logger.scope('local-copy')
-    const copyDeps = { isLost: (stamp: Stamp) => isLost(history, stamp), clock, random, logger: copyLogger }
+    const copyDeps = {
+      isLost: (stamp: Stamp) => this.#mayLack(history, stamp),
+      clock,
+      random,
+      logger: copyLogger,
+    }
     this.copy = options.copy && new LocalCopy({ ...options.copy, ...copyDeps })
     this.#resumption =
       this.copy &&
@@ -199,6 +206,7 @@ export class Agent {
     gate.attach({
       heldCluster: async () => (options.bringsConfiguration ? undefined : this.#heldCluster()),
       onMended: () => {
+        this.#isRestored = true
         if (this.position !== null) this.#follower.reset('other-history')
       },
     })
@@ -295,6 +303,13 @@ export class Agent {
     // A start from the copy reads the log before it has resumed its life.
     if (this.position === null || !life) return clusterOf(await this.#resumption?.receipts.former())
     return this.catalog.isEmpty ? undefined : life.credentials.id
+  }
+
+  /** A restore that goes on after an error can lack the rows of a table, although its log has the stamp. */
+  async #mayLack(history: AgentDatastore['history'], stamp: Stamp): Promise<boolean> {
+    if (!this.#isRestored) return isLost(history, stamp)
+    this.#isRestored = false
+    return true
   }
 
   /** Must run before a full reload clears the recent transactions. */
