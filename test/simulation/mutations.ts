@@ -480,10 +480,10 @@ export const mutations: readonly Mutation[] = [
     'if (true || ',
   ),
   one(
-    'a registration refused by a read-only or full datastore ends the start',
-    'src/node/agent/startup.ts',
-    'asRefusalOfWrites(thrown) ?? thrown',
-    'thrown',
+    'a read-only or full datastore ends the start',
+    gate,
+    'if (!(error instanceof DatastoreError)) return undefined',
+    'if (error) return undefined',
   ),
   one(
     'the receipt stays void after a refused registration',

@@ -1,6 +1,5 @@
 // The claims about a datastore that is half restored, emptied, or refuses writes. C2 covers the reads of half-filled tables.
-import { DatastoreUnusable } from '../../src/database/errors.ts'
-import { asRefusalOfWrites } from '../../src/database/gate.ts'
+import { DatastoreAway, DatastoreError } from '../../src/database/errors.ts'
 import type { Receipt } from '../../src/local-copy/receipt.ts'
 import { hasRoutes, type State } from './datastore.ts'
 import type { SimulatedNode } from './node.ts'
@@ -62,7 +61,7 @@ export class RestoreOracle {
 
   /** The node waits or exits instead of starting from its copy. */
   checkRefusedStart(node: SimulatedNode, error: unknown, reason: string): void {
-    if (!((asRefusalOfWrites(error) ?? error) instanceof DatastoreUnusable)) return
+    if (!(error instanceof DatastoreAway || refusesWrites(error))) return
     if (this.#startOf(node).registrations.size > 0 || !this.#hasValidCopy(node)) return
     this.#world.oracle.fail('start', `${node.label} has a valid copy, and does not start: ${reason}`)
   }
@@ -109,6 +108,10 @@ export class RestoreOracle {
   #startOf(node: SimulatedNode): Start {
     return this.#starts.get(node) as Start
   }
+}
+
+function refusesWrites(error: unknown): boolean {
+  return error instanceof DatastoreError && ['25006', '53100'].includes(error.sqlState ?? '')
 }
 
 function hasRows({ tables }: State): boolean {

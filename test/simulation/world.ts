@@ -167,7 +167,8 @@ export class World {
       onAcknowledge: (stamp) => this.oracle.acknowledged(node, stamp),
       onWaiting: ({ error, obstacle, isCatchingUp }) => {
         if (obstacle === undefined) return
-        this.oracle.restores.checkRefusedStart(node, error, obstacle)
+        // A node that has resumed may learn from the log or from others that its life is over, and must then wait.
+        if (!isCatchingUp) this.oracle.restores.checkRefusedStart(node, error, obstacle)
         trace.say(label, 'waits', { obstacle })
         this.marks.note(isCatchingUp ? 'start: waited for other nodes' : 'start: refused by the copy')
       },
