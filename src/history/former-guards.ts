@@ -61,7 +61,7 @@ export class FormerGuards {
   readonly #afterwards: Guards
   /** By the id of the plugin. */
   readonly #lastEvents: ReadonlyMap<Id, TableEvent>
-  /** The guards that were removed before the last undone event, by the id of their consumer, route or service. */
+  /** The removed guards from before the last undone event, by the id of their consumer, route or service. */
   readonly #removed: ReadonlyMap<Id, readonly Loss[]>
   /** By the id of the consumer. */
   readonly #groupsLeft: ReadonlyMap<Id, readonly Loss[]>
@@ -83,7 +83,10 @@ export class FormerGuards {
     this.#lastEvents = new Map(plugins.map((event) => [event.old?.id, event]))
 
     const places = new Set(afterwards.all.map(placeOf))
-    const removed = plugins.filter((event) => event.position <= last && removesGuard(event)).map(toLoss)
+    // A change between the undone ones can add a guard, which `#before` then lacks.
+    const added = new Set(since.filter(({ position }) => position <= last).map((event) => event.new?.id))
+    const wasThere = ({ position, old }: TableEvent) => position <= last || added.has(old?.id)
+    const removed = plugins.filter((event) => removesGuard(event) && wasThere(event)).map(toLoss)
     this.#removed = Map.groupBy(
       lastOfEach(removed, ({ row }) => placeOf(row)).filter(({ row }) => !places.has(placeOf(row))),
       ({ row }) => row.consumer ?? row.route ?? row.service ?? null,

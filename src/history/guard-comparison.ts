@@ -1,11 +1,11 @@
 // Compares the guards that a request meets now with those that it meets after an undo.
 import { isDeepStrictEqual } from 'node:util'
-import type { JsonObject, Row } from '../base/json.ts'
+import type { Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
 import { isStreamProtocol } from '../model/fields.ts'
 import type { GatewayModel } from '../model/model.ts'
 import { type Guards, overrides } from './guards.ts'
-import { isGuard, roleOf } from './plugin-roles.ts'
+import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
 
 /** How the guards of one route fall short of those of another. */
 export interface Weakness {
@@ -68,8 +68,7 @@ export class GuardComparison {
   }
 
   #isIntercepted(guard: Row, plugin: Row): boolean {
-    const refusesAll = guard.name === 'request-termination' && !(guard.config as JsonObject).trigger
-    if (refusesAll && plugin.name === 'request-transformer') return false
+    if (refusesAll(guard) && plugin.name === 'request-transformer') return false
     const [own = 0, other = 0] = [guard, plugin].map(({ name }) => this.#model.priorityOf(name))
     return own <= other
   }

@@ -1,7 +1,7 @@
 // The plugins of a configuration that bear on who is let in, and the requests that they run for.
 import type { Json, Row } from '../base/json.ts'
 import type { StoredRows } from '../declarative/matching.ts'
-import { isGuard, roleOf } from './plugin-roles.ts'
+import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
 
 type Id = Json | undefined
 
@@ -9,7 +9,7 @@ export class Guards {
   readonly all: readonly Row[]
   /** The routes of a group have the same protocols and equal plugins, so one of them can stand for all. */
   readonly routeGroups: readonly (readonly Row[])[]
-  /** Consumers can have a million guards on all routes. This list has one of each name, which stands for the rest. */
+  /** Consumers can have a million guards on all routes. This list has one of each kind, which stands for the rest. */
   readonly ofConsumersAnywhere: readonly Row[]
   /**
    * The guards and the plugins that intercept, except those that a consumer has on all routes. By the id of the route,
@@ -28,7 +28,7 @@ export class Guards {
     const placed = plugins.filter((plugin) => !isOfConsumerAnywhere(plugin))
     this.all = plugins.filter(isGuard)
     const anywhere = this.all.filter(isOfConsumerAnywhere)
-    this.ofConsumersAnywhere = lastOfEach(anywhere, ({ name }) => name)
+    this.ofConsumersAnywhere = lastOfEach(anywhere, (guard) => `${guard.name} ${refusesAll(guard)}`)
     this.#byConsumer = Map.groupBy(anywhere, ({ consumer }) => consumer)
     this.#bySubject = Map.groupBy(placed, ({ route, service }) => route ?? service ?? null)
     this.#routes = new Map(routes.map((route) => [route.id, route]))

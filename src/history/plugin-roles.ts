@@ -62,3 +62,8 @@ export function isGuard(plugin: Row): boolean {
   const role = roleOf(plugin)
   return role !== 'harmless' && role !== 'intercepts'
 }
+
+/** Whether the guard refuses every request, so that no edit of a request gets it past. */
+export function refusesAll({ name, config }: Row): boolean {
+  return name === 'request-termination' && !(config as JsonObject).trigger
+}

@@ -1,4 +1,5 @@
 // Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match everything.
+import { comparedName } from '../base/host-name.ts'
 import type { Row } from '../base/json.ts'
 
 /** A route that has one of these can win over a route with a longer path. */
@@ -43,7 +44,7 @@ function isWeb(protocol: string): boolean {
 }
 
 function isSameHost(one: string, other: string): boolean {
-  const nameOf = (host: string) => host.replace(/:\d+$/, '').toLowerCase()
+  const nameOf = (host: string) => comparedName(host.replace(/:\d+$/, ''))
   return one.includes('*') || other.includes('*') || nameOf(one) === nameOf(other)
 }
 

@@ -454,6 +454,30 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
+    it('a transformer beside the bans of several consumers, of which one has a trigger', async () => {
+      await write('POST', '/consumers', { username: 'bob' })
+      const ban = async (name: string, config: object) =>
+        `/plugins/${await create(`/consumers/${name}/plugins`, { name: 'request-termination', config })}`
+      const bans = [await ban('ann', {}), await ban('bob', {})]
+      const transformer = await create('/plugins', { name: 'request-transformer' })
+      const position = await write('DELETE', `/plugins/${transformer}`)
+      expect(await openingsOf(position)).to.deep.equal([])
+      for (const [at, path] of bans.entries()) {
+        await write('PATCH', path, { config: { trigger: 'x-stop' } })
+        await write('PATCH', bans[1 - at] as string, { config: { trigger: null } })
+        expect(await openingsOf(position)).to.have.length(1)
+      }
+    })
+
+    it('a guarded route whose host an open one spells with a final dot', async () => {
+      const open = '{ name: all, hosts: [shop.test.], paths: [/] }'
+      await withRoutes(open)
+      const position = await withRoutes(open, guarded.replace('paths', 'hosts: [shop.test], paths'))
+      expect(await openingsOf(position)).to.deep.equal([
+        'guard: route admin can leave requests to route all, which lacks its key-auth',
+      ])
+    })
+
     it('a TCP route that gets its former clients', async () => {
       const withSource = (ip: string) =>
         apply(
@@ -557,6 +581,16 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(await plan({ since, tags: ['team'] })).to.include({ create: 3, delete: 0 })
       expect(await plan({ since })).to.include({ create: 3, delete: 1 })
       expect(await plan({ since, until: tagged + 1 })).to.include({ create: 0, delete: 1 })
+    })
+
+    it('warns of a guard that another author has added in between, and deleted afterwards', async () => {
+      const since = await head()
+      await addConsumer('deck', 'synced')
+      const guard = (await ask('POST', '/services/orders/plugins', { name: 'jwt' })).body.id
+      await writeAs('deck', 'delete from gateway_routes')
+      await write('DELETE', `/plugins/${guard}`)
+      const { openings } = await plan({ since, actor: 'deck' })
+      expect(openings.map(({ message }) => message).join()).to.include('comes back without its former jwt')
     })
 
     it('changes nothing if another author has written one of the rows in between', async () => {
