@@ -48,6 +48,17 @@ describe('a lock across containers', () => {
     await lock.release()
   })
 
+  it('knows a holder on this machine that sees another boot id, and one on another machine', async () => {
+    const lock = await acquire()
+    const bootId = (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()
+    const place = (await readFile(path, 'utf8')).replaceAll(bootId, 'unknown')
+    await writeFile(path, place)
+    expect(await lockHolder(path)).to.include({ sharesPids: true, sharesNetwork: true })
+    await writeFile(path, place.replace(hostname(), 'another machine'))
+    expect(await lockHolder(path)).to.include({ sharesPids: false, sharesNetwork: false })
+    await lock.release()
+  })
+
   it('lasts until the last process that has inherited it is killed', async () => {
     const lock = await acquire()
     const parent = spawn('sh', ['-c', 'sleep 300 & echo $!'], {

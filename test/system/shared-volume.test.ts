@@ -63,22 +63,13 @@ describe('two containers on one volume', () => {
   })
 
   it('refuses a server of 0.3.0, which has no lock, while it writes', async () => {
-    const [commandLine, lock] = [
-      join(volume, 'postgres/data/postmaster.opts'),
-      join(volume, 'postgres/server.lock'),
-    ]
+    const commandLine = join(volume, 'postgres/data/postmaster.opts')
     const marked = await readFile(commandLine, 'utf8')
     await writeFile(commandLine, marked.replace('troop.has_lock', 'other'))
-    await rename(lock, `${lock}.away`)
-    const migrating = troop(second, 'migrations', 'up')
-    // Heartbeats would do, but take ten seconds.
-    while (!(await Promise.race([migrating, systemClock.sleep(writeIntervalMs)]))) await write(first)
-    const { code, output } = await migrating
-    await rename(`${lock}.away`, lock)
-    await writeFile(commandLine, marked)
-    expect(output, output).to.include('in use by another container, with an older version')
-    expect(code).to.equal(1)
+    await expectRefusalWithoutLock().finally(() => writeFile(commandLine, marked))
   })
+
+  it('refuses a server whose lock file someone has deleted, while it writes', expectRefusalWithoutLock)
 
   it('refuses a node while Postgres outlives the killed node that started it', async () => {
     const pid = (await readFile(join(volume, 'troop.pid'), 'utf8')).trim()
@@ -101,6 +92,18 @@ describe('two containers on one volume', () => {
     const { data } = JSON.parse((await curl(first, `${consumers}?size=1000`)).output)
     expect(data.map(({ username }: { username: string }) => username)).to.have.members(confirmed)
   })
+
+  async function expectRefusalWithoutLock(): Promise<void> {
+    const lock = join(volume, 'postgres/server.lock')
+    await rename(lock, `${lock}.away`)
+    const migrating = troop(second, 'migrations', 'up')
+    // Heartbeats would do, but take ten seconds.
+    while (!(await Promise.race([migrating, systemClock.sleep(writeIntervalMs)]))) await write(first)
+    const { code, output } = await migrating
+    await rename(`${lock}.away`, lock)
+    expect(output, output).to.include('in use by another container, with an older version')
+    expect(code).to.equal(1)
+  }
 
   async function startContainer(name: string): Promise<Namespaces> {
     const { PATH, NODE_COMPILE_CACHE } = process.env

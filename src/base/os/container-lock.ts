@@ -107,19 +107,21 @@ export async function lockHolder(path: string): Promise<LockHolder | undefined> 
     const own = await ownPlace()
     const text = await handle.readFile('utf8')
     // A new holder has not written its place yet.
-    const [hostName = '', pids, network] = text === '' ? own : text.split('\n')
-    return { hostName, sharesPids: pids === own[1], sharesNetwork: network === own[2] }
+    const [hostName = '', boot, pids, network] = text === '' ? own : text.split('\n')
+    // A service can see no boot id or another one, as with systemd's ProcSubset and ProtectProc.
+    const isHere = hostName === own[0] || boot === own[1]
+    return { hostName, sharesPids: isHere && pids === own[2], sharesNetwork: isHere && network === own[3] }
   } finally {
     await handle.close()
   }
 }
 
 /** The lines of the file. Namespaces have unique numbers while they are in use, but only within one running kernel. */
-async function ownPlace(): Promise<readonly [hostName: string, pids: string, network: string]> {
+async function ownPlace(): Promise<readonly [hostName: string, boot: string, pids: string, network: string]> {
   const orUnknown = (read: Promise<string>) => read.catch(() => 'unknown')
   const boot = (await orUnknown(readFile('/proc/sys/kernel/random/boot_id', 'utf8'))).trim()
-  const namespace = async (kind: string) => `${boot} ${await orUnknown(readlink(`/proc/self/ns/${kind}`))}`
-  return [hostname(), await namespace('pid'), await namespace('net')]
+  const namespace = (kind: string) => orUnknown(readlink(`/proc/self/ns/${kind}`))
+  return [hostname(), boot, await namespace('pid'), await namespace('net')]
 }
 
 /** A killed process of another user leaves a file that this one can only lock and remove. */

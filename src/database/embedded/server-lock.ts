@@ -33,19 +33,21 @@ export async function refuseForeignHolder(dir: string): Promise<void> {
 }
 
 /**
- * Versions up to 0.3.0 start the server without the lock. If such a server has left a pid file and is not visible, it
- * was killed or it runs in another container. Only its writes can tell which.
+ * Versions up to 0.3.0 start the server without the lock, and people delete lock files that are in their way. If such a
+ * server has left a pid file and is not visible, it was killed or it runs in another container. Only its writes can tell which.
  * @throws {EmbeddedPostgresFailed} if it writes
  */
 export async function refuseUnlockedServer(dir: string, clock: Clock, signal?: AbortSignal): Promise<void> {
   const data = join(dir, 'data')
   const commandLine = await ifExists(readFile(join(data, 'postmaster.opts'), 'utf8'))
-  if (commandLine?.includes(lockMark) || !(await hasStalePid(data))) return
+  const hasLock = commandLine?.includes(lockMark) && (await ifExists(stat(serverLockIn(dir))))
+  if (hasLock || !(await hasStalePid(data))) return
   const before = await lastWalWrite(data)
   const deadline = clock.monotonic() + watchMs
   while (clock.monotonic() < deadline && !signal?.aborted) {
     await clock.sleep(watchPollMs, signal)
-    if ((await lastWalWrite(data)) !== before) throw inUse(dir, 'with an older version of troop')
+    if ((await lastWalWrite(data)) !== before)
+      throw inUse(dir, 'with an older version of troop or a deleted server.lock')
   }
 }
 
