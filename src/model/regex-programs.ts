@@ -10,7 +10,7 @@ import { findOtherMeaning, withUnicodeClasses } from './regex-dialect.ts'
 interface Program {
   readonly program: RE2JS
   /** True if the program is right only for texts up to the length that it was compiled for. */
-  readonly hasLargeCounts: boolean
+  readonly omitsCounts: boolean
 }
 
 /** A program, or the reason why there is none. */
@@ -39,9 +39,9 @@ export function regexProgram(regex: string, text: string): RE2JS | undefined {
   const usual = usualProgram(regex)
   if (typeof usual === 'string') return undefined
   const isAscii = !/[^ -~]/.test(text)
-  const isLong = usual.hasLargeCounts && text.length > usualLength
+  const isLong = usual.omitsCounts && text.length > usualLength
   if (isAscii && !isLong) return usual.program
-  const length = isLong ? 2 ** Math.ceil(Math.log2(text.length)) : usualLength
+  const length = isLong ? Math.min(2 ** Math.ceil(Math.log2(text.length)), lengthMax) : usualLength
   const key = `${isAscii} ${length} ${regex}`
   let rare = rarePrograms.get(key)
   if (rare === undefined) {
@@ -67,14 +67,15 @@ function compile(regex: string, length: number): Compiled {
   // `.` matches a line end too. Otherwise `/admin/%0A` would get past the plugins of `~/admin/.+`.
   const programOf = (text: string) => engine.compile(text, engine.DOTALL)
   try {
-    return { program: programOf(regex), hasLargeCounts: false }
+    return { program: programOf(regex), omitsCounts: false }
   } catch (error) {
     if (!reasonOf(error).startsWith('invalid repeat count')) return reasonOf(error)
   }
   try {
     // An expression is refused at once if it is too large for the longest text.
-    withSmallCounts(regex, lengthMax)
-    return { program: programOf(withSmallCounts(regex, length)), hasLargeCounts: true }
+    const whole = withSmallCounts(regex, lengthMax)
+    const needed = withSmallCounts(regex, length)
+    return { program: programOf(needed), omitsCounts: needed !== whole }
   } catch (error) {
     return reasonOf(error)
   }

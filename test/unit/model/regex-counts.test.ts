@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { HeaderRegex } from '../../../src/model/header-regex.ts'
 import { PathRegex } from '../../../src/model/path-regex.ts'
+import { regexProgram } from '../../../src/model/regex-programs.ts'
 
 describe('a regular expression with large counts', () => {
   it('matches up to its count, and no further', () => {
@@ -12,6 +13,19 @@ describe('a regular expression with large counts', () => {
     }
     const header = new HeaderRegex('~*^\\Qab\\E{1500,}$')
     expect([1499, 1500].map((n) => header.matches(`A${'B'.repeat(n)}`))).to.deep.equal([false, true])
+  })
+
+  it('does not match a very long text just because it has the largest counts', () => {
+    const header = new HeaderRegex('~*^(.{1,65535})/(.{1,65535})\\d$')
+    expect(['1', 'x'].map((end) => header.matches(`a/${'x'.repeat(40_000)}${end}`))).to.deep.equal([
+      true,
+      false,
+    ])
+  })
+
+  it('has one program for texts of all lengths if its counts are only nested', () => {
+    const programs = [10, 1000, 5000].map((n) => regexProgram('(?:/[a-z]{1,255}){1,5}', 'x'.repeat(n)))
+    expect(new Set(programs).size).to.equal(1)
   })
 
   it('matches and captures like the engine of JavaScript', () => {
