@@ -22,7 +22,7 @@ import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
 import { EventFeed } from './event-feed.ts'
-import { isLost, LostChanges, type LostChangesDeps } from './lost-changes.ts'
+import { LostChanges, type LostChangesDeps } from './lost-changes.ts'
 import { Resumption, type ResumptionOptions } from './resumption.ts'
 import { type StartSteps, Startup } from './startup.ts'
 
@@ -305,9 +305,13 @@ export class Agent {
     return this.catalog.isEmpty ? undefined : life.credentials.id
   }
 
-  /** A restore that goes on after an error can lack the rows of a table, although its log has the stamp. */
+  /**
+   * A restore that goes on after an error can lack the rows of a table, although its log has the stamp. And a log that
+   * has pruned the position may be of another cluster.
+   */
   async #mayLack(history: AgentDatastore['history'], stamp: Stamp): Promise<boolean> {
-    if (!this.#isRestored) return isLost(history, stamp)
+    if (!this.#isRestored)
+      return (await history.read({ after: stamp.position, size: 0 })).digest !== stamp.digest
     this.#isRestored = false
     return true
   }

@@ -114,7 +114,7 @@ export class LostChanges {
 }
 
 /** A pruned position proves no loss. */
-export async function isLost(history: Pick<History, 'read'>, { position, digest }: Stamp): Promise<boolean> {
+async function isLost(history: Pick<History, 'read'>, { position, digest }: Stamp): Promise<boolean> {
   const page = await history.read({ after: position, size: 0 })
   return position >= page.firstKept && page.digest !== digest
 }

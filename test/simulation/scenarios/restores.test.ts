@@ -57,6 +57,18 @@ describe('simulated cluster with an unusable datastore', () => {
       expect(copiesAside()).to.deep.equal([1, 1, 1])
     }))
 
+  it('sets the copy aside although the other cluster has pruned its position', () =>
+    withCopies(({ world, node, changePast, strike, run }) => {
+      const { datastore, workload } = world
+      strike('emptied', 0.991)
+      run(1000)
+      workload.populate()
+      for (const rows of [30, 1]) changePast(rows)
+      datastore.cutOff(datastore.head.position)
+      run(2000)
+      expect(node(1).directory.disk?.aside).to.have.length(1)
+    }))
+
   it('keeps its configuration if it reads the log of an empty cluster while it resumes its life', () =>
     withCopies(({ world, node, strike, run }) => {
       const former = world.datastore.head
