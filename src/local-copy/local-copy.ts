@@ -243,7 +243,7 @@ export class LocalCopy implements CatalogCopy {
   }
 
   #discard(source: CopySource, error: unknown): void {
-    const { storage, clock, random, logger } = this.#options
+    const { clock, random, logger } = this.#options
     const atMs = clock.monotonic()
     const last = this.#failure
     const attempt = last && atMs - last.atMs < 3 * refillDelay.maxMs ? last.attempt + 1 : 0
@@ -251,7 +251,7 @@ export class LocalCopy implements CatalogCopy {
     logger.warn('local copy discarded', { error })
     this.suspend()
     // The deletion frees a full disk. If it fails, the next copy fails in the same way, and reports it.
-    storage.clear().catch(() => undefined)
+    this.#makeRoom().catch(() => undefined)
     if (this.#isStopped) return
     this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.begin(source))
   }

@@ -9,7 +9,7 @@ import { silentLogger } from '../../../src/base/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { DatastoreMarkedDown } from '../../../src/catalog/errors.ts'
 import type { CopyStorage } from '../../../src/local-copy/copy-storage.ts'
-import { type CopyOptions, LocalCopy } from '../../../src/local-copy/local-copy.ts'
+import { LocalCopy, type LocalCopyOptions } from '../../../src/local-copy/local-copy.ts'
 import { SqliteFile } from '../../../src/local-copy/sqlite-file.ts'
 import { commonFields, defineEntity } from '../../../src/tables/define.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
@@ -87,7 +87,7 @@ describe('the local copy', () => {
     await rm(folder, { recursive: true })
   })
 
-  function makeNode(options: Partial<CopyOptions> = {}) {
+  function makeNode(options: Partial<LocalCopyOptions> = {}) {
     const clock = new ManualClock()
     const services = { clock, random: systemRandom, logger: silentLogger }
     const copy = new LocalCopy({ storage: disk, isAskedFirst: false, pageRows: 2, ...options, ...services })
@@ -109,7 +109,7 @@ describe('the local copy', () => {
     return { copy, catalog, follower, find, pass, write }
   }
 
-  async function filledNode(options: Partial<CopyOptions> = {}) {
+  async function filledNode(options: Partial<LocalCopyOptions> = {}) {
     const node = makeNode(options)
     await node.follower.load('start')
     await settle()
@@ -135,6 +135,18 @@ describe('the local copy', () => {
     datastore.isAway = false
     datastore.answers = () => undefined
   }
+
+  it('keeps a copy with lost changes on the disk if it cannot be set aside', async () => {
+    await (await filledNode()).copy.stop()
+    const before = disk.file.peekState()
+    disk.setAside = () => Promise.reject(new Error('no room for a folder'))
+    const { copy, catalog, pass } = makeNode({ isLost: async () => true })
+    await catalog.load('start')
+    await pass(0)
+    expect(copy.status).to.include({ state: 'failed', reason: 'no room for a folder' })
+    expect(before?.rows).to.be.above(0)
+    expect(disk.file.peekState()).to.deep.equal(before)
+  })
 
   describe('in an outage', () => {
     it('finds keys that were never used, and knows which do not exist', async () => {
