@@ -623,6 +623,9 @@ export interface JobFailure {
   readonly reason: string
 }
 
+/** Thrown by a pipe of a response that cannot read the service's body. The service gets the blame: the status is 502. */
+export class InvalidResponse extends Error {}
+
 /** Thrown by `access`, or by the handler of an Admin route, to refuse the request. */
 export class Refusal extends Error {
   readonly answer: PluginAnswer

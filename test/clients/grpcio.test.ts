@@ -3,9 +3,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import type { Row } from '../../src/base/json.ts'
 import { certificate } from '../support/certificate.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { requirePython } from '../support/python.ts'
+import { RoutePlugin } from '../support/route-plugin.ts'
 import { runProgram } from '../support/run-program.ts'
 import { ServerProcess } from '../support/server-process.ts'
 
@@ -61,4 +63,43 @@ describe('grpcio as client and upstream', () => {
     await start()
     expect(await call(8, 0, false)).deep.equal({ OK: 8 })
   })
+})
+
+describe('grpcio behind the plugins that translate JSON', () => {
+  const proto = join(import.meta.dirname, '../support/library.proto')
+  const paths = { 'grpc-gateway': '/numbers/1', 'grpc-web': '/test.Echo/one' }
+  const algorithms = { deflate: 1, gzip: 2 }
+
+  for (const [name, path] of Object.entries(paths))
+    for (const [coding, algorithm] of Object.entries(algorithms))
+      it(`${name} reads messages in ${coding}, and refuses an unknown name of an enum`, async function () {
+        const server = await ServerProcess.start(requirePython(this, 'grpc'), (port) => [
+          join(import.meta.dirname, 'programs/grpc_server.py'),
+          String(port),
+          `default_compression_algorithm=${algorithm}`,
+        ])
+        const plugin = await RoutePlugin.start(name)
+        const send = (message: object) =>
+          plugin.send(path, ['Content-Type', 'application/json', 'grpc-accept-encoding', 'snappy'], {
+            method: name === 'grpc-web' ? 'POST' : 'PUT',
+            body: Buffer.from(JSON.stringify(message)),
+          })
+        try {
+          const { route: id } = await plugin.configure({ proto })
+          const { gateway } = plugin
+          const service = gateway.add('services', {
+            host: '127.0.0.1',
+            port: server.port,
+            protocol: 'grpc',
+          }).id
+          gateway.add('routes', { id, hosts: ['test'], service } as Row)
+          const long = 'a'.repeat(300)
+          const { status, headers, body } = await send({ name: long })
+          expect([status, JSON.parse(body).name, headers['grpc-encoding']]).deep.equal([200, long, undefined])
+          expect((await send({ genres: ['poem'] })).status).equal(400)
+        } finally {
+          await plugin.stop()
+          await server.stop()
+        }
+      })
 })

@@ -44,7 +44,8 @@ describe('grpc-gateway', () => {
     const response = await send(line, body)
     expect(response.status, response.body).equal(200)
     const message = JSON.parse(response.body)
-    const isSet = (value: unknown) => (Array.isArray(value) ? value.length > 0 : Boolean(value))
+    const isSet = (value: unknown) =>
+      value instanceof Object ? Object.keys(value).length > 0 : Boolean(value)
     return Object.fromEntries(Object.entries(message).filter(([, value]) => isSet(value)))
   }
 
@@ -135,6 +136,64 @@ describe('grpc-gateway', () => {
     expect(await refusal('PUT /numbers/seven')).include('book_id')
     expect(await refusal('SEARCH /?is_lent=maybe')).include('is_lent')
     expect(await refusal('SEARCH /?price=1&price=2')).equal('price takes one value')
+  })
+
+  it('refuses an unknown name of an enum wherever it stands', async () => {
+    const note = { '@type': 'type.googleapis.com/test.Author', best_genre: 'poem' }
+    const bodies = [
+      { genres: ['NOVEL', 'poem'] },
+      { mainAuthor: { bestGenre: 'poem' } },
+      { chapters: { first: 'poem' } },
+      { notes: [note] },
+      { notes: [{ '@type': 'type.googleapis.com/google.protobuf.Any', value: note }] },
+    ]
+    const calls = [
+      ...bodies.map((body) => ['POST /books/a', JSON.stringify({ newer: 1, ...body })]),
+      ...[
+        ['SEARCH /?genres=NOVEL&genres=poem'],
+        ['SEARCH /?main_author.best_genre=poem'],
+        ['GET /genres/poem'],
+      ],
+    ]
+    for (const [line = '', body] of calls)
+      expect(await refusal(line, body)).match(/^\w+: expected a name of the enum Genre, got "poem"$/)
+    expect(
+      await received('POST /books/a', '{"newer":"poem","genres":["POEM",7],"main_author":null}'),
+    ).deep.equal({
+      name: 'a',
+      genres: ['POEM', 7],
+    })
+  })
+
+  it('takes a parameter without a value as empty, or as true for a boolean', async () => {
+    expect(await received('SEARCH /?name&tags&is_lent&is_rare')).deep.equal({
+      tags: [''],
+      is_lent: true,
+      is_rare: true,
+    })
+  })
+
+  it('takes the names of a field mask in both spellings', async () => {
+    const { mask } = await received('SEARCH /?mask=main_author.full_name,bookId')
+    expect(mask).equal('mainAuthor.fullName,bookId')
+  })
+
+  it('responds with 502 if the messages of the service cannot be read', async () => {
+    const sessions: Http2Session[] = []
+    const odd = createServer().on('session', (session) => sessions.push(session))
+    odd.on('stream', (stream: ServerHttp2Stream, headers) => {
+      stream.respond({ 'content-type': 'application/grpc', 'grpc-encoding': headers['x-coding'] })
+      stream.resume().on('end', () => stream.end(Buffer.from([1, 0, 0, 0, 1, 7])))
+    })
+    await once(odd.listen(0, '127.0.0.1'), 'listening')
+    try {
+      await configure((odd.address() as AddressInfo).port)
+      for (const coding of ['snappy', 'gzip', 'identity'])
+        expect((await send('GET /books/a', undefined, ['X-Coding', coding])).status).equal(502)
+    } finally {
+      for (const session of sessions) session.destroy()
+      odd.close()
+    }
   })
 
   it('refuses all calls without a file', async () => {

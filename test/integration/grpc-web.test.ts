@@ -286,6 +286,19 @@ describe('grpc-web', () => {
         response.destroy()
       })
 
+      it('shows scripts the details of a call that fails at once, but not its cookies', async () => {
+        const details = { 'grpc-status-details-bin': 'CAM', 'x-reason': 'late' }
+        const head = { 'content-type': 'application/grpc', 'grpc-status': '3', 'set-cookie': 'a=1; HttpOnly' }
+        respond = (stream) => stream.respond({ ...head, ...details }, { endStream: true })
+        expect((await call('one', '')).decoded.slice(5)).equal(
+          'grpc-status:3\r\ngrpc-message:\r\ngrpc-status-details-bin:CAM\r\nx-reason:late\r\n',
+        )
+        expect((await callJson('one')).headers).include({
+          ...details,
+          'access-control-expose-headers': 'grpc-status,grpc-message,grpc-status-details-bin,x-reason',
+        })
+      })
+
       it('does not take a missing status for success', async () => {
         respond = endWith({ 'x-other': 'a' })
         expect((await call('one', 'a')).decoded).include('grpc-status:2\r\n')

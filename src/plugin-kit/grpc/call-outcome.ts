@@ -1,12 +1,17 @@
 // Follows the response to a call of gRPC, for clients that cannot read its trailers.
-import type { PluginHeaders, ResponseObserver } from '../../plugin-api/plugin.ts'
+import { describeError } from '../../base/errors.ts'
+import { InvalidResponse, type PluginHeaders, type ResponseObserver } from '../../plugin-api/plugin.ts'
 import { readMessages } from './frames.ts'
 import type { JsonMethod } from './json-methods.ts'
 
 const statusNames = ['grpc-status', 'grpc-message'] as const
 
+/** These fields belong to HTTP. Scripts must not read cookies, which can be `HttpOnly`. */
+const notMetadata = /^(?:content-.*|date|server|set-cookie|trailer|grpc-(?:accept-)?encoding)$/
+
 export class CallOutcome implements ResponseObserver {
   #hasResponse = false
+  #coding: string | undefined
   readonly #trailers = new Map<string, string>(statusNames.map((name) => [name, '']))
 
   /** A response without messages can have its status here. */
@@ -14,7 +19,11 @@ export class CallOutcome implements ResponseObserver {
     // A proxy in front of the service sends plain errors. Clients make a status of gRPC from theirs.
     this.#hasResponse =
       status === 200 && /^application\/grpc/i.test(headers.get('content-type') ?? 'application/grpc')
-    for (const name of statusNames) this.#trailers.set(name, headers.get(name) ?? '')
+    this.#coding = headers.get('grpc-encoding')
+    // In a call that ends at once, the head is the trailers.
+    const names = headers.has('grpc-status') ? Object.keys(headers.toObject()) : []
+    for (const name of names)
+      if (!notMetadata.test(name)) this.#trailers.set(name, headers.all(name).join(','))
   }
 
   onData(): void {}
@@ -39,6 +48,15 @@ export class CallOutcome implements ResponseObserver {
     return this.#trailers
   }
 
+  /** @throws {InvalidResponse} for a message that cannot be read */
+  async *jsonMessages(body: AsyncIterable<Buffer>, method: JsonMethod): AsyncGenerator<string, void> {
+    try {
+      for await (const message of readMessages(body, this.#coding)) yield method.decodeResponse(message)
+    } catch (cause) {
+      throw new InvalidResponse(`a message of gRPC cannot be translated: ${describeError(cause)}`, { cause })
+    }
+  }
+
   /**
    * Translates the messages to lines of JSON. Only the head can tell of a failure, so nothing is yielded before the end
    * of the call, or before the first message of a stream.
@@ -50,13 +68,16 @@ export class CallOutcome implements ResponseObserver {
     method: JsonMethod,
     headers: PluginHeaders,
   ): AsyncGenerator<Uint8Array, string | undefined> {
-    const texts = jsonLines(body, method)
+    const texts = lines(this.jsonMessages(body, method))
     const first = await texts.next()
     const second = first.done || method.isStream ? undefined : await texts.next()
     const hasEnded = first.done || second?.done
     if (hasEnded && this.#trailers.get('grpc-status') !== '0') {
       for (const name of statusNames) headers.set(name, this.#trailers.get(name) ?? '')
-      exposeStatus(headers)
+      exposeStatus(
+        headers,
+        [...this.#trailers.keys()].filter((name) => headers.has(name)),
+      )
       return this.#trailers.get('grpc-status')
     }
     for (const held of [first, second]) if (held?.value) yield held.value
@@ -66,20 +87,21 @@ export class CallOutcome implements ResponseObserver {
 }
 
 /** Gives the head of a response of gRPC the type of its translation. */
-export function translateHead(headers: PluginHeaders, type: string): void {
+export function translateHead(headers: PluginHeaders, type: string, isJson: boolean): void {
   headers.set('Content-Type', type)
+  if (isJson) headers.remove('grpc-encoding')
   for (const name of ['trailer', ...statusNames]) headers.remove(name)
 }
 
 /** Scripts of other origins only see the headers that a response lists. */
-export function exposeStatus(headers: PluginHeaders): void {
-  if (headers.has('grpc-status')) headers.append('Access-Control-Expose-Headers', statusNames.join(','))
+export function exposeStatus(headers: PluginHeaders, names: readonly string[] = statusNames): void {
+  if (headers.has('grpc-status')) headers.append('Access-Control-Expose-Headers', names.join(','))
 }
 
-async function* jsonLines(body: AsyncIterable<Buffer>, method: JsonMethod): AsyncGenerator<Buffer, void> {
+async function* lines(texts: AsyncIterable<string>): AsyncGenerator<Buffer, void> {
   let separator = ''
-  for await (const message of readMessages(body)) {
-    yield Buffer.from(separator + method.decodeResponse(message))
+  for await (const text of texts) {
+    yield Buffer.from(separator + text)
     separator = '\n'
   }
 }

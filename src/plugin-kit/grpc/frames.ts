@@ -1,9 +1,19 @@
 // Messages of gRPC have a flag and their length in front (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
+import { promisify } from 'node:util'
+import { gunzip, inflate } from 'node:zlib'
 
 const headBytes = 5
 
 /** Of a message that is translated, and so in memory as a whole. gRPC's own clients take 4 MB. */
 const messageBytesMax = 16 * 1024 * 1024
+
+const inflaters = new Map([
+  ['gzip', promisify(gunzip)],
+  ['deflate', promisify(inflate)],
+])
+
+/** The value of `grpc-accept-encoding` in calls whose messages the gateway reads. */
+export const readableCodings = ['identity', ...inflaters.keys()].join(',')
 
 export function frame(message: Uint8Array, flag = 0): Buffer {
   const bytes = Buffer.allocUnsafe(headBytes + message.length)
@@ -13,8 +23,14 @@ export function frame(message: Uint8Array, flag = 0): Buffer {
   return bytes
 }
 
-/** @throws {Error} for incomplete, compressed and large messages */
-export async function* readMessages(body: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<Buffer> {
+/**
+ * @param coding  the sender's `grpc-encoding`, which applies to the messages that are flagged as compressed
+ * @throws {Error} for incomplete and large messages, and for messages that cannot be inflated
+ */
+export async function* readMessages(
+  body: AsyncIterable<Buffer> | Iterable<Buffer>,
+  coding = 'identity',
+): AsyncGenerator<Buffer> {
   let parts: Buffer[] = []
   let size = 0
   let needed = headBytes
@@ -25,7 +41,8 @@ export async function* readMessages(body: AsyncIterable<Buffer> | Iterable<Buffe
     let rest = Buffer.concat(parts)
     needed = frameBytes(rest)
     while (rest.length >= needed) {
-      yield rest.subarray(headBytes, needed)
+      const message = rest.subarray(headBytes, needed)
+      yield rest[0] === 0 ? message : await inflated(message, coding)
       rest = rest.subarray(needed)
       needed = frameBytes(rest)
     }
@@ -38,8 +55,16 @@ export async function* readMessages(body: AsyncIterable<Buffer> | Iterable<Buffe
 /** @returns  length of the first frame, or of its head if that is not complete */
 function frameBytes(bytes: Buffer): number {
   if (bytes.length < headBytes) return headBytes
-  if (bytes[0] !== 0) throw new Error('only messages without compression can be translated')
+  if (bytes.readUInt8() > 1) throw new Error(`a message has the unknown flags ${bytes[0]}`)
   const length = bytes.readUInt32BE(1)
   if (length > messageBytesMax) throw new Error(`a message of ${length} bytes exceeds ${messageBytesMax}`)
   return headBytes + length
+}
+
+function inflated(message: Buffer, coding: string): Promise<Buffer> {
+  const inflater = inflaters.get(coding)
+  if (!inflater)
+    throw new Error(`a compressed message needs the grpc-encoding gzip or deflate, got ${coding}`)
+  // A few compressed bytes can expand to gigabytes.
+  return inflater(message, { maxOutputLength: messageBytesMax })
 }

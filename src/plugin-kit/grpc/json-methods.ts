@@ -8,6 +8,7 @@ import type {
   Service,
   Type,
 } from 'protobufjs'
+import { checkEnumNames } from './enum-names.ts'
 import { quoteLongIntegers, shortenFloats } from './json-numbers.ts'
 import { readProto } from './proto-file.ts'
 
@@ -43,8 +44,11 @@ export async function readMethods(path: string): Promise<JsonMethods> {
         definition: method,
         input,
         isStream: method.responseStream === true,
-        encodeRequest: (json) =>
-          input.encode(protoJson.fromJsonString(input, quoteLongIntegers(input, json), fromJson)).finish(),
+        encodeRequest: (json) => {
+          const message = protoJson.fromJsonString(input, quoteLongIntegers(input, json), fromJson)
+          checkEnumNames(input, JSON.parse(json))
+          return input.encode(message).finish()
+        },
         decodeResponse: (message) => JSON.stringify(output.toObject(output.decode(message), asJson), exact),
       }
       return [`/${service.fullName.slice(1)}/${method.name}`, translator] as const

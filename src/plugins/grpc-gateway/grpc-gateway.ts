@@ -7,7 +7,7 @@ import {
   type PluginResponse,
 } from '../../plugin-api/plugin.ts'
 import { CallOutcome, translateHead } from '../../plugin-kit/grpc/call-outcome.ts'
-import { frame } from '../../plugin-kit/grpc/frames.ts'
+import { frame, readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import type { JsonMethod } from '../../plugin-kit/grpc/json-methods.ts'
 import { checkProto, protoNeeded, readOnce } from '../../plugin-kit/grpc/proto-field.ts'
 import { isOriginDecided } from '../../plugin-kit/origin-decision.ts'
@@ -95,6 +95,7 @@ async function startCall(
   request.query = undefined
   headers.set('Content-Type', 'application/grpc')
   headers.set('TE', 'trailers')
+  headers.set('grpc-accept-encoding', readableCodings)
   const outcome = new CallOutcome()
   calls.set(request, { method, outcome })
   request.observeResponse(outcome)
@@ -102,7 +103,7 @@ async function startCall(
 }
 
 function translate(response: PluginResponse, { method, outcome }: Call): void {
-  translateHead(response.headers, 'application/json')
+  translateHead(response.headers, 'application/json', true)
   async function* translated(body: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
     const failure = yield* outcome.asJson(body, method, response.headers)
     if (failure !== undefined) response.status = httpStatuses.get(Number(failure)) ?? 500

@@ -66,7 +66,10 @@ function addQuery(message: Message, type: Type, query: string | undefined): void
   const parameters = parseQuery(Buffer.from(query ?? '', 'latin1').toString())
   for (const [name, values] of Object.entries(parameters)) {
     const fields = fieldsAlong(type, name)
-    if (fields) setTexts(message, fields, [values].flat().map(String))
+    if (!fields) continue
+    const bare = isBoolean(fields.at(-1) as Field) ? 'true' : ''
+    const texts = [values].flat().map((value) => (value === true ? bare : String(value)))
+    setTexts(message, fields, texts)
   }
 }
 
@@ -78,10 +81,17 @@ function setTexts(message: Message, fields: readonly Field[], texts: readonly st
 }
 
 /** JSON of Protocol Buffers takes text for every type but booleans and the numbers of an enum. */
-function typed({ type, resolvedType }: Field, text: string): unknown {
-  if (type === 'bool' || resolvedType?.fullName === '.google.protobuf.BoolValue')
-    return booleans.get(text.toLowerCase()) ?? text
+function typed(field: Field, text: string): unknown {
+  const { resolvedType } = field
+  if (isBoolean(field)) return booleans.get(text.toLowerCase()) ?? text
+  // JSON has the names of a mask in lowerCamelCase alone, but clients also write them as the file does.
+  if (resolvedType?.fullName === '.google.protobuf.FieldMask')
+    return text.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase())
   return resolvedType && 'valuesById' in resolvedType && /^-?\d+$/.test(text) ? Number(text) : text
+}
+
+function isBoolean({ type, resolvedType }: Field): boolean {
+  return type === 'bool' || resolvedType?.fullName === '.google.protobuf.BoolValue'
 }
 
 const booleans: ReadonlyMap<string, boolean> = new Map([

@@ -2,6 +2,7 @@
 import { described, record, text } from '../../model/fields.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
 import { exposeStatus } from '../../plugin-kit/grpc/call-outcome.ts'
+import { readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import { type JsonMethods, readMethods } from '../../plugin-kit/grpc/json-methods.ts'
 import { checkProto, protoNeeded, readOnce } from '../../plugin-kit/grpc/proto-field.ts'
 import { isOriginDecided } from '../../plugin-kit/origin-decision.ts'
@@ -91,6 +92,7 @@ async function callWithJson(
 ): Promise<undefined | PluginAnswer> {
   const method = (await methods).get(request.path)
   if (!method) return refuse(request, `the .proto file has no method ${request.path}`)
+  request.headers.set('grpc-accept-encoding', readableCodings)
   return decodeBody(request, begin(request, new WebCall(type, format, method)))
 }
 

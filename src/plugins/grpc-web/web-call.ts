@@ -44,14 +44,15 @@ export class WebCall {
   translate(response: PluginResponse): void {
     const { headers } = response
     const method = this.#method
-    translateHead(headers, this.#type)
+    translateHead(headers, this.#type, this.#format.isJson)
     if (method && !this.#format.hasFrames)
       response.pipeBody((body) => this.outcome.asJson(body, method, headers), { holdsHead: true })
     else response.pipeBody((body) => this.#withFrames(body))
   }
 
   async *#withFrames(body: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
-    for await (const chunk of this.#method ? jsonFrames(body, this.#method) : body) yield this.#encode(chunk)
+    const frames = this.#method ? framed(this.outcome.jsonMessages(body, this.#method)) : body
+    for await (const chunk of frames) yield this.#encode(chunk)
     yield this.#encode(this.#lastFrame())
   }
 
@@ -65,8 +66,8 @@ export class WebCall {
   }
 }
 
-async function* jsonFrames(body: AsyncIterable<Buffer>, method: JsonMethod): AsyncGenerator<Buffer> {
-  for await (const message of readMessages(body)) yield frame(Buffer.from(method.decodeResponse(message)))
+async function* framed(texts: AsyncIterable<string>): AsyncGenerator<Buffer> {
+  for await (const text of texts) yield frame(Buffer.from(text))
 }
 
 /** Clients may pad each part, so there can be several ends. @throws {Error} for other text */

@@ -14,7 +14,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { LogThrottle } from '../../base/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
-import type { BodyLimit, ResponseObserver } from '../../plugin-api/plugin.ts'
+import { type BodyLimit, InvalidResponse, type ResponseObserver } from '../../plugin-api/plugin.ts'
 import { serviceError } from '../../reports/cluster-activity.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import { type AccessEntry, clientClosedRequest } from '../access-log/line-formats.ts'
@@ -335,6 +335,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   #fail(error: unknown): void {
     this.#abortExchange()
     if (error instanceof UpstreamFailed) this.onFailure(error)
+    else if (error instanceof InvalidResponse)
+      this.onFailure(new UpstreamFailed('unchangeable', error.message))
     else this.#failWithoutPlugins(error)
   }
 

@@ -1,3 +1,4 @@
+import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { frame, readMessages } from '../../../src/plugin-kit/grpc/frames.ts'
 
@@ -19,10 +20,24 @@ describe('readMessages', () => {
     }
   })
 
-  it('refuses incomplete, compressed and large messages', async () => {
+  it('inflates the messages that have the flag, up to the size of a message', async () => {
+    const packed = (text: string) => frame(gzipSync(text), 1)
+    const messages = readMessages(
+      [packed('a'), frame(Buffer.from('b')), packed('c'.repeat(2 ** 24 + 1))],
+      'gzip',
+    )
+    const next = () =>
+      messages.next().then(
+        ({ value }) => String(value),
+        ({ code }) => code,
+      )
+    expect([await next(), await next(), await next()]).deep.equal(['a', 'b', 'ERR_BUFFER_TOO_LARGE'])
+  })
+
+  it('refuses incomplete, unreadable and large messages', async () => {
     const faultOf = (bytes: Buffer) => read(bytes).then(String, (error: Error) => error.message)
     expect(await faultOf(frame(Buffer.from('abc')).subarray(0, 7))).equal('the last message is incomplete')
-    expect(await faultOf(frame(Buffer.from('abc'), 1))).include('without compression')
+    expect(await faultOf(frame(Buffer.from('abc'), 1))).include('got identity')
     expect(await faultOf(Buffer.from([0, 255, 0, 0, 0]))).equal(
       'a message of 4278190080 bytes exceeds 16777216',
     )
