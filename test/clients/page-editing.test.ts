@@ -435,6 +435,27 @@ describe('forms of the page', () => {
     expect(await field(page, 'Key').inputValue()).to.equal(certificateKey)
   })
 
+  it('have a box for each snippet of Lua, and store each box whole', async () => {
+    const guard = (word: string) =>
+      `local country = kong.request.get_header("X-Country")\nif country == "XX" then\n  return kong.response.exit(403, "${word}")\nend\n`
+    const config = { access: [guard('no'), 'local a\r\nlocal b'] }
+    const { id } = (await cluster.ask('POST /routes/keyed/plugins', { name: 'pre-function', config })).body
+    const page = await cluster.open(`/plugins/${id}`)
+    await field(page, 'Access').fill(guard('not here'))
+    await field(page, 'Access, box 2').fill('local a\nlocal c')
+    await button(page, 'Add a box to Access').click()
+    await field(page, 'Access, box 3').fill('if true then')
+    await page.getByText(/Box 3: error parsing/).waitFor()
+    await inspect(page, 'plugin-lua')
+    await button(page, 'Remove box 3 of Access').click()
+    await save(page)
+    expect((await stored(`/plugins/${id}`)).config.access).to.deep.equal([
+      guard('not here'),
+      'local a\r\nlocal c',
+    ])
+    await cluster.ask(`DELETE /plugins/${id}`)
+  })
+
   it('exist for each plugin, and change nothing by being opened', async () => {
     const page = await cluster.open('/plugins/new')
     await reads(page, 'Which plugin should run?')

@@ -7,11 +7,25 @@ import { asFailure, type Reply, request } from '../state/admin-client.ts'
 import { after } from '../state/clock.ts'
 import { type Difference, differenceOf, isSame, mask } from '../words/differences.ts'
 import { type FieldErrors, fieldErrorsOf } from './field-errors.ts'
-import { formatValue, parseText, TextInvalid } from './field-text.ts'
-import { type FormField, readFields, rowOf, valueAt } from './schema.ts'
+import {
+  type Box,
+  boxesOf,
+  formatValue,
+  type Notation,
+  notationOf,
+  parseBoxes,
+  parseText,
+  TextInvalid,
+} from './field-text.ts'
+import { type FormField, rowOf, valueAt } from './form-field.ts'
+import { formatReference, parseReference } from './reference-text.ts'
+import { readFields } from './schema.ts'
 
-/** The text of a field, or the value that was picked. */
-export type Entry = { readonly text: string } | { readonly value: Json }
+/** The text or the boxes of a field, or the value that was picked. A text keeps its notation when the stored value changes. */
+export type Entry =
+  | { readonly text: string; readonly notation?: Notation }
+  | { readonly boxes: readonly Box[] }
+  | { readonly value: Json }
 
 interface Version {
   readonly row: Row
@@ -65,9 +79,9 @@ export class Draft {
     for (const field of this.fields) {
       const entry = this.entries.value[field.path]
       const before = this.#baseOf(field)
-      if (!entry || ('text' in entry && entry.text === formatValue(field, before))) continue
+      if (!entry || ('text' in entry && entry.text === this.#format(field, before))) continue
       try {
-        const value = 'text' in entry ? parseText(field, entry.text) : entry.value
+        const value = this.#parse(field, entry)
         if (value === null && before !== null && field.auto) throw new TextInvalid('This cannot be empty')
         if (!isSame(value, before)) changed.set(field.path, value)
       } catch (error) {
@@ -127,11 +141,24 @@ export class Draft {
 
   textOf(field: FormField): string {
     const entry = this.entries.value[field.path]
-    return entry && 'text' in entry ? entry.text : formatValue(field, this.valueOf(field))
+    return entry && 'text' in entry ? entry.text : this.#format(field, this.valueOf(field))
+  }
+
+  boxesOf(field: FormField): readonly Box[] {
+    const entry = this.entries.value[field.path]
+    return entry && 'boxes' in entry ? entry.boxes : boxesOf(this.valueOf(field))
+  }
+
+  notationOf(field: FormField): Notation {
+    const entry = this.entries.value[field.path]
+    if (entry && 'boxes' in entry) return 'boxes'
+    return (entry && 'text' in entry && entry.notation) || notationOf(field, this.#baseOf(field))
   }
 
   set(path: string, entry: Entry): void {
-    this.entries.value = { ...this.entries.value, [path]: entry }
+    const field = this.fields.find((one) => one.path === path)
+    const kept = field && 'text' in entry ? { notation: this.notationOf(field), ...entry } : entry
+    this.entries.value = { ...this.entries.value, [path]: kept }
     this.#cancelCheck?.()
     this.#cancelCheck = after(checkDelayMs, () => void this.check().catch(() => undefined))
   }
@@ -236,13 +263,28 @@ export class Draft {
     return row ? valueAt(row, field.path) : (field.default ?? null)
   }
 
+  #format(field: FormField, value: Json): string {
+    return field.type === 'foreign'
+      ? formatReference(field, value)
+      : formatValue(field, value, this.notationOf(field))
+  }
+
+  /** @throws {TextInvalid} */
+  #parse(field: FormField, entry: Entry): Json {
+    if ('value' in entry) return entry.value
+    if ('boxes' in entry) return parseBoxes(field, entry.boxes)
+    return field.type === 'foreign'
+      ? parseReference(field, entry.text)
+      : parseText(field, entry.text, this.notationOf(field))
+  }
+
   /** @throws the failure, unless it is about the row */
   #errorsOf(error: unknown): FieldErrors {
     const failure = asFailure(error)
     if (![400, 409].includes(failure.status)) throw failure
     return fieldErrorsOf(
       failure,
-      this.fields.map(({ path }) => path),
+      new Map(this.fields.map((field) => [field.path, this.notationOf(field) === 'boxes' ? 'box' : 'line'])),
     )
   }
 }

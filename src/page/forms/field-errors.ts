@@ -13,15 +13,18 @@ const valueErrors: Readonly<Record<string, string>> = {
   'foreign keys unresolved': 'None has this name',
 }
 
-/** @param paths  of the fields in the form */
-export function fieldErrorsOf({ body, message }: RequestFailed, paths: readonly string[]): FieldErrors {
+/** @param fields  the paths of the form's fields, each with the word for one of its members */
+export function fieldErrorsOf(
+  { body, message }: RequestFailed,
+  fields: ReadonlyMap<string, string>,
+): FieldErrors {
   const errors: Record<string, string> = {}
   const add = (path: string, text: string) => {
     errors[path] = `${errors[path] ?? ''} ${capitalized(text)}.`.trim()
   }
   const visit = (path: string, value: Json) => {
     if (value === null) return
-    if (paths.includes(path)) add(path, valueErrors[String(body.name)] ?? textOf(value))
+    if (fields.has(path)) add(path, valueErrors[String(body.name)] ?? textOf(value, fields.get(path)))
     else if (isObject(value))
       for (const [name, inner] of Object.entries(value)) visit(path ? `${path}.${name}` : name, inner)
     else if (path.endsWith('@entity') || path === 'config')
@@ -39,9 +42,9 @@ function plainly(text: string): string {
     : text
 }
 
-function textOf(value: Json): string {
+function textOf(value: Json, member = 'line'): string {
   if (Array.isArray(value))
-    return value.flatMap((one, i) => (one === null ? [] : `line ${i + 1}: ${textOf(one)}`)).join('; ')
+    return value.flatMap((one, i) => (one === null ? [] : `${member} ${i + 1}: ${textOf(one)}`)).join('; ')
   if (!isObject(value)) return String(value)
   return Object.entries(value)
     .map(([name, inner]) => (name === '@entity' ? [inner].flat().join('; ') : `${name}: ${textOf(inner)}`))

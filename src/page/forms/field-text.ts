@@ -1,10 +1,17 @@
 // Values as people type them: a list has a member on each line, a map a `name: value`. Other structures are JSON.
+//
+// A form stores what it shows. So a value is shown in a notation only if reading it back gives the same value.
 import { isObject, type Json } from '../../base/json.ts'
-import { idOf, kindOfEntity } from '../kinds.ts'
-import { nameOf } from '../state/names.ts'
-import type { FieldSchema, FormField } from './schema.ts'
+import type { FieldSchema, FormField } from './form-field.ts'
 
-export type Notation = 'line' | 'block' | 'list' | 'map' | 'json' | 'reference'
+/** With `boxes`, each member of a list or map has a control of its own. The other notations are one text. */
+export type Notation = 'line' | 'block' | 'list' | 'map' | 'boxes' | 'json'
+
+/** A member of a map, or of a list, where it has no name. */
+export interface Box {
+  readonly name: string
+  readonly text: string
+}
 
 export class TextInvalid extends Error {}
 
@@ -13,30 +20,66 @@ const commaLists = /(^|\.)(hosts|snis|tags|methods|ca_certificates|scopes|\w*_na
 
 const pemFields = /^(cert|key)_alt$|^(cert|rsa_public_key)$/
 
-export function notationOf({ path, type, elements, values, encrypted }: FormField): Notation {
-  const isScalar = (field: FieldSchema | undefined) =>
-    ['string', 'integer', 'number'].includes(field?.type ?? '')
-  if (type === 'foreign') return 'reference'
-  if (type === 'array' || type === 'set') return isScalar(elements) ? 'list' : 'json'
-  if (type === 'map') return isScalar(values?.elements ?? values) ? 'map' : 'json'
-  const hasLines =
-    pemFields.test(path) || (path === 'key' && encrypted) || ['config.body', 'expression'].includes(path)
-  return hasLines ? 'block' : 'line'
+/** Returns the simplest notation that keeps the value. JSON keeps every value. */
+export function notationOf(field: FormField, value: Json): Notation {
+  // Booleans and references have controls of their own.
+  if (field.type === 'boolean' || field.type === 'foreign') return 'line'
+  const isEmpty = ['null', '""', '[]', '{}'].includes(JSON.stringify(value))
+  return notationsOf(field).find((notation) => isEmpty || keeps(notation, field, value)) ?? 'json'
 }
 
-export function formatValue(field: FormField, value: Json): string {
+function notationsOf({ path, type, elements, values, encrypted, hasCode }: FormField): readonly Notation[] {
+  const isScalar = (field: FieldSchema | undefined) =>
+    ['string', 'integer', 'number'].includes(field?.type ?? '')
+  if (hasCode) return ['boxes']
+  const boxes = (elements ?? values)?.type === 'string' ? (['boxes'] as const) : []
+  if (type === 'array' || type === 'set') return isScalar(elements) ? ['list', ...boxes] : []
+  if (type === 'map') return isScalar(values?.elements ?? values) ? ['map', ...boxes] : []
+  const hasLines =
+    pemFields.test(path) || (path === 'key' && encrypted) || ['config.body', 'expression'].includes(path)
+  return hasLines ? ['block'] : ['line', 'block']
+}
+
+function keeps(notation: Notation, field: FormField, value: Json): boolean {
+  try {
+    return JSON.stringify(readBack(notation, field, value)) === JSON.stringify(value)
+  } catch (error) {
+    if (error instanceof TextInvalid) return false
+    throw error
+  }
+}
+
+/** Browsers drop the line ends in a control of one line, and write all others as `\n`. */
+function readBack(notation: Notation, field: FormField, value: Json): Json {
+  const inLine = (text: string) => text.replace(/[\r\n]/g, '')
+  const inBlock = (text: string) => withLineEndsOf(text, text.replace(/\r\n?/g, '\n'))
+  if (notation === 'boxes')
+    return parseBoxes(
+      field,
+      boxesOf(value).map(({ name, text }) => ({ name: inLine(name), text: inBlock(text) })),
+    )
+  const text = formatValue(field, value, notation)
+  return parseText(field, notation === 'line' ? inLine(text) : inBlock(text), notation)
+}
+
+/** Gives a text from a control the line ends of Windows again, if the control was filled with these. */
+export function withLineEndsOf(before: string, typed: string): string {
+  return before.includes('\r\n') ? typed.replaceAll('\n', '\r\n') : typed
+}
+
+export function formatValue(field: FormField, value: Json, notation: Notation): string {
   if (value === null) return ''
-  switch (notationOf(field)) {
-    case 'reference': {
-      const kind = kindOfEntity(field.reference ?? '')
-      return kind?.key ? nameOf(kind, value) : (idOf(value) ?? '')
-    }
+  switch (notation) {
     case 'list':
       return [value].flat().join(field.elements?.type === 'string' ? '\n' : ', ')
     case 'map':
       return Object.entries(isObject(value) ? value : {})
         .flatMap(([name, values]) => [values].flat().map((one) => `${name}: ${one}`))
         .join('\n')
+    case 'boxes':
+      return boxesOf(value)
+        .map(({ name, text }) => (name === '' ? text : `${name}: ${text}`))
+        .join('\n\n')
     case 'json':
       return JSON.stringify(value, null, 2)
     default:
@@ -44,15 +87,15 @@ export function formatValue(field: FormField, value: Json): string {
   }
 }
 
+export function boxesOf(value: Json): readonly Box[] {
+  if (Array.isArray(value)) return value.map((text) => ({ name: '', text: String(text) }))
+  return Object.entries(isObject(value) ? value : {}).map(([name, text]) => ({ name, text: String(text) }))
+}
+
 /** Leaves it to the Admin API to refuse values of a wrong type. @throws {TextInvalid} */
-export function parseText(field: FormField, text: string): Json {
-  // A required list may be empty, but not null.
-  if (text.trim() === '') return Array.isArray(field.default) && field.default.length === 0 ? [] : null
-  switch (notationOf(field)) {
-    case 'reference':
-      return {
-        [isUuid(text.trim()) ? 'id' : (kindOfEntity(field.reference ?? '')?.key ?? 'id')]: text.trim(),
-      }
+export function parseText(field: FormField, text: string, notation: Notation): Json {
+  if (text.trim() === '') return emptyValueOf(field)
+  switch (notation) {
     case 'list': {
       const hasCommas = field.elements?.type !== 'string' || commaLists.test(field.path)
       return splitText(text, hasCommas ? /[\n,]/ : /\n/).map((line) => parseScalar(field.elements, line))
@@ -65,12 +108,29 @@ export function parseText(field: FormField, text: string): Json {
       } catch (error) {
         throw new TextInvalid(`This is not JSON: ${(error as Error).message}`)
       }
-    case 'block':
-      return text
-    default:
+    case 'line':
       // Blanks may be part of a secret.
       return parseScalar(field, field.encrypted ? text : text.trim())
+    default:
+      return text
   }
+}
+
+/** Leaves out empty boxes. @throws {TextInvalid} */
+export function parseBoxes(field: FormField, boxes: readonly Box[]): Json {
+  const filled = boxes.filter(({ name, text }) => name !== '' || text.trim() !== '')
+  if (filled.length === 0) return emptyValueOf(field)
+  if (field.type !== 'map') return filled.map(({ text }) => text)
+  const names = filled.map(({ name }) => name)
+  if (names.includes('')) throw new TextInvalid('Each value needs a name')
+  const repeated = names.find((name, i) => names.indexOf(name) !== i)
+  if (repeated) throw new TextInvalid(`The name “${repeated}” is used twice`)
+  return Object.fromEntries(filled.map(({ name, text }) => [name, text]))
+}
+
+/** A required list may be empty, but not null. */
+function emptyValueOf(field: FormField): Json {
+  return Array.isArray(field.default) && field.default.length === 0 ? [] : null
 }
 
 function splitText(text: string, separator: RegExp): string[] {
@@ -90,8 +150,4 @@ function parseMap(values: FieldSchema | undefined, lines: readonly string[]): Js
     map.set(name, values?.elements ? [...((map.get(name) ?? []) as Json[]), value] : value)
   }
   return Object.fromEntries(map)
-}
-
-function isUuid(text: string): boolean {
-  return /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text)
 }

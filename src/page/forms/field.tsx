@@ -7,22 +7,11 @@ import { type RowList, read } from '../state/admin-client.ts'
 import { useLoad } from '../state/loading.ts'
 import { labelOf } from '../words/differences.ts'
 import { capitalized } from '../words/numbers.ts'
+import { Boxes } from './boxes.tsx'
+import type { ControlProps, FieldProps } from './control-props.ts'
 import type { Draft } from './draft.ts'
-import { formatValue, notationOf } from './field-text.ts'
-import type { FormField } from './schema.ts'
-
-interface FieldProps {
-  readonly draft: Draft
-  readonly field: FormField
-}
-
-interface ControlProps extends FieldProps {
-  readonly common: {
-    readonly id: string
-    readonly 'aria-describedby': string
-    readonly 'aria-invalid': true | undefined
-  }
-}
+import { formatValue, type Notation, notationOf, withLineEndsOf } from './field-text.ts'
+import type { FormField } from './form-field.ts'
 
 const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
 
@@ -30,8 +19,8 @@ const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'
 const servedProtocols = ['http', 'https', 'grpc', 'grpcs']
 
 const hints: Readonly<Record<string, string>> = {
-  list: 'One a line.',
-  map: 'One `name: value` a line.',
+  list: 'One per line.',
+  map: 'One `name: value` per line.',
   json: 'In JSON.',
 }
 
@@ -68,7 +57,10 @@ export function Field({ draft, field, isInner, repeatsHelp }: RowProps) {
           {error ? (
             <FieldError draft={draft} field={field} error={error} />
           ) : (
-            <Help field={repeatsHelp ? { ...field, description: '' } : field} hasHint={!choices} />
+            <Help
+              field={repeatsHelp ? { ...field, description: '' } : field}
+              notation={choices || field.type === 'foreign' ? undefined : draft.notationOf(field)}
+            />
           )}
         </p>
       </div>
@@ -151,7 +143,7 @@ function Control(props: ControlProps) {
 function Text({ draft, field, common }: ControlProps) {
   const [isShown, setShown] = useState(false)
   const text = draft.textOf(field)
-  const notation = notationOf(field)
+  const notation = draft.notationOf(field)
   if (field.encrypted && !isShown && text !== '' && !(field.path in draft.entries.value))
     return (
       <button
@@ -164,6 +156,7 @@ function Text({ draft, field, common }: ControlProps) {
         Show
       </button>
     )
+  if (notation === 'boxes') return <Boxes draft={draft} field={field} common={common} />
   const attributes = {
     ...common,
     class: notation === 'block' || notation === 'json' ? 'input mono' : 'input',
@@ -173,12 +166,11 @@ function Text({ draft, field, common }: ControlProps) {
     autocapitalize: 'off' as const,
     placeholder: field.required && !field.auto && field.default === undefined ? 'required' : '',
     onInput: (event: { currentTarget: { value: string } }) =>
-      draft.set(field.path, { text: event.currentTarget.value }),
+      draft.set(field.path, { text: withLineEndsOf(text, event.currentTarget.value) }),
     ...(draft.kind === services &&
       field.path === 'host' && { onChange: () => splitUrl(draft, draft.textOf(field)) }),
   }
-  // A field of one line would drop the line breaks of a stored text.
-  if (notation === 'line' && !text.includes('\n'))
+  if (notation === 'line')
     return <input {...attributes} inputMode={field.type === 'integer' ? 'numeric' : undefined} />
   return <textarea {...attributes} rows={notation === 'block' ? 6 : Math.min(12, text.split('\n').length)} />
 }
@@ -232,12 +224,14 @@ function Reference({ draft, field, common }: ControlProps) {
   )
 }
 
-function Help({ field, hasHint }: { readonly field: FormField; readonly hasHint: boolean }) {
-  const notation = notationOf(field)
-  const usual = notation === 'json' ? '' : formatValue(field, field.default ?? null).replaceAll('\n', ', ')
+/** @param notation  undefined if the value is not typed */
+function Help({ field, notation }: { readonly field: FormField; readonly notation: Notation | undefined }) {
+  const { default: value = null } = field
+  const ofDefault = notationOf(field, value)
+  const usual = ofDefault === 'json' ? '' : formatValue(field, value, ofDefault).replaceAll('\n', ', ')
   const sentences = [
     field.description && `${capitalized(field.description).replace(/\.$/, '')}.`,
-    hasHint && field.elements?.type !== 'integer' && hints[notation],
+    notation && field.elements?.type !== 'integer' && hints[notation],
     usual && usual.length < 40 && `Default: ${{ true: 'yes', false: 'no' }[usual] ?? usual}.`,
   ]
   const parts = sentences
@@ -251,7 +245,10 @@ function Help({ field, hasHint }: { readonly field: FormField; readonly hasHint:
 function FieldError({ draft, field, error }: FieldProps & { readonly error: string }) {
   const text = draft.textOf(field)
   const wrong =
-    /^paths?$/.test(field.path) && error.includes('should start with') && /^ *([^/~\s].*)$/m.exec(text)
+    /^paths?$/.test(field.path) &&
+    ['line', 'list'].includes(draft.notationOf(field)) &&
+    error.includes('should start with') &&
+    /^ *([^/~\s].*)$/m.exec(text)
   const correct = () => draft.set(field.path, { text: text.replace(/^ *(?=[^/~\s])/m, '/') })
   return (
     <>

@@ -7,7 +7,7 @@ import { isSame } from '../words/differences.ts'
 import { counted } from '../words/numbers.ts'
 import type { Draft } from './draft.ts'
 import { Field } from './field.tsx'
-import { type FormField, valueAt } from './schema.ts'
+import { type FormField, valueAt } from './form-field.ts'
 import { ShownField } from './shown-field.tsx'
 
 /** @param isInner  for a plugin within another row's form; it shows the fields that are configured first */

@@ -15,7 +15,8 @@ import { isSame } from '../words/differences.ts'
 import { Draft } from './draft.ts'
 import type { Editor } from './editor.ts'
 import { Fields } from './fields.tsx'
-import { inRunOrder, readFields, readPluginNames, valueAt } from './schema.ts'
+import { valueAt } from './form-field.ts'
+import { inRunOrder, readFields, readPluginNames } from './schema.ts'
 
 export interface PluginChoices {
   /** In the order in which they run. */

@@ -1,7 +1,7 @@
 // One field as text, for a token that can only read.
 import { labelOf } from '../words/differences.ts'
 import type { Draft } from './draft.ts'
-import type { FormField } from './schema.ts'
+import type { FormField } from './form-field.ts'
 
 interface ShownFieldProps {
   readonly draft: Draft

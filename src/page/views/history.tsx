@@ -6,7 +6,8 @@ import {
   type ChangeList,
   type ShownEvent,
 } from '../../reports/cluster-activity.ts'
-import { readFields, valueAt } from '../forms/schema.ts'
+import { valueAt } from '../forms/form-field.ts'
+import { readFields } from '../forms/schema.ts'
 import { kindOfTable, pathOf, plugins } from '../kinds.ts'
 import {
   Arrivals,

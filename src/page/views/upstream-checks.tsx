@@ -1,7 +1,7 @@
 // How the targets of an upstream are checked.
 
 import type { Row } from '../../base/json.ts'
-import { valueAt } from '../forms/schema.ts'
+import { valueAt } from '../forms/form-field.ts'
 import { pathOf, services, upstreams } from '../kinds.ts'
 import { href } from '../state/place.ts'
 import { canWrite } from '../state/rights.ts'

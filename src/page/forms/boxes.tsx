@@ -1,0 +1,67 @@
+// A list or map with a box for each member: for code, and for other texts that do not fit into a line.
+import { labelOf } from '../words/differences.ts'
+import type { ControlProps } from './control-props.ts'
+import { type Box, withLineEndsOf } from './field-text.ts'
+
+const emptyBox: Box = { name: '', text: '' }
+
+/** A longer text scrolls, so that the other fields stay in reach. */
+const rowsMax = 24
+
+const plainTyping = { spellcheck: false, autocomplete: 'off', autocapitalize: 'off' } as const
+
+export function Boxes({ draft, field, common }: ControlProps) {
+  const present = draft.boxesOf(field)
+  const boxes = present.length > 0 ? present : [emptyBox]
+  const set = (next: readonly Box[]) => draft.set(field.path, { boxes: next })
+  const label = labelOf(field.path)
+  return (
+    <div class="boxes">
+      {boxes.map(({ name, text }, i) => (
+        <div key={i}>
+          {field.type === 'map' && (
+            <input
+              class="input"
+              {...plainTyping}
+              aria-label={`${label}, name ${i + 1}`}
+              placeholder="name"
+              value={name}
+              onInput={(event) => set(boxes.with(i, { name: event.currentTarget.value, text }))}
+            />
+          )}
+          <textarea
+            class="input mono"
+            {...plainTyping}
+            {...common}
+            {...(i > 0 && { id: `${common.id}-${i}`, 'aria-label': `${label}, box ${i + 1}` })}
+            rows={Math.min(rowsMax, text.split('\n').length + 1)}
+            value={text}
+            onInput={(event) =>
+              set(boxes.with(i, { name, text: withLineEndsOf(text, event.currentTarget.value) }))
+            }
+          />
+          {present.length > 0 && (
+            <button
+              type="button"
+              class="plain"
+              aria-label={`Remove box ${i + 1} of ${label}`}
+              onClick={() => set(boxes.toSpliced(i, 1))}
+            >
+              Remove
+            </button>
+          )}
+          {i === present.length - 1 && (
+            <button
+              type="button"
+              class="plain"
+              aria-label={`Add a box to ${label}`}
+              onClick={() => set([...boxes, emptyBox])}
+            >
+              Add a box
+            </button>
+          )}
+        </div>
+      ))}
+    </div>
+  )
+}
