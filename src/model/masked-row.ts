@@ -1,9 +1,11 @@
 // Rows of Kong 3's entities without their secrets. A masked row keeps its form: records and maps have their names, and an
 // unset field stays null.
+import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, mapObject, type Row } from '../base/json.ts'
 import { mask, maskAll, maskStraySecrets } from '../tables/masks.ts'
 import { RecordFaults } from './fault.ts'
 import { chooseShape } from './model.ts'
+import { plainFields } from './plain-fields.ts'
 import type { Entity, Field, Fields } from './schema.ts'
 
 /** Rows that expire have one of these, which are no fields. */
@@ -18,6 +20,8 @@ export function maskRow(entity: Entity, row: Row): Row {
     if (isSecretField(entity, name)) return maskAll(value)
     // Certificates can come from a vault, and are public all the same.
     const field = fields[name]
+    if (entity.name === 'plugins' && name === 'config' && field?.fields && isObject(value))
+      return maskConfig(String(row.name), field.fields, value)
     return field?.referenceable ? maskStraySecrets(value) : maskField(field, value)
   })
 }
@@ -26,7 +30,35 @@ export function isSecretField({ fields, secrets = [] }: Entity, name: string): b
   return secrets.includes(name) || fields[name]?.encrypted === true
 }
 
-export function maskRecord(fields: Fields, record: JsonObject): JsonObject {
+/** A custom plugin has no list of plain fields, so only the secrets that it declares are masked. */
+export function maskConfig(plugin: string, fields: Fields, config: JsonObject): JsonObject {
+  const plain = plainFields.get(plugin)
+  return maskRecord(plain ? hidingTexts(fields, plain, '') : fields, config)
+}
+
+/** Gives `redact` to all free texts that are not among the `plain` paths. */
+function hidingTexts(fields: Fields, plain: readonly string[], prefix: string): Fields {
+  const hiding = (field: Field, path: string): Field => {
+    if (field.redact || plain.includes(path)) return field
+    if (field.fields) return { ...field, fields: hidingTexts(field.fields, plain, `${path}.`) }
+    if (field.elements?.fields) return { ...field, elements: hiding(field.elements, path) }
+    if (field.values?.fields) return { ...field, values: hiding(field.values, path) }
+    // The default is in the manual.
+    const redact = (value: Json) => (isDeepStrictEqual(value, field.default) ? value : maskAll(value))
+    return takesFreeText(field) ? { ...field, redact } : field
+  }
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, field]) => [name, hiding(field, prefix + name)]),
+  )
+}
+
+function takesFreeText({ type, one_of, elements, values }: Field): boolean {
+  const member = elements ?? values
+  if (member) return takesFreeText(member)
+  return !one_of && !['boolean', 'integer', 'number'].includes(type)
+}
+
+function maskRecord(fields: Fields, record: JsonObject): JsonObject {
   return mapObject(record, (value, name) =>
     maskField(Object.hasOwn(fields, name) ? fields[name] : undefined, value),
   )

@@ -51,7 +51,12 @@ export function markedFile(word = marker): JsonObject {
   return {
     _format_version: '3.0',
     services: [{ name: 'shop', url: 'http://127.0.0.1:1', routes }],
-    plugins: [{ name: 'request-transformer', config: { add: edits, replace: { uri: `/?token=${word}` } } }],
+    plugins: [
+      {
+        name: 'request-transformer',
+        config: { add: edits, replace: { uri: `/bot${word}/send?token=${word}` } },
+      },
+    ],
     upstreams: [{ name: 'pool', healthchecks: { active: probes }, targets: [{ target: '127.0.0.1:1' }] }],
     certificates: [
       { cert: `${certificate}\n${certificateKey}`, key: certificateKey, snis: [{ name: 'shop.test' }] },

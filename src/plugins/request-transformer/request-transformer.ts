@@ -18,7 +18,6 @@ import {
 import { type Edits, editsOf, headerEditsOf, mapValues } from '../../plugin-kit/editing/edits.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
-import { maskUrl } from '../../tables/masks.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
 import { encodeForUri, parseTemplate, type Template, type TemplateInput, warnOfTemplate } from './template.ts'
 
@@ -59,7 +58,7 @@ export const requestTransformer = definePlugin({
         }),
         replace: record({
           uri: described(
-            text({ format: path, warn: warnOfTemplate, redact: maskUrl }),
+            text({ format: path, warn: warnOfTemplate }),
             'The path that the service gets. It can be a template, such as `/v2/$(uri_captures.id)`.',
           ),
           ...values('to replace if they exist'),

@@ -7,7 +7,6 @@ import { httpUrl } from '../../plugin-kit/schema-fields.ts'
 import { headerType, propagationField, traceIdHeader } from '../../plugin-kit/tracing/propagation.ts'
 import { timeoutFields } from '../../plugin-kit/tracing/span-receiver.ts'
 import { formatNames } from '../../plugin-kit/tracing/trace-formats.ts'
-import { maskUrl } from '../../tables/masks.ts'
 
 export const usualRatio = 0.001
 
@@ -27,7 +26,7 @@ export const reservedTags: readonly string[] = [
 
 export const zipkinFields = {
   http_endpoint: described(
-    text({ format: httpUrl, redact: maskUrl }),
+    text({ format: httpUrl }),
     'The URL that gets the spans, usually with the path `/api/v2/spans`. Without it, the plugin only passes traces on.',
   ),
   sample_ratio: described(

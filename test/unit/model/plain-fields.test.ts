@@ -1,0 +1,53 @@
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { integer, list, record, text } from '../../../src/model/fields.ts'
+import { maskConfig, maskRow } from '../../../src/model/masked-row.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import { plainFields } from '../../../src/model/plain-fields.ts'
+import type { Entity } from '../../../src/model/schema.ts'
+import { pluginTypes } from '../../../src/node/host/plugins.ts'
+import type { Plugin } from '../../../src/plugin-api/plugin.ts'
+import { gatewayPlugins } from '../../../src/plugins/plugins.ts'
+import { maskedConfig } from '../../../src/proxy/masked-config.ts'
+import { mask } from '../../../src/tables/masks.ts'
+
+const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
+const plugins = model.entities.get('plugins') as Entity
+
+describe('plain fields', () => {
+  it('are listed for each shipped plugin', () => {
+    expect([...plainFields.keys()]).to.have.members(gatewayPlugins.map(({ name }) => name))
+  })
+
+  const cases: readonly (readonly [plugin: string, configWith: (secret: string) => JsonObject])[] = [
+    ['request-transformer', (uri) => ({ replace: { uri }, remove: { headers: ['x-a'] } })],
+    ['zipkin', (value) => ({ http_endpoint: value, static_tags: [{ name: 'token', value }] })],
+    ['opentelemetry', (token) => ({ resource_attributes: { token } })],
+    ['statsd', (prefix) => ({ prefix, host: 'statsd.test', port: 8125 })],
+    ['acme', (api_uri) => ({ api_uri, domains: ['shop.test'] })],
+  ]
+  for (const [name, configWith] of cases)
+    it(`leave out the texts that ${name} sends to another service`, () => {
+      const config = configWith('/bot123:hush/send')
+      const plugin = gatewayPlugins.find((one) => one.name === name) as Plugin
+      expect(maskRow(plugins, { name, config }).config).to.deep.equal(configWith(mask))
+      expect(maskedConfig(plugin, config)).to.deep.equal(configWith(mask))
+    })
+
+  it('leave out a new field, unless it has a default, a number or one of some known words', () => {
+    const fields = {
+      added: record({ word: text(), words: list(text()), anything: { type: 'map' } }),
+      usual: text({ default: 'a' }),
+      known: list(text({ one_of: ['a'] })),
+      count: integer(0, 9),
+    }
+    const shown = { usual: 'a', known: ['a'], count: 1 }
+    const added = (word: string) => ({ word, words: [word], anything: { name: word } })
+    expect(maskConfig('cors', fields, { ...shown, added: added('hush') })).to.deep.equal({
+      ...shown,
+      added: added(mask),
+    })
+  })
+})
