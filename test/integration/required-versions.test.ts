@@ -212,6 +212,19 @@ describe('nodes that are too old for some rows', () => {
       }
     })
 
+  it('prevent a field of openid-connect that 0.3.0 would ignore, unless it has its default', async () => {
+    const add = (config: object) =>
+      owned.query(
+        `insert into gateway_plugins (name, config, protocols) values ('openid-connect', $1, '[]')`,
+        [config],
+      )
+    const message = 'nodes with a version before 0.4.0 cannot serve a newer field of openid-connect: old'
+    await register('old', '0.3.0')
+    expect(await refusal(add({ require_at_jwt: true }))).to.include({ message })
+    await add({ require_at_jwt: false, id_token_audiences: null })
+    expect(await requirements()).to.not.include('requires-0.4.0')
+  })
+
   it('do not prevent a stream route, which 0.2.0 stores too and has no port for', async () => {
     await register('old', '0.2.0')
     const routes = storedEntities.find(({ name }) => name === 'gateway_routes') as Table

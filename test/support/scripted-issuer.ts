@@ -61,10 +61,15 @@ export class ScriptedIssuer {
     return this.calls.filter((one) => one === call).length
   }
 
-  /** Returns a token of `ann` for the audience `gateway`, which is valid for years. */
-  sign(claims: JsonObject = {}, { kid, privateKey } = this.keys[0] as SigningKey): string {
+  /** Returns a token of `ann` for the audience `gateway`, which is valid for years. Null leaves a claim out. */
+  sign(
+    claims: JsonObject = {},
+    { kid, privateKey } = this.keys[0] as SigningKey,
+    header: JsonObject = {},
+  ): string {
     const all = { iss: this.url, sub: 'ann', aud: 'gateway', iat: 1000, exp: 4_000_000_000, ...claims }
-    const signed = `${encodedPart({ alg: 'ES256', kid })}.${encodedPart(all)}`
+    const present = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== null))
+    const signed = `${encodedPart({ alg: 'ES256', kid, ...header })}.${encodedPart(present)}`
     const signature = sign('sha256', Buffer.from(signed), { key: privateKey, dsaEncoding: 'ieee-p1363' })
     return `${signed}.${signature.toString('base64url')}`
   }

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import type { RequestExplanation } from '../../src/reports/request-explanation.ts'
 import { CommandLine } from '../support/command-line.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
+import { encodedPart } from '../support/token.ts'
 
 describe('explain', () => {
   let database: TestDatabase
@@ -51,6 +52,10 @@ describe('explain', () => {
     const reason = `it redirects to the sign-in at ${issuer}`
     expect(await forecastFor({})).to.include({ outcome: 'answers', reason })
     expect(await forecastFor({ authorization: 'Bearer t' })).to.include({ outcome: 'unknown' })
+    const expired = [{ alg: 'RS256' }, { sub: 'ann', exp: 1 }, {}].map(encodedPart).join('.')
+    expect(await forecastFor({ authorization: `Bearer ${expired}` })).to.include({
+      reason: 'the token is refused: it has expired',
+    })
     await fetch(`${admin}/routes/signed-in`, { method: 'DELETE' })
   })
 

@@ -14,11 +14,14 @@ import { GrantRefused } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
 import { type Issuers, isAllowedIssuer } from './issuers.ts'
 import { type Caller, type Settings, uses } from './settings.ts'
-import { isAccessToken, isForBearers } from './token-kinds.ts'
+import { faultOfIntrospected, faultOfSigned, isAtJwt } from './token-kinds.ts'
+
+/** The caller, or the reason why its token is refused. */
+export type Verdict = Caller | string
 
 interface Introspected {
   readonly until: number
-  readonly caller: Caller | undefined
+  readonly verdict: Verdict
 }
 
 /** A thread keeps up to twice as many results for each configuration. */
@@ -41,28 +44,45 @@ export class AccessTokens {
     this.#clock = clock
   }
 
-  /**
-   * Returns undefined for an invalid token.
-   * @throws {IssuerAway}
-   */
-  verify(text: string, settings: Settings): Caller | undefined | Promise<Caller | undefined> {
-    const token = uses(settings, 'bearer') ? this.#issuers.read(text) : undefined
-    if (token && settings.fitsKeys(token)) return this.#verifySigned(token, settings)
-    if (!uses(settings, 'introspection')) return undefined
-    return andThen(this.#introspected(text, settings), ({ caller }) =>
-      caller && isCurrent(caller.claims, settings, this.#clock.now()) ? caller : undefined,
+  /** Returns the reason for a refusal that needs no call to the issuer. */
+  foresee(text: string, settings: Settings): string | undefined {
+    const screened = this.#screen(text, settings)
+    return typeof screened === 'string' ? screened : undefined
+  }
+
+  /** @throws {IssuerAway} */
+  verify(text: string, settings: Settings): Verdict | Promise<Verdict> {
+    const screened = this.#screen(text, settings)
+    if (typeof screened === 'string') return screened
+    if (screened) return this.#verifySigned(screened, settings)
+    return andThen(this.#introspected(text, settings), ({ verdict }) =>
+      typeof verdict === 'string'
+        ? verdict
+        : (faultOfTimes(verdict.claims, settings, this.#clock.now()) ?? verdict),
     )
   }
 
-  #verifySigned(token: Token, settings: Settings): Caller | undefined | Promise<Caller | undefined> {
+  /** Returns a token whose signature decides, the reason for a refusal, or undefined if introspection decides. */
+  #screen(text: string, settings: Settings): Token | string | undefined {
+    const usesKeys = uses(settings, 'bearer')
+    const token = usesKeys || settings.require_at_jwt ? this.#issuers.read(text) : undefined
+    if (settings.require_at_jwt && !(token && isAtJwt(token))) return 'it lacks the type at+jwt'
+    if (!usesKeys) return undefined
+    const misfit = token ? settings.misfitOf(token) : 'it is no JWT with an algorithm for public keys'
+    if (!token || misfit) return uses(settings, 'introspection') ? undefined : misfit
+    if (!isTime(token.claims.exp)) return 'it has no expiry'
+    // The kind of a token is judged once, since only a token of a right kind gets a caller.
+    const fault = this.#callers.has(token.claims) ? undefined : faultOfSigned(token)
+    return fault ?? faultOfTimes(token.claims, settings, this.#clock.now()) ?? token
+  }
+
+  #verifySigned(token: Token, settings: Settings): Verdict | Promise<Verdict> {
     const { claims } = token
-    if (!isTime(claims.exp) || !isCurrent(claims, settings, this.#clock.now()) || !isForBearers(claims))
-      return undefined
     return andThen(this.#issuers.hasSigned(settings, token), (isSigned) => {
-      if (!isSigned) return undefined
+      if (!isSigned) return "it lacks the issuer's name or signature"
       if (!this.#callers.has(claims))
         this.#callers.set(claims, { claims, accessToken: detachText(token.text) })
-      return this.#callers.get(claims)
+      return this.#callers.get(claims) as Caller
     })
   }
 
@@ -83,15 +103,20 @@ export class AccessTokens {
   }
 
   async #introspect(accessToken: string, settings: Settings): Promise<Introspected> {
+    const verdict = await this.#judge(accessToken, settings)
+    const keptMs = Math.min(settings.cache_ttl * 1000, typeof verdict === 'string' ? inactiveMs : Infinity)
+    return { until: this.#clock.monotonic() + keptMs, verdict }
+  }
+
+  async #judge(accessToken: string, settings: Settings): Promise<Verdict> {
     const metadata = await this.#issuers.metadata(settings)
-    const claims =
-      (settings.introspection_endpoint ?? metadata.introspection_endpoint)
-        ? await this.#ask(accessToken, settings)
-        : {}
-    const isOwn = claims.iss === undefined || isAllowedIssuer(settings, metadata, claims.iss)
-    const isValid = claims.active === true && isOwn && isAccessToken(claims) && isForBearers(claims)
-    const keptMs = Math.min(settings.cache_ttl * 1000, isValid ? Infinity : inactiveMs)
-    return { until: this.#clock.monotonic() + keptMs, caller: isValid ? { claims, accessToken } : undefined }
+    if (!(settings.introspection_endpoint ?? metadata.introspection_endpoint))
+      return 'it needs introspection, and the issuer has no endpoint for that'
+    const claims = await this.#ask(accessToken, settings)
+    if (claims.active !== true) return 'the issuer calls it inactive'
+    if (claims.iss !== undefined && !isAllowedIssuer(settings, metadata, claims.iss))
+      return 'it is of another issuer'
+    return faultOfIntrospected(claims) ?? { claims, accessToken }
   }
 
   async #ask(token: string, settings: Settings): Promise<JsonObject> {
@@ -134,10 +159,12 @@ export function formOf(request: PluginRequest): undefined | Promise<string | und
   )
 }
 
-export function isCurrent({ exp, nbf }: JsonObject, { leeway }: Settings, nowMs: number): boolean {
+export function faultOfTimes(
+  { exp, nbf }: JsonObject,
+  { leeway }: Settings,
+  nowMs: number,
+): string | undefined {
   const now = nowMs / 1000
-  return (
-    (exp === undefined || (isTime(exp) && now < exp + leeway)) &&
-    (nbf === undefined || (isTime(nbf) && now >= nbf - leeway))
-  )
+  if (exp !== undefined && !(isTime(exp) && now < exp + leeway)) return 'it has expired'
+  return nbf === undefined || (isTime(nbf) && now >= nbf - leeway) ? undefined : 'it is not valid yet'
 }

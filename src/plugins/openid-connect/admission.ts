@@ -8,7 +8,8 @@ import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { redactTokens } from './redaction.ts'
-import type { Caller, Settings } from './settings.ts'
+import { type Caller, requirements, type Settings } from './settings.ts'
+import { callerNameOf } from './token-kinds.ts'
 
 /** Everything that follows from a caller and a configuration alone, so that further requests need not compute it. */
 interface Admission {
@@ -21,14 +22,13 @@ interface Admission {
   readonly tokenNames: readonly string[]
 }
 
-const requirements = ['audience', 'scopes', 'roles', 'groups'] as const
 const { consumers } = gatewayTables
 
 const admissionsOf = memoize((settings: Settings) =>
   memoize((caller: Caller): Admission => {
     const { claims } = caller
     const groupsPath = settings.authenticated_groups_claim
-    const id = nameAt(claims, settings.credential_claim) ?? claims.sub ?? claims.client_id ?? settings.issuer
+    const id = nameAt(claims, settings.credential_claim) ?? callerNameOf(claims)
     const headers = settings.headers.flatMap(([name, valueFor]) => {
       const value = valueFor(caller) ?? null
       return value === null ? [] : [[name, headerValue(textOf(value))] as const]

@@ -21,6 +21,7 @@ import { Issuers } from './issuers.ts'
 import { Logout } from './logout.ts'
 import { redactReply } from './redaction.ts'
 import { Refresher } from './refresher.ts'
+import { RefusalLog } from './refusal-log.ts'
 import { SessionStore, type Stored } from './session-store.ts'
 import { type Caller, type Settings, uses } from './settings.ts'
 import { callbackState, canShowPage, isAtRedirectUri, returnedFrom, SignIn } from './sign-in.ts'
@@ -46,6 +47,7 @@ export class Guard {
   readonly #authenticator: Authenticator
   readonly #issuers: Issuers
   readonly #tokens: AccessTokens
+  readonly #refusals: RefusalLog
   readonly #store: SessionStore
   readonly #refresher: Refresher
   readonly #signIn: SignIn
@@ -58,6 +60,7 @@ export class Guard {
     this.#authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'id' })
     this.#issuers = new Issuers(host)
     this.#tokens = new AccessTokens(this.#issuers, host.clock)
+    this.#refusals = new RefusalLog(host)
     this.#store = new SessionStore(host)
     this.#refresher = new Refresher(host, this.#store, this.#issuers)
     this.#signIn = new SignIn(host, this.#store, this.#issuers)
@@ -80,6 +83,7 @@ export class Guard {
 
   stop(): void {
     this.#issuers.stop()
+    this.#refusals.stop()
   }
 
   #withSessions(access: Access, secrets: readonly string[]): Outcome {
@@ -124,12 +128,23 @@ export class Guard {
     return andThen(tokensOf(request, settings), ([token, other]): Outcome => {
       if (token === undefined) return this.#withoutToken(access)
       // The service might read another token than the verified one.
-      if (other !== undefined) return this.#identify(access, invalidToken)
-      if (tools.explain) return void tools.explain(`the token is verified with ${settings.issuer}`, 'unknown')
-      return andThen(this.#tokens.verify(token, settings), (caller) =>
-        this.#identify(access, caller ?? invalidToken),
+      if (other !== undefined) return this.#refuseToken(access, 'the request has two different tokens')
+      if (tools.explain) {
+        const reason = this.#tokens.foresee(token, settings)
+        if (reason) return this.#refuseToken(access, reason)
+        return void tools.explain(`the token is verified with ${settings.issuer}`, 'unknown')
+      }
+      return andThen(this.#tokens.verify(token, settings), (verdict) =>
+        typeof verdict === 'string' ? this.#refuseToken(access, verdict) : this.#identify(access, verdict),
       )
     })
+  }
+
+  #refuseToken(access: Access, reason: string): Outcome {
+    const { explain } = access.tools
+    if (explain) explain(`the token is refused: ${reason}`)
+    else this.#refusals.add(access.settings.issuer, reason)
+    return this.#identify(access, invalidToken)
   }
 
   #withoutToken(access: Access): Outcome {

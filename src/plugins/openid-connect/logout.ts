@@ -4,7 +4,7 @@ import { isObject, type JsonObject } from '../../base/json.ts'
 import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { isTime } from '../../plugin-kit/auth/token-times.ts'
 import { Parameters, queryValues } from '../../plugin-kit/query.ts'
-import { formOf, isCurrent } from './access-tokens.ts'
+import { faultOfTimes, formOf } from './access-tokens.ts'
 import { type Reply, redirect, sessionCookie } from './cookies.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import { type Grant, IssuerClient } from './issuer-client.ts'
@@ -41,7 +41,9 @@ export class Logout {
     const [text = ''] = queryValues(await formOf(request), 'logout_token')
     const token = this.#issuers.read(text)
     const isFitting =
-      token && isLogoutToken(token.claims, settings) && isCurrent(token.claims, settings, this.#clock.now())
+      token &&
+      isLogoutToken(token.claims, settings) &&
+      !faultOfTimes(token.claims, settings, this.#clock.now())
     if (!isFitting || !(await this.#issuers.hasSigned(settings, token)))
       throw new Refusal(400, { error: 'invalid_request' })
     const claim = token.claims.sid ? 'sid' : 'sub'

@@ -1,11 +1,12 @@
 // Translates configurations of the community plugin `oidc`, by Nokia and Revomatico, to configurations of openid-connect.
-import type { Json, JsonObject } from '../../base/json.ts'
+import type { Json } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, integer, list, notForConsumers, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Field, Format } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { definePlugin } from '../../plugin-api/plugin.ts'
+import type { Token } from '../../plugin-kit/auth/token.ts'
 import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { forHttp, httpUrl } from '../../plugin-kit/schema-fields.ts'
 import {
@@ -20,6 +21,7 @@ import {
 } from './openid-fields.ts'
 import { openPhases } from './phases.ts'
 import { type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
+import { hasAudience } from './token-kinds.ts'
 
 const yesOrNo = (usual: 'yes' | 'no') => text({ one_of: ['yes', 'no'], default: usual })
 const no = yesOrNo('no')
@@ -135,9 +137,25 @@ export const oidc = definePlugin({
   foresees: true,
   authenticates: 'token',
   checkStored: ({ client_id }) => (client_id ? undefined : 'client_id has no value in its vault'),
-  schema: { fields: { ...forHttp, ...notForConsumers, config: record(oidcFields) } },
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record(oidcFields, { warn: (config: Json) => warningOf(config as OidcConfig) }),
+    },
+  },
   open: (host) => openPhases(host, translate),
 })
+
+function warningOf(config: OidcConfig): string | undefined {
+  const methods = methodsOf(config)
+  if (
+    methods.includes('introspection') ||
+    (methods.includes('bearer') && config.bearer_jwt_auth_enable !== 'yes')
+  )
+    return 'tokens that the issuer has made for any other application pass: use bearer_jwt_auth_enable alone, or openid-connect with audience_required'
+  return undefined
+}
 
 function translate(config: OidcConfig): Settings {
   const settings = settingsOf(openidConfigOf(config))
@@ -152,11 +170,8 @@ function translate(config: OidcConfig): Settings {
       (config.skip_already_auth_requests === 'yes' && request.credential !== null) ||
       (patterns.length > 0 && isFiltered(clientUrl(request).path, patterns)),
     // The community plugin has this switch for ID tokens, so these pass too.
-    fitsKeys:
-      config.bearer_jwt_auth_enable === 'yes'
-        ? ({ algorithm, claims }) =>
-            config.bearer_jwt_auth_signing_algs.includes(algorithm) && hasAudience(claims, config)
-        : settings.fitsKeys,
+    misfitOf:
+      config.bearer_jwt_auth_enable === 'yes' ? (token) => misfitOf(token, config) : settings.misfitOf,
     isLogout: (_method, path) => path === config.logout_path,
     logoutPage: page === null ? undefined : { url: page, getsIdToken },
   }
@@ -235,9 +250,10 @@ function isFiltered(path: string, patterns: readonly LuaPattern[]): boolean {
   return patterns.some((pattern) => pattern.isIn(path)) && !hasHiddenParent(path)
 }
 
-function hasAudience({ aud }: JsonObject, config: OidcConfig): boolean {
-  const allowed = config.bearer_jwt_auth_allowed_auds ?? [config.client_id]
-  return allowed.some((one) => [aud].flat().includes(one))
+function misfitOf({ algorithm, claims }: Token, config: OidcConfig): string | undefined {
+  if (!config.bearer_jwt_auth_signing_algs.includes(algorithm)) return 'its algorithm is not allowed'
+  const audiences = config.bearer_jwt_auth_allowed_auds ?? [config.client_id]
+  return hasAudience(claims, audiences) ? undefined : 'its audience is not allowed'
 }
 
 function patternsIn(list: string): LuaPattern[] {

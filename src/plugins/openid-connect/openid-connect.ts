@@ -8,7 +8,8 @@ import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { kongFields } from './kong-fields.ts'
 import { type OpenidConfig, openidFields } from './openid-fields.ts'
 import { openPhases } from './phases.ts'
-import { settingsOf, uses } from './settings.ts'
+import { clientIdOf, requirements, settingsOf, uses } from './settings.ts'
+import { clientClaims } from './token-kinds.ts'
 
 /** Kong has lists for these fields, and people write texts. */
 const singleValues = ['client_id', 'client_secret', 'client_auth', 'redirect_uri'].map(
@@ -68,7 +69,20 @@ function faultOf(config: OpenidConfig): string | undefined {
 }
 
 function warningOf(config: OpenidConfig): string | undefined {
-  if (config.audience_required?.length || !(uses(config, 'bearer') || uses(config, 'introspection')))
-    return undefined
-  return 'tokens that the issuer has made for any other application pass: set audience_required, or take bearer and introspection out of auth_methods'
+  if (!uses(config, 'bearer') && !uses(config, 'introspection')) return undefined
+  const audiences = requiredOf(config, 'aud')
+  if (audiences.length === 0 && clientClaims.every((claim) => requiredOf(config, claim).length === 0))
+    return 'tokens that the issuer has made for any other application pass: set audience_required for the claim aud, or take bearer and introspection out of auth_methods'
+  const own = clientIdOf(config) ?? ''
+  const isMeant = config.require_at_jwt || config.id_token_audiences?.includes(own)
+  return uses(config, 'bearer') && audiences.includes(own) && !isMeant
+    ? 'ID tokens of this client pass as bearer tokens if the issuer does not mark them: require another audience than client_id, set require_at_jwt, or take bearer out of auth_methods'
+    : undefined
+}
+
+/** Returns the entries that the configuration requires of a claim, by any of its lists. */
+function requiredOf(config: OpenidConfig, claim: string): string[] {
+  return requirements.flatMap((kind) =>
+    config[`${kind}_claim`].join('.') === claim ? (config[`${kind}_required`] ?? []) : [],
+  )
 }

@@ -57,6 +57,11 @@ export const openidFields = {
     }),
     'Where a token can be: in `Authorization`, or as `access_token` in the query or in a form.',
   ),
+  require_at_jwt: described(
+    flag(false),
+    'Refuses each bearer token that is no JWT with the type `at+jwt` (RFC 9068).',
+  ),
+  id_token_audiences: described(words, 'The audiences whose ID tokens pass as bearer tokens.'),
   introspection_endpoint: described(
     url,
     'The URL for introspection, in place of the one that the issuer names.',

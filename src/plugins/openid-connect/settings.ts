@@ -3,7 +3,7 @@ import type { JsonObject } from '../../base/json.ts'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import type { OpenidConfig } from './openid-fields.ts'
-import { isIdToken } from './token-kinds.ts'
+import { hasAudience, isIdToken } from './token-kinds.ts'
 
 /** An authenticated caller. It stays the same object while its token or session is cached. */
 export interface Caller {
@@ -21,12 +21,15 @@ export interface Settings extends OpenidConfig {
   readonly headers: readonly UpstreamHeader[]
   /** True for a request that passes without authentication. */
   readonly skips: (request: PluginRequest) => boolean
-  /** False for a token that the issuer's keys must not decide about. */
-  readonly fitsKeys: (token: Token) => boolean
+  /** Returns why the issuer's keys must not decide about a token. Only this function keeps ID tokens out. */
+  readonly misfitOf: (token: Token) => string | undefined
   readonly isLogout: (method: string, path: string) => boolean
   /** Where a browser goes after a logout, in place of the issuer's page for that. */
   readonly logoutPage?: { readonly url: string; readonly getsIdToken: boolean } | undefined
 }
+
+/** Each has a field that ends in `_claim`, and one that ends in `_required`. */
+export const requirements = ['audience', 'scopes', 'roles', 'groups'] as const
 
 export function settingsOf(config: OpenidConfig): Settings {
   const { logout_uri_suffix: suffix, logout_methods } = config
@@ -35,7 +38,10 @@ export function settingsOf(config: OpenidConfig): Settings {
     realm: null,
     headers: headersOf(config),
     skips: ({ incoming }) => !config.run_on_preflight && incoming.method === 'OPTIONS',
-    fitsKeys: ({ claims }) => !isIdToken(claims),
+    misfitOf: (token) =>
+      isIdToken(token) && !hasAudience(token.claims, config.id_token_audiences)
+        ? 'it is an ID token'
+        : undefined,
     isLogout: (method, path) =>
       suffix !== null && path.endsWith(suffix) && logout_methods.some((one) => one === method),
   }
