@@ -401,6 +401,11 @@ export interface PluginResponse {
    * `headers` until then.
    */
   pipeBody(pipe: BodyPipe, options?: { readonly holdsHead?: boolean }): void
+  /**
+   * Delays the head of a service's response that has no body (204, 304, or to HEAD) until `act` has ended, which can change the
+   * response until then. For a response with a body, `changeBody` does this.
+   */
+  holdHead(act: () => Promise<unknown>): void
 }
 
 /**

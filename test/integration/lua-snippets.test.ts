@@ -323,12 +323,12 @@ describe('pre-function and post-function', () => {
       expect(lua.gateway.lines.map(({ fields }) => fields.route)).to.deep.equal([lua.route.id, other.id])
     })
 
-    it('ends a request whose tables are lost because another has filled the memory', async () => {
+    it('leaves a request its tables when another has filled the memory', async () => {
       const filling = 'local s = ("x"):rep(1e5) for i = 1, 1e4 do string[i] = s .. i end'
       await pre({ access: [`if ngx.var.arg_fill then ${filling} end kong.ctx.shared.denied = true`] })
       await post({ access: ['if kong.ctx.shared.denied then kong.response.exit(403) end'] })
       gate = () => lua.send('/?fill=1').then(() => undefined)
-      expect((await lua.send()).status).to.equal(500)
+      expect((await lua.send()).status).to.equal(403)
       gate = undefined
       expect((await lua.send()).status).to.equal(403)
     })

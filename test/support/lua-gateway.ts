@@ -70,6 +70,11 @@ export class LuaGateway {
     )
   }
 
+  /** Adds a custom plugin that has no configuration to the route. */
+  use(name: string): void {
+    this.#rows.push(this.gateway.add('plugins', { name, config: {}, route: this.route.id as string }))
+  }
+
   send(target = '/', headers: readonly string[] = [], request: RawRequest = {}): Promise<RawResponse> {
     return ask(this.gateway.port, target, { ...request, headers: ['Host', 'test', ...headers] })
   }

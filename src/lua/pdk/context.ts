@@ -8,6 +8,7 @@ import { LuaFault } from '../runtime/errors.ts'
 import type { HostFunction } from '../runtime/library.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import type { HostValue, LuaRef, LuaValue } from '../runtime/values.ts'
+import type { CallerTables } from './caller-tables.ts'
 import type { RequestState } from './request-state.ts'
 
 export type RequestPhase = 'rewrite' | 'access' | 'response' | 'header_filter' | 'body_filter' | 'log'
@@ -30,7 +31,8 @@ export interface ThreadServices {
 }
 
 export const beforeUpstream: readonly LuaPhase[] = ['rewrite', 'access']
-export const beforeHead: readonly LuaPhase[] = [...beforeUpstream, 'response', 'header_filter']
+export const withBody: readonly LuaPhase[] = [...beforeUpstream, 'response']
+export const beforeHead: readonly LuaPhase[] = [...withBody, 'header_filter']
 export const withResponse: readonly LuaPhase[] = ['response', 'header_filter', 'body_filter', 'log']
 export const withRoute: readonly LuaPhase[] = ['access', ...withResponse]
 export const withRequest: readonly LuaPhase[] = ['rewrite', ...withRoute]
@@ -45,12 +47,18 @@ export class PdkContext implements ModuleContext {
   readonly runtime: LuaRuntime<PdkContext>
   sleptMs = 0
 
-  constructor(thread: ThreadServices, owner: LuaOwner, phase: LuaPhase, state: RequestState | undefined) {
+  constructor(
+    thread: ThreadServices,
+    owner: LuaOwner,
+    phase: LuaPhase,
+    state: RequestState | undefined,
+    runtime = (state?.runtime as LuaRuntime<PdkContext> | undefined) ?? thread.runtime,
+  ) {
     this.thread = thread
     this.owner = owner
     this.phase = phase
     this.state = state
-    this.runtime = thread.runtime
+    this.runtime = runtime
   }
 
   get host(): ThreadServices['host'] {
@@ -65,7 +73,7 @@ export class PdkContext implements ModuleContext {
     return this.owner.modules
   }
 
-  /** The head of a response without a body goes out at once, so `response` can wait only for one with a body. */
+  /** `response` can wait for every response but a switch of protocols, whose head goes out at once. */
   get mayWait(): boolean {
     return this.phase === 'response'
       ? this.state?.response.isHeld === true
@@ -98,4 +106,8 @@ export type PdkFunction = HostFunction<PdkContext>
 /** Makes a function of the PDK that works on the request, and only in `phases`. */
 export function during(phases: readonly LuaPhase[], act: HostFunction<RequestState>): PdkFunction {
   return (context, ...args) => act(context.stateIn(phases), ...args)
+}
+
+export function callerIn(context: PdkContext, phases: readonly LuaPhase[]): CallerTables {
+  return context.stateIn(phases).tablesIn(context.runtime).caller
 }

@@ -19,8 +19,20 @@ export function valuesOf(fields: Fields, name: string): string[] {
   return values.length === 0 && name.includes('_') ? fields.all(name.replaceAll('_', '-')) : values
 }
 
-export function firstOf(fields: Fields, name: LuaValue): string | undefined {
-  return valuesOf(fields, nameArgument(name))[0]
+/**
+ * Reads `-` and `_` as one character, as nginx's variables and servers in the manner of CGI do. The spelling with `-` comes first, so
+ * that a client's `x_role` cannot hide `X-Role`.
+ */
+export function inAllSpellings(fields: Fields, name: string): string[] {
+  const dashed = name.toLowerCase().replaceAll('_', '-')
+  if (!dashed.includes('-')) return fields.all(name)
+  const others = fields.names().filter((other) => other !== dashed && other.replaceAll('_', '-') === dashed)
+  return [dashed, ...others].flatMap((spelling) => fields.all(spelling))
+}
+
+export function firstOf(fields: Fields, given: LuaValue): string | undefined {
+  const name = nameArgument(given)
+  return fields.all(name)[0] ?? inAllSpellings(fields, name)[0]
 }
 
 /** A repeated field is a list. */

@@ -6,7 +6,12 @@ import type { PdkContext } from './context.ts'
 /** The cache has two generations of this size. A value that is not read during one of them is dropped. */
 const generationSize = 5000
 
-const purges = 'cache purges'
+/** As in Kong, snippets have keys of their own, and only their entries expire by default. The times are in seconds. */
+const snippetCache = { name: 'snippets', ttl: 30, nilTtl: 5 }
+const pluginCache = { name: 'plugins', ttl: 0, nilTtl: 0 }
+const cacheOf = ({ modules }: PdkContext) => (modules ? pluginCache : snippetCache)
+
+const purgesOf = (context: PdkContext) => `cache purges ${cacheOf(context).name}`
 const markOf = (key: unknown) => `cache key ${String(key).slice(0, 1000)}`
 
 function setMark({ thread, host }: PdkContext, name: string): void {
@@ -19,10 +24,14 @@ export const kongCache: LuaLibrary<PdkContext> = {
   internals: {
     seconds: ({ clock }) => clock.monotonic() / 1000,
     // A mark that has given way must not bring the value back that it had invalidated.
-    marks: ({ thread: { dictionary } }, key) =>
-      `${dictionary.losses} ${dictionary.get(purges)?.value} ${dictionary.get(markOf(key))?.value}`,
+    marks(context, key) {
+      const { dictionary } = context.thread
+      return `${dictionary.losses} ${dictionary.get(purgesOf(context))?.value} ${dictionary.get(markOf(key))?.value}`
+    },
+    cache_name: (context) => cacheOf(context).name,
+    default_ttl: (context, isNil) => cacheOf(context)[isNil ? 'nilTtl' : 'ttl'],
     invalidate: (context, key) => setMark(context, markOf(key)),
-    purge: (context) => setMark(context, purges),
+    purge: (context) => setMark(context, purgesOf(context)),
   },
   source: `local M, host = ...
 local young, old, count = {}, {}, 0
@@ -33,8 +42,12 @@ local function keep(key, entry)
   young[key], old[key] = entry, nil
 end
 
-local function find(key)
+local function own_key(key)
   if type(key) ~= 'string' then error('key must be a string', 3) end
+  return host.cache_name() .. ' ' .. key
+end
+
+local function find(key)
   local entry, marks = young[key] or old[key], host.marks(key)
   if not entry or entry.marks ~= marks or entry.expires <= host.seconds() then return nil, marks end
   keep(key, entry)
@@ -42,12 +55,13 @@ local function find(key)
 end
 
 local function store(key, value, options, ttl, marks)
-  if type(ttl) ~= 'number' then ttl = options and options[value == nil and 'neg_ttl' or 'ttl'] or 0 end
+  if type(ttl) ~= 'number' then ttl = options and options[value == nil and 'neg_ttl' or 'ttl'] or host.default_ttl(value == nil) end
   if ttl < 0 then return end
   keep(key, { value = value, marks = marks, expires = ttl == 0 and math.huge or host.seconds() + ttl })
 end
 
 function M.get(_, key, options, load, ...)
+  key = own_key(key)
   local entry, marks = find(key)
   if entry then return entry.value, nil, 1 end
   if load == nil then return nil, nil, -1 end
@@ -59,14 +73,13 @@ function M.get(_, key, options, load, ...)
 end
 
 function M.probe(_, key)
-  local entry = find(key)
+  local entry = find(own_key(key))
   if not entry then return nil end
   return entry.expires == math.huge and 0 or entry.expires - host.seconds(), nil, entry.value
 end
 
 function M.invalidate(_, key)
-  find(key)
-  host.invalidate(key)
+  host.invalidate(own_key(key))
 end
 M.invalidate_local = M.invalidate
 

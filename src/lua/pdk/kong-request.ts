@@ -1,6 +1,6 @@
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
-import type { LuaLibrary } from '../runtime/library.ts'
+import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type HostValue, toBytes } from '../runtime/values.ts'
 import { text } from './arguments.ts'
 import { parseBody } from './bodies.ts'
@@ -13,8 +13,9 @@ import {
   rawPathOf,
   schemeOf,
 } from './client-request.ts'
-import { beforeUpstream, during, type PdkContext, type PdkFunction, withRequest } from './context.ts'
+import { during, type PdkContext, type PdkFunction, withBody, withRequest } from './context.ts'
 import { firstOf, getHeadersSource, tableOfFields } from './fields.ts'
+import type { RequestState } from './request-state.ts'
 import { decodeArguments } from './uri-coding.ts'
 
 /** Makes a function without arguments that reports a fact about the request, in all of its phases. */
@@ -46,19 +47,27 @@ export const kongRequest: LuaLibrary<PdkContext> = {
       return Array.isArray(value) ? value[0] : value
     }),
     get_header: (context, name) => firstOf(context.stateIn(withRequest).fields, name),
-    get_raw_body: during(beforeUpstream, (state) => state.readBody()),
-    get_body: during(beforeUpstream, async (state, type) =>
-      parseBody(
-        await state.readBody(),
-        typeof type === 'string' ? type : state.fields.all('content-type')[0],
+    get_raw_body: (context) => withRequestBody(context, (body) => body),
+    get_body: (context, type) =>
+      withRequestBody(context, (body, { fields }) =>
+        parseBody(body, typeof type === 'string' ? type : fields.all('content-type')[0]),
       ),
-    ),
     get_start_time: ofRequest(({ incoming }) => Math.floor(incoming.receivedAt)),
     get_uri_captures: ofRequest(capturesOf),
   },
   internals: { headers: during(withRequest, ({ fields }) => tableOfFields(fields)) },
   source: getHeadersSource,
   names: ['get_headers'],
+}
+
+function withRequestBody(
+  context: PdkContext,
+  use: (body: Buffer, state: RequestState) => HostResult,
+): HostResult | Promise<HostResult> {
+  const state = context.stateIn(withBody)
+  if (context.phase !== 'response') return state.readBody().then((body) => use(body, state))
+  if (state.body) return use(state.body, state)
+  return results(undefined, 'the request body is incomplete, or larger than proxy.held_body_max')
 }
 
 function forwardedPortOf(request: PluginRequest): number {

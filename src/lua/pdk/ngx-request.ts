@@ -2,7 +2,7 @@
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import { LuaTable, stringArgument } from '../runtime/values.ts'
-import { beforeUpstream, during, type PdkContext, withRequest } from './context.ts'
+import { beforeUpstream, during, type PdkContext, withBody, withRequest } from './context.ts'
 import { assignField, getHeadersSource, tableOfFields } from './fields.ts'
 import { ofRequest } from './kong-request.ts'
 import { responseFieldsOf } from './kong-response.ts'
@@ -28,9 +28,10 @@ export const ngxReq: LuaLibrary<PdkContext> = {
         query instanceof LuaTable ? encodeArguments(query) : stringArgument(query, 1, 'set_uri_args'),
       ),
     ),
-    read_body: during(beforeUpstream, async (state) => {
-      await state.readBody()
-    }),
+    read_body: (context) => {
+      const state = context.stateIn(withBody)
+      return context.phase === 'response' ? undefined : state.readBody().then(() => undefined)
+    },
     get_body_data: during(withRequest, ({ body }) => (body?.length ? body : undefined)),
     // A body is never kept in a file.
     get_body_file: () => undefined,

@@ -3,7 +3,7 @@ import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
 import { hostOf, pathOf, peerAddressOf, peerPortOf, schemeOf } from './client-request.ts'
-import { type Fields, valuesOf } from './fields.ts'
+import { inAllSpellings } from './fields.ts'
 import { responseFieldsOf, sourceOf, statusOf } from './kong-response.ts'
 import { serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
 import type { RequestState } from './request-state.ts'
@@ -47,10 +47,10 @@ const variables: Readonly<Record<string, Variable>> = {
 const families: Readonly<Record<string, (state: RequestState, name: string) => string | undefined>> = {
   arg_: ({ request }, name) => findPair(request.query?.split('&') ?? [], name),
   cookie_: ({ fields }, name) => findPair(fields.all('cookie').join(';').split(/; */), name),
-  http_: ({ fields }, name) => joined(inBothSpellings(fields, name), name === 'cookie' ? '; ' : ', '),
-  sent_http_: (state, name) => joined(valuesOf(responseFieldsOf(state), name), ', '),
+  http_: ({ fields }, name) => joined(inAllSpellings(fields, name), name === 'cookie' ? '; ' : ', '),
+  sent_http_: (state, name) => joined(inAllSpellings(responseFieldsOf(state), name), ', '),
   upstream_http_: (state, name) =>
-    sourceOf(state) === 'service' ? joined(valuesOf(responseFieldsOf(state), name), ', ') : undefined,
+    sourceOf(state) === 'service' ? joined(inAllSpellings(responseFieldsOf(state), name), ', ') : undefined,
 }
 
 const setters: Readonly<Record<string, (state: RequestState, value: string) => void>> = {
@@ -81,13 +81,6 @@ export function writeVariable(state: RequestState, key: LuaValue, value: LuaValu
 /** Returns the value as it is written. nginx compares the name without its case. */
 function findPair(pairs: readonly string[], name: string): string | undefined {
   return pairs.find((pair) => pair.toLowerCase().startsWith(`${name}=`))?.slice(name.length + 1)
-}
-
-/** As in nginx, a client's `x_role` cannot hide the `X-Role` that the service will read. */
-function inBothSpellings(fields: Fields, name: string): string[] {
-  return name.includes('_')
-    ? [...fields.all(name.replaceAll('_', '-')), ...fields.all(name)]
-    : fields.all(name)
 }
 
 function joined(values: readonly string[], separator: string): string | undefined {

@@ -14,7 +14,7 @@ import {
   Refusal,
 } from '../../plugin-api/plugin.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
-import type { LuaOwner, PdkContext, RequestPhase } from './context.ts'
+import { beforeHead, type LuaOwner, type PdkContext, type RequestPhase } from './context.ts'
 import { type LuaThread, threadOf } from './lua-thread.ts'
 import { stateOf } from './request-state.ts'
 import type { BodyPiece } from './response-state.ts'
@@ -68,7 +68,8 @@ class PhaseRunner<Config> {
   run(phase: RequestPhase, request: PluginRequest, config: Config): unknown {
     if (!this.has(phase, config)) return undefined
     const context = this.#thread.context(this.#owner, phase, request)
-    return this.#program.call(context.runtime, phase, config, context)
+    const done = this.#program.call(context.runtime, phase, config, context)
+    return beforeHead.includes(phase) ? andThen(done, () => context.state?.settleCaller()) : done
   }
 
   beforeUpstream(
@@ -81,8 +82,13 @@ class PhaseRunner<Config> {
     if (phase === 'access') this.#thread.requireEnabled(this.#owner)
     const state = stateOf(request)
     state.tools = tools
-    if (phase === 'access' && this.has('response', config)) state.response.isWanted = true
-    return andThen(this.run(phase, request, config), () => answerTo(request))
+    const awaitsResponse = phase === 'access' && this.has('response', config)
+    if (awaitsResponse) state.response.isWanted = true
+    return andThen(this.run(phase, request, config), () => {
+      const answer = answerTo(request)
+      if (answer || !awaitsResponse) return answer
+      return state.keepBody(this.#thread.options.heldBytesMax)?.then(() => undefined)
+    })
   }
 
   headers(head: PluginResponse, config: Config, request: PluginRequest): void {
@@ -92,6 +98,8 @@ class PhaseRunner<Config> {
       this.run('header_filter', request, config)
     } else if (hasBody(head, request)) {
       head.changeBody((body) => this.#runWithBody(body, request, config))
+    } else if (head.originalStatus !== 101) {
+      head.holdHead(() => this.#runWithBody(Buffer.alloc(0), request, config))
     } else {
       this.run('response', request, config)
       this.run('header_filter', request, config)
@@ -138,5 +146,5 @@ function answerTo(request: PluginRequest): PluginAnswer | undefined {
 }
 
 function hasBody({ originalStatus: status }: PluginResponse, { method, incoming }: PluginRequest): boolean {
-  return method !== 'HEAD' && incoming.method !== 'HEAD' && status >= 200 && status !== 204 && status !== 304
+  return method !== 'HEAD' && incoming.method !== 'HEAD' && status !== 101 && status !== 204 && status !== 304
 }

@@ -3,9 +3,17 @@ import type { Row } from '../../base/json.ts'
 import type { AccessTools, LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import type { LuaRef } from '../runtime/values.ts'
+import { CallerTables, type TableRuntime } from './caller-tables.ts'
 import { OutgoingCalls } from './outgoing-calls.ts'
 import { RequestFields } from './request-fields.ts'
 import { ResponseState } from './response-state.ts'
+
+interface Tables {
+  readonly runtime: TableRuntime
+  /** `ngx.ctx`, `kong.ctx.shared`, and `kong.ctx.plugin` of each plugin. */
+  readonly byName: Map<string, LuaRef>
+  readonly caller: CallerTables
+}
 
 const states = new PerRequest<RequestState>()
 
@@ -29,7 +37,8 @@ export class RequestState {
   body: Buffer | undefined
   #response: ResponseState | undefined
   #calls: OutgoingCalls | undefined
-  #tables: { readonly runtime: object; readonly byName: Map<string, LuaRef> } | undefined
+  #tables: Tables | undefined
+  #isKeeping = false
 
   constructor(request: PluginRequest) {
     this.request = request
@@ -62,21 +71,56 @@ export class RequestState {
     this.request.setBody(this.body)
   }
 
+  /** Keeps a copy of a body of up to `bytesMax` for the phase `response`, by which time the body has gone upstream. */
+  keepBody(bytesMax: number): Promise<unknown> | undefined {
+    const { request } = this
+    if (this.body || this.#isKeeping) return undefined
+    this.#isKeeping = true
+    const length = request.headers.get('content-length')
+    if (length === undefined && request.incoming.body)
+      request.pipeBody((body) => this.#copying(body, bytesMax))
+    else if (Number(length ?? 0) <= bytesMax) return this.readBody()
+    return undefined
+  }
+
+  async *#copying(body: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
+    const chunks: Buffer[] = []
+    let bytes = 0
+    for await (const chunk of body) {
+      bytes += chunk.length
+      if (bytes <= bytesMax) chunks.push(Buffer.from(chunk))
+      yield chunk
+    }
+    if (bytes <= bytesMax) this.body ??= Buffer.concat(chunks)
+  }
+
+  /** The runtime that has the request's tables. The request ends in it, even if the thread has gone on to a new one. */
+  get runtime(): TableRuntime | undefined {
+    return this.#tables?.runtime.broken ? undefined : this.#tables?.runtime
+  }
+
   /**
-   * The request's tables in a runtime, such as `ngx.ctx`. They are released when the request has ended.
-   * @throws {Error} if they are in a runtime that was replaced, since a guard could take empty ones for permission
+   * The request's tables in a runtime. They are released when the request has ended.
+   * @throws {Error} if they are in a runtime that has broken, since a guard could take empty ones for permission
    */
-  tablesIn(runtime: object): Map<string, LuaRef> {
-    if (this.#tables?.runtime === runtime) return this.#tables.byName
+  tablesIn(runtime: TableRuntime): Tables {
+    if (this.#tables?.runtime === runtime) return this.#tables
     if (this.#tables)
       throw new Error("Lua has started again during the request, so the request's tables are lost")
     const byName = new Map<string, LuaRef>()
-    this.#tables = { runtime, byName }
+    const caller = new CallerTables(this.request, runtime)
+    this.#tables = { runtime, byName, caller }
     const release = () => {
       for (const table of byName.values()) table.release()
       byName.clear()
+      caller.release()
     }
     this.request.cleanups = [...(this.request.cleanups ?? []), release]
-    return byName
+    return this.#tables
+  }
+
+  /** Shows later plugins the caller as Lua has left it. */
+  settleCaller(): void {
+    this.#tables?.caller.settle()
   }
 }

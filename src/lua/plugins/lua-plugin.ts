@@ -3,8 +3,10 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Field } from '../../model/schema.ts'
 import type { Phases, Plugin, PluginHost } from '../../plugin-api/plugin.ts'
+import { PdkContext } from '../pdk/context.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { luaPhases } from '../pdk/phases.ts'
+import type { LuaRuntime } from '../runtime/runtime.ts'
 import { requestPhases } from './handler.ts'
 import { describePlugin, type PluginDescription } from './plugin-description.ts'
 import { PluginSources } from './plugin-sources.ts'
@@ -57,8 +59,12 @@ const configsOf = memoize((row: Row) =>
 function open(host: PluginHost, { name, phases, schema }: PluginDescription, sources: PluginSources): Phases {
   const owner = { name, logger: host.logger, modules: (module: string) => sources.find(module, name) }
   const runningIn = memoize(
-    (_runtime: object) =>
-      new RunningPlugin(name, schema.fields.config as Field, (phase) => threadOf(host).context(owner, phase)),
+    (runtime: LuaRuntime<PdkContext>) =>
+      new RunningPlugin(
+        name,
+        schema.fields.config as Field,
+        (phase) => new PdkContext(threadOf(host), owner, phase, undefined, runtime),
+      ),
   )
   return luaPhases<JsonObject>(host, {
     ...owner,

@@ -65,5 +65,7 @@ local function collect_all()
   return collect("count") * 1024
 end
 
-return open_global, seal, collect_all, require, core.hold(own_globals), core.hold({ __index = _G })
+local function identity(value) return value end
+
+return open_global, seal, collect_all, identity, require, core.hold(own_globals), core.hold({ __index = _G })
 `

@@ -30,6 +30,7 @@ type Prelude = [
   openGlobal: LuaRef,
   seal: LuaRef,
   collect: LuaRef,
+  identity: LuaRef,
   require: LuaRef,
   ownGlobals: LuaRef,
   globalsMetatable: LuaRef,
@@ -46,6 +47,7 @@ export class LuaRuntime<Context> {
   readonly #machine: Machine<Context>
   readonly #modules: ReadonlyMap<string, LuaLibrary<Context>>
   readonly #collect: LuaRef
+  readonly #identity: LuaRef
   readonly #ownGlobals: LuaRef
   readonly #globalsMetatable: LuaRef
   #isFull = false
@@ -58,9 +60,10 @@ export class LuaRuntime<Context> {
       this.#isFull ||= this.collectGarbage() > this.#bounds.memoryBytes * liveShareMax
     })
     this.#modules = new Map(libraries.filter(({ kind }) => kind === 'module').map((one) => [one.name, one]))
-    const [openGlobal, seal, collect, require, ownGlobals, globalsMetatable] = this.#runPrelude()
+    const [openGlobal, seal, collect, identity, require, ownGlobals, globalsMetatable] = this.#runPrelude()
     this.require = require
     this.#collect = collect
+    this.#identity = identity
     this.#ownGlobals = ownGlobals
     this.#globalsMetatable = globalsMetatable
     this.#openGlobals(standardLibraries, openGlobal)
@@ -70,7 +73,12 @@ export class LuaRuntime<Context> {
 
   /** True if the memory is full of values that are still in use. The owner should then make a new runtime. */
   get exhausted(): boolean {
-    return this.#isFull || this.#machine.broken
+    return this.#isFull || this.broken
+  }
+
+  /** True if no further call may run. A runtime that is only full can still end the work that it has begun. */
+  get broken(): boolean {
+    return this.#machine.broken
   }
 
   /**
@@ -110,6 +118,11 @@ export class LuaRuntime<Context> {
   /** Builds a value in Lua once, so that many calls can receive the same table. */
   hold(value: HostValue): LuaRef {
     return this.#machine.keep((L) => this.#machine.stack.push(L, value))
+  }
+
+  /** Returns the content that a held value has now. */
+  copy(held: LuaRef): LuaValue {
+    return this.#callOwn(this.#identity, [held])[0]
   }
 
   /** @returns the bytes that are still in use */

@@ -5,6 +5,7 @@ import { tableOf } from '../../model/stored.ts'
 import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { lookupBy } from '../../tables/define.ts'
+import { isUuid } from '../../tables/uuid.ts'
 import { aclGroups } from './acl-groups.ts'
 import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'
 
@@ -52,7 +53,9 @@ export const acl = definePlugin({
       if (authenticatedGroups && (!credential || !consumer || config.always_use_authenticated_groups))
         return check(authenticatedGroups, 'X-Authenticated-Groups')
       if (!consumer) throw credential ? denied() : unauthorized()
-      return andThen(catalog.many(acls, byConsumer, consumer.id as string), (rows) => {
+      // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
+      const found = isUuid(consumer.id) ? catalog.many(acls, byConsumer, consumer.id) : []
+      return andThen(found, (rows) => {
         // An anonymous caller could still identify itself.
         if (rows.length === 0 && !credential && config.allow?.length) throw unauthorized()
         explain?.(explainGroups(consumer, namesOf(rows), config.allow, config.deny))

@@ -114,7 +114,7 @@ export class Sessions {
     request.headers.remove('X-Anonymous-Consumer')
     identifyConsumer(request, consumer)
     request.credential = { id: credential, consumer: consumer.id as string }
-    request.authenticatedGroups = groups
+    if (groups) request.authenticatedGroups = groups
     setIdentityHeader(request.headers, 'X-Credential-Identifier', credential)
     const { ticket } = held.first
     setSessionHeaders(request.headers, config.request_headers, config, consumer, ticket, this.#now())

@@ -230,7 +230,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       // A plugin has changed the method: the client waits for a body that does not come.
       const lacksBody = this.#outgoing?.method === 'HEAD' && this.#incoming.method !== 'HEAD'
       if (lacksBody && !response.replacement) response.dropBody()
-      if (response.replacement) {
+      if (response.holds && (lacksBody || this.#incoming.method === 'HEAD' || isBodilessStatus(status))) {
+        this.#bodyTransform = new BufferedResponse(this.#deps.heldBytesMax, () => {
+          void this.#sendHeld(response, upstreamReason)
+        })
+      } else if (response.replacement) {
         this.#abortExchange()
         this.#sendWhole(response, response.replacement)
       } else if (!response.isBodyChanged) {
@@ -441,6 +445,21 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       // A page of the gateway can't be replaced by another: the same plugin would fail again.
       if (this.#bodyTransform) this.#fail(error)
       else this.#failWithoutPlugins(error)
+    }
+  }
+
+  /** Sends a response that came without a body, once the plugins let its head go. Never rejects. */
+  async #sendHeld(response: MutableResponse, upstreamReason: string): Promise<void> {
+    try {
+      for (const act of response.holds ?? []) await act()
+      this.#bodyTransform = undefined
+      const reason = response.status === response.originalStatus ? upstreamReason : undefined
+      if (response.replacement) return this.#sendWhole(response, response.replacement)
+      if (response.isBodyChanged) response.removeContentFields()
+      this.#sendHead(response, reason)
+      this.#reply.end()
+    } catch (error) {
+      this.#fail(error)
     }
   }
 

@@ -18,6 +18,7 @@ export class MutableResponse implements PluginResponse {
   #replacement: Uint8Array | undefined = undefined
   #isHeadHeld = false
   #transforms: BodyTransform[] | undefined = undefined
+  #holds: (() => Promise<unknown>)[] | undefined = undefined
   #originalFields: readonly (string | undefined)[] | undefined
 
   constructor(status: number, headers: Headers, source: PluginResponse['source']) {
@@ -44,6 +45,15 @@ export class MutableResponse implements PluginResponse {
   pipeBody(pipe: BodyPipe, { holdsHead = false } = {}): void {
     this.#isHeadHeld ||= holdsHead
     this.#addTransform({ pipe })
+  }
+
+  holdHead(act: () => Promise<unknown>): void {
+    this.#holds = [...(this.#holds ?? []), act]
+  }
+
+  /** The work that the head of a response without a body waits for, in the order of the plugins. */
+  get holds(): readonly (() => Promise<unknown>)[] | undefined {
+    return this.#holds
   }
 
   #addTransform(transform: BodyTransform): void {

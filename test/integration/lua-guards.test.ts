@@ -1,0 +1,150 @@
+// Lua that guards a route in Kong must guard it here too.
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { loadPlugins } from '../../src/node/host/plugins.ts'
+import { definePlugin, type Plugin } from '../../src/plugin-api/plugin.ts'
+import { BenchClock } from '../../src/testing/bench-clock.ts'
+import { LuaGateway } from '../support/lua-gateway.ts'
+
+const schema = 'return { name = "mine", fields = { { config = { type = "record", fields = {} } } } }'
+const handler = `
+  left_behind = "secret"
+  return {
+    PRIORITY = 1,
+    access = function()
+      kong.service.request.set_header("X-Cached", (kong.cache:get("k", nil, function() return ngx.var.arg_v end)) or "")
+    end,
+    response = function()
+      ngx.sleep(0)
+      kong.response.set_header("X-Sent", kong.request.get_raw_body() or "too large")
+      if ngx.var.arg_exit then kong.response.exit(200, "replaced") end
+    end,
+  }`
+
+describe('guards in Lua', () => {
+  let lua: LuaGateway
+  let folder: string
+  const clock = new BenchClock()
+  const signIn = definePlugin({
+    name: 'sign-in',
+    priority: 1000,
+    phases: {
+      access(request) {
+        request.authenticatedGroups = ['staff']
+        return undefined
+      },
+    },
+  })
+  before(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'troop-lua-guards-'))
+    await writeFile(join(folder, 'schema.lua'), schema)
+    await writeFile(join(folder, 'handler.lua'), handler)
+    const mine = (await loadPlugins([folder], undefined)).at(-1) as Plugin
+    lua = await LuaGateway.start({ plugins: [mine, signIn], pluginClock: clock })
+  })
+  beforeEach(() => lua.reset())
+  after(async () => {
+    await lua?.stop()
+    await rm(folder, { recursive: true })
+  })
+
+  const pre = (...access: string[]) => lua.add('pre-function', { access })
+  const statusOf = async (...request: Parameters<LuaGateway['send']>) => (await lua.send(...request)).status
+
+  describe('that name the caller', () => {
+    for (const source of [
+      'kong.ctx.shared.authenticated_groups = { "bad" }',
+      'kong.ctx.shared.authenticated_groups = { "bad" }; ngx.ctx.authenticated_groups = { "staff" }',
+      'ngx.ctx.authenticated_groups = { "bad" }; kong.ctx.shared.authenticated_groups = "no table"',
+      'ngx.ctx.authenticated_groups = {}; table.insert(ngx.ctx.authenticated_groups, "bad")',
+      'local g = { "staff" }; ngx.ctx.authenticated_groups = g; g[#g + 1] = "bad"; ngx.exit(ngx.OK)',
+    ])
+      it(`give acl the group of ${source}`, async () => {
+        for (const [list, status] of [
+          ['deny', 403],
+          ['allow', 200],
+        ] as const) {
+          lua.reset()
+          await pre(source)
+          await lua.add('acl', { [list]: ['bad'] })
+          expect(await statusOf(), lua.errors.join()).to.equal(status)
+        }
+      })
+
+    it('see the groups of an authentication plugin in both tables', async () => {
+      await pre('ngx.ctx.authenticated_groups = { "early" }')
+      lua.use('sign-in')
+      const answer = 'ngx.say(kong.ctx.shared.authenticated_groups, ngx.ctx.authenticated_groups)'
+      await lua.add('post-function', { access: [answer] })
+      expect((await lua.send()).body).to.equal('staffstaff\n')
+    })
+
+    it('change the consumer and the credential after they have set them', async () => {
+      await pre(
+        'local c = { id = "a" }; kong.client.authenticate(c, { id = "x" }); c.username = "ann"',
+        'kong.client.get_consumer().custom_id = "7"; ngx.ctx.authenticated_credential.id = "y"',
+      )
+      expect(await lua.recordOf()).to.nested.include({
+        'consumer.username': 'ann',
+        'consumer.custom_id': '7',
+        'authenticated_entity.id': 'y',
+      })
+    })
+  })
+
+  it('see a header in every spelling that a service may take for it', async () => {
+    await pre(
+      'if kong.request.get_header("X-Is-Internal") and ngx.var.http_x_is_internal then ngx.exit(403) end',
+    )
+    for (const name of ['X-Is-Internal', 'X_Is_Internal', 'x-is_internal'])
+      expect(await statusOf('/', [name, '1']), name).to.equal(403)
+    expect(await statusOf('/', ['X-Internal', '1'])).to.equal(200)
+  })
+
+  it("forget a snippet's cached value after 30 seconds and a nil after 5, but not a plugin's value", async () => {
+    await pre(
+      'ngx.req.set_header("X-Own", (kong.cache:get("k", nil, function() return ngx.var.arg_own end)))',
+    )
+    lua.use('mine')
+    const cachedAfter = async (ms: number, query: string) => {
+      clock.advance(ms)
+      const { headers } = await lua.forwarded(`/?${query}`)
+      return `${headers['x-own']} ${headers['x-cached']}`
+    }
+    expect(await cachedAfter(0, 'v=1')).to.equal('undefined 1')
+    expect(await cachedAfter(1000, 'own=a&v=2')).to.equal('undefined 1')
+    expect(await cachedAfter(4001, 'own=b&v=2')).to.equal('b 1')
+    expect(await cachedAfter(20_000, 'own=c&v=2')).to.equal('b 1')
+    expect(await cachedAfter(10_001, 'own=d&v=2')).to.equal('d 1')
+  })
+
+  describe('in the phase response', () => {
+    beforeEach(() => lua.use('mine'))
+
+    for (const [method, status] of [
+      ['POST', 204],
+      ['GET', 304],
+      ['HEAD', 200],
+    ] as const)
+      it(`wait for a ${status} to ${method}`, async () => {
+        lua.upstream.answer = (_, response) => void response.writeHead(status).end()
+        const response = await lua.send('/', [], { method })
+        expect([response.status, response.headers['x-sent']]).to.deep.equal([status, ''])
+      })
+
+    it('replace a response that has no body', async () => {
+      lua.upstream.answer = (_, response) => void response.writeHead(204).end()
+      expect(await lua.send('/?exit=1')).to.include({ status: 200, body: 'replaced' })
+    })
+
+    it("read the request's body, and let one pass that is too large to keep", async () => {
+      const sent = async (body: string | string[]) =>
+        (await lua.send('/', [], { method: 'POST', body })).headers['x-sent']
+      expect(await sent('abc')).to.equal('abc')
+      expect(await sent(['a', 'bc'])).to.equal('abc')
+      expect(await sent('x'.repeat(100_001))).to.equal('too large')
+    })
+  })
+})
