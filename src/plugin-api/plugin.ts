@@ -52,6 +52,8 @@ export interface Plugin {
   readonly checkStored?: (config: JsonObject) => string | undefined
   /** True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in Kong. */
   readonly isLua?: boolean
+  /** True if `rewrite` must run before the route is chosen, as the code of Lua expects. The request then has no route in that phase. */
+  readonly rewritesFirst?: (config: JsonObject) => boolean
   /** Returns the configuration that the phases get, for a plugin that needs parts of its row in all of them. */
   readonly configOfRow?: (config: JsonObject, row: Row) => JsonObject
   /** A valid configuration, if the defaults alone are not one. */

@@ -42,6 +42,8 @@ export class RequestFields implements Fields {
     if (host === undefined) return
     this.#host = host
     this.#request.host = host
+    // The route is still to be chosen, by this field.
+    if (!this.#request.route) this.#request.headers.set('Host', host)
   }
 }
 

@@ -32,6 +32,7 @@ function pluginOf(sources: PluginSources): Plugin {
     priority,
     schema,
     isLua: true,
+    rewritesFirst: () => description.phases.includes('rewrite'),
     perConsumer: true,
     config: {},
     checkConfig: () => 'a plugin in Lua works for services and routes alone',

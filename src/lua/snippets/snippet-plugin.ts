@@ -24,6 +24,7 @@ export function snippetPlugin(name: string, priority: number): Plugin {
     priority,
     checkStored: ({ certificate }) =>
       Array.isArray(certificate) && certificate.length > 0 ? noCertificate : undefined,
+    rewritesFirst: ({ rewrite }) => Array.isArray(rewrite) && rewrite.length > 0,
     example: { access: ['kong.service.request.set_header("X-Example", "1")'] },
     schema: {
       fields: {
@@ -33,7 +34,7 @@ export function snippetPlugin(name: string, priority: number): Plugin {
           certificate: snippets('certificate', 'Must be empty, since Lua does not run in TLS handshakes.'),
           rewrite: snippets(
             'rewrite',
-            'Lua that runs before `access` of all plugins, also for requests without a route. Only a configuration for all routes runs it.',
+            'Lua that runs before the route is chosen, also for requests without a route. Only a configuration for all routes runs it.',
           ),
           access: snippets('access', 'Lua that runs before the request goes to the service.'),
           header_filter: snippets(

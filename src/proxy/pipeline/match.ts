@@ -40,6 +40,12 @@ export interface RoutedRequest {
   readonly target: Target
   /** As received, with the host of a target in absolute form. */
   readonly headers: Headers
+  /** Set once the phase `rewrite` of a provisional match has run. Routes are compared with it, and APIs never are. */
+  readonly rewritten?: Rewritten
+}
+
+export interface Rewritten extends Pick<ProxyRequest, 'id' | 'method' | 'query'> {
+  readonly headers: Headers
 }
 
 export interface Match {
@@ -54,6 +60,8 @@ export interface Match {
   readonly dialect: Dialect
   /** The plugins that run in the phase `rewrite`, also if the match has an `answer`. */
   readonly rewrites?: readonly PluginStep[]
+  /** True if the route is still to be chosen, by the request as `rewrites` leave it. Such a match has an `answer`. */
+  readonly isProvisional?: boolean
   /**
    * Returns the request that the first plugin sees.
    * @param clientAddress  behind trusted proxies

@@ -31,20 +31,20 @@ export class ProxyRequest implements PluginRequest {
   readonly scheme: Scheme
   /** Port of the client's URL; undefined if the upstream doesn't get the client's host either. */
   readonly port: string | undefined
-  readonly api: Row
-  readonly route: Row | null
-  readonly service: Row | null
+  api: Row
+  route: Row | null
+  service: Row | null
   /** Of requests to services: 32 hex digits. */
   readonly id: string | undefined
   /** As received. Undefined for a match with an API. */
   readonly target: Target | undefined
   readonly matchedPath: string | undefined
   /** The beginning of the path that the route has cut off. */
-  readonly prefix: string | undefined
+  prefix: string | undefined
   /** Groups of the route's regular expression, by number and by name. */
-  readonly captures: Readonly<Record<string, string>> | undefined
+  captures: Readonly<Record<string, string>> | undefined
   /** Headers for the upstream. `host` replaces their `Host`. */
-  readonly headers: Headers
+  headers: Headers
   method: string
   host: string
   /** Path for the upstream, without query; starts with `/`. */
@@ -91,6 +91,21 @@ export class ProxyRequest implements PluginRequest {
     this.path = options.path
     this.query = options.query
     this.#heldBytesMax = options.heldBytesMax ?? heldBytesMaxDefault
+  }
+
+  /**
+   * Moves a request that plugins have seen without a route to the route of `routed`. As in Kong, the route decides on path and host,
+   * unless a plugin has named a target.
+   */
+  takeRouteOf(routed: ProxyRequest): this {
+    this.api = routed.api
+    this.route = routed.route
+    this.service = routed.service
+    this.prefix = routed.prefix
+    this.captures = routed.captures
+    this.path = routed.path
+    if (this.serviceChanges?.host === undefined) this.host = routed.host
+    return this
   }
 
   async readBody(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {

@@ -5,7 +5,7 @@ import type { LogThrottle } from '../../base/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Catalog, View } from '../../catalog/catalog.ts'
-import { Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import {
   changedTooOften,
@@ -24,6 +24,7 @@ import type { Match, OpenOptions, RoutedRequest, Routing } from './match.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 import type { ReadConsistency } from './read-consistency.ts'
+import { WatchedHeaders } from './watched-headers.ts'
 
 /**
  * Times that a request is resolved before it gets 503. Each repetition needs a change of what the request looked up. A
@@ -101,14 +102,43 @@ export class RequestResolver {
     const match = routing.match(input)
     if (!match) return unrouted(routing.dialect.notFound(input))
 
-    const check = (resolution: Resolution) => {
-      if (this.#isCurrent(input, match, view, revision)) return resolution
+    const check = (resolution: Resolution, routed = input) => {
+      const isCurrent =
+        this.#isCurrent(input, match, view, revision) &&
+        (routed === input || this.#isCurrent(routed, resolution.match as Match, view, revision))
+      if (isCurrent) return resolution
       // The result can't be used, not even a refusal: its plugin may be gone.
       if (attempt === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
       return this.#attempt(input, attempt + 1)
     }
-    const resolution = this.#runAccessPhase(input, match, view)
+    if (match.isProvisional) return this.#rewriteAndRoute(input, match, view, check)
+    const resolution = this.#runAccessPhase(match, this.#open(input, match), view)
     return resolution instanceof Promise ? resolution.then(check) : check(resolution)
+  }
+
+  /** Runs the phase `rewrite` of a provisional match, chooses the route by its result, and runs the plugins of that route. */
+  #rewriteAndRoute(
+    input: ResolverInput,
+    provisional: Match,
+    view: View,
+    check: (resolution: Resolution, routed?: ResolverInput) => Resolution | Promise<Resolution>,
+  ): Resolution | Promise<Resolution> {
+    const request = this.#open(input, provisional)
+    const headers = new WatchedHeaders([...request.headers.fields])
+    request.headers = headers
+    // A match with an answer has no limit otherwise, and `rewrite` can read the body.
+    this.#limitBody(provisional, request)
+    return andThen(this.#runAccessPhase(provisional, request, view), (early) => {
+      if (early.response !== provisional.answer) return check(early)
+      const { id, method, query } = request
+      const routed = { ...input, rewritten: { id, method, query, headers: headers.appliedTo(input.headers) } }
+      const match = this.#deps.routing.match(routed)
+      if (!match) return check(early)
+      // An API takes the request if its route no longer matches. It gets the request as the client sent it.
+      const opened = this.#open(routed, match)
+      const next = match.dialect === provisional.dialect ? request.takeRouteOf(opened) : opened
+      return andThen(this.#runAccessPhase(match, next, view), (resolution) => check(resolution, routed))
+    })
   }
 
   /**
@@ -125,9 +155,11 @@ export class RequestResolver {
     return routing.revision === revision || match.isSame(routing.match(input))
   }
 
-  #runAccessPhase(input: ResolverInput, match: Match, view: View): Resolution | Promise<Resolution> {
-    const client = this.#deps.clientAddress(input.incoming, input.headers)
-    const request = match.open(input, client, this.#deps)
+  #open(input: ResolverInput, match: Match): ProxyRequest {
+    return match.open(input, this.#deps.clientAddress(input.incoming, input.headers), this.#deps)
+  }
+
+  #runAccessPhase(match: Match, request: ProxyRequest, view: View): Resolution | Promise<Resolution> {
     const answer = match.answer ?? this.#limitBody(match, request)
     const phase = new AccessPhase(view, match, request, answer)
     const resolve = (response: GatewayResponse | undefined, error?: unknown) => ({
@@ -152,7 +184,7 @@ export class RequestResolver {
   #limitBody({ dialect }: Match, request: ProxyRequest): GatewayResponse | undefined {
     const { bodyBytesMax: bytesMax } = this.#deps
     if (bytesMax === undefined) return undefined
-    request.bodyLimit = { bytesMax, answer: tooLarge.answer }
+    request.bodyLimit ??= { bytesMax, answer: tooLarge.answer }
     const bytes = Number(request.incoming.headers.get('content-length') ?? 0)
     return bytes > bytesMax ? dialect.refusal(tooLarge, request) : undefined
   }

@@ -103,7 +103,11 @@ export class MatchedRoute implements Match {
       service,
       id: this.#id,
       headers: clientHeaders(incoming, peerTrust, claims, dropped),
-      host: upstreamHost(route, request.headers.get('host'), upstream?.authority ?? ''),
+      host: upstreamHost(
+        route,
+        (request.rewritten ?? request).headers.get('host'),
+        upstream?.authority ?? '',
+      ),
       path: forwarded?.path ?? target.path,
       matchedPath: this.#path,
       prefix: forwarded?.prefix,
@@ -111,6 +115,22 @@ export class MatchedRoute implements Match {
       query: target.query,
       heldBytesMax,
     })
+  }
+}
+
+/** Stands for the match while the phase `rewrite` can still change which route matches. */
+export class ProvisionalMatch extends MatchedRoute {
+  readonly isProvisional = true
+  readonly #rewrites: readonly PluginStep[]
+
+  constructor(path: string, id: string, answer: GatewayResponse, plans: RoutePlans, dialect: Dialect) {
+    const plan = plans.planOf(undefined)
+    super(plan, null, path, id, answer, plans, dialect)
+    this.#rewrites = plan.earlyRewrites
+  }
+
+  override get rewrites(): readonly PluginStep[] {
+    return this.#rewrites
   }
 }
 

@@ -17,6 +17,8 @@ export interface RoutePlan {
   readonly chain: Chain
   /** The configurations that apply to all routes, of plugins with the phase `rewrite`. */
   readonly rewrites: readonly PluginStep[]
+  /** The configurations whose `rewrite` runs before the route is chosen. They are not among `rewrites`. */
+  readonly earlyRewrites: readonly PluginStep[]
   /** What an API with the same host, path and upstream would be, for plugins that know only APIs. */
   readonly api: Row
 }

@@ -102,6 +102,7 @@ export class RoutePlans {
     const plugins = [...shared, ...(ofService ?? []), ...(ofRoute ?? [])]
     const chain = this.#chainOf(plugins, route, service)
     const unusable = candidate && findUnusable(candidate)
+    const { rewrites, earlyRewrites } = candidate ? this.planOf(undefined) : rewritesOf(chain)
     return {
       maker: this,
       revision: this.#tables.revision,
@@ -111,13 +112,18 @@ export class RoutePlans {
       upstream,
       plugins,
       chain: unusable ? { ...chain, unusable } : chain,
-      rewrites: candidate
-        ? this.planOf(undefined).rewrites
-        : chain.steps.filter(({ phases }) => phases.rewrite),
+      rewrites,
+      earlyRewrites,
       takesAll: route !== null && (!route.protocols?.length || route.protocols.includes('http')),
       api: route ? apiOf(route, upstream) : {},
     }
   }
+}
+
+function rewritesOf({ steps }: Chain): Pick<RoutePlan, 'rewrites' | 'earlyRewrites'> {
+  const all = steps.filter(({ phases }) => phases.rewrite)
+  const earlyRewrites = all.filter(({ plugin, config }) => plugin.rewritesFirst?.(config))
+  return { rewrites: all.filter((step) => !earlyRewrites.includes(step)), earlyRewrites }
 }
 
 /** A candidate with a pattern that can't run takes all requests that the pattern could mean. The other paths of its route serve. */

@@ -21,7 +21,7 @@ import type {
 import { isPlainPath, isReadAs, staysBelow } from '../pipeline/path-readings.ts'
 import type { PluginChains } from '../pipeline/plugin-chains.ts'
 import type { GatewayHeaders } from './gateway-headers.ts'
-import { MatchedRoute } from './matched-route.ts'
+import { MatchedRoute, ProvisionalMatch } from './matched-route.ts'
 import { protocolAnswer } from './protocol-answer.ts'
 import { hostAttributes, type RequestAttributes } from './request-attributes.ts'
 import { RequestIds } from './request-ids.ts'
@@ -77,6 +77,8 @@ export class RouteRouting implements Routing {
     const kong08 = apis.isEmpty ? null : apis.match(request)
     const path = normalizePath(request.target.path)
     const found = path === undefined ? null : this.#find(request, path, kong08)
+    if ((found || !kong08) && !request.rewritten && this.#hasEarlyRewrites)
+      return this.#provisional(request, path)
     if (path !== undefined && this.#isMisdirected(request, path, found, kong08))
       return this.#misdirected(request, path)
     const subject = found?.route ?? kong08?.subject
@@ -108,7 +110,16 @@ export class RouteRouting implements Routing {
 
   /** The phase `rewrite` can answer requests before the first route exists. */
   get #hasRewrites(): boolean {
-    return this.#plans.planOf(undefined).rewrites.length > 0
+    return this.#plans.planOf(undefined).rewrites.length > 0 || this.#hasEarlyRewrites
+  }
+
+  get #hasEarlyRewrites(): boolean {
+    return this.#plans.planOf(undefined).earlyRewrites.length > 0
+  }
+
+  #provisional({ incoming }: RoutedRequest, path = '/'): ProvisionalMatch {
+    const id = this.#ids.next()
+    return new ProvisionalMatch(path, id, noRouteMatched(incoming, id), this.#plans, this.#dialect)
   }
 
   /** Compares the request with each route. The thread serves others meanwhile. @throws {PathAmbiguous} */
@@ -119,11 +130,12 @@ export class RouteRouting implements Routing {
     return compareRoutes(tables, this.#attributesOf(request, path), kong08.match(request), clock)
   }
 
-  #attributesOf(
-    { incoming: peer, headers, target: { query } }: RoutedRequest,
-    path: string,
-  ): RequestAttributes {
-    const { method, localPort } = peer
+  #attributesOf(request: RoutedRequest, path: string): RequestAttributes {
+    const { incoming: peer, rewritten } = request
+    const { method } = rewritten ?? peer
+    const { headers } = rewritten ?? request
+    const { query } = rewritten ?? request.target
+    const { localPort } = peer
     const { hostName, port } = hostAttributes(headers.get('host'), localPort)
     const { clientAddress } = this.#options
     return {
@@ -136,7 +148,8 @@ export class RouteRouting implements Routing {
       serverName: serverNameOf(peer),
       query,
       peer,
-      clientAddress,
+      // Plugins cannot change who the client is.
+      clientAddress: rewritten ? () => clientAddress(peer, request.headers) : clientAddress,
     }
   }
 
@@ -163,8 +176,8 @@ export class RouteRouting implements Routing {
     return meant !== found?.route && meant !== undefined && comparesServerName(meant)
   }
 
-  #misdirected({ incoming }: RoutedRequest, path: string): MatchedRoute {
-    const id = this.#ids.next()
+  #misdirected({ incoming, rewritten }: RoutedRequest, path: string): MatchedRoute {
+    const id = rewritten?.id ?? this.#ids.next()
     const plan = this.#plans.planOf(undefined)
     return new MatchedRoute(plan, null, path, id, misdirected(incoming, id), this.#plans, this.#dialect)
   }
@@ -193,7 +206,7 @@ export class RouteRouting implements Routing {
   }
 
   #matchOf(request: RoutedRequest, path: string | undefined, found: RouteMatch | null): MatchedRoute {
-    const id = this.#ids.next()
+    const id = request.rewritten?.id ?? this.#ids.next()
     const plan = this.#plans.planOf(found?.candidate)
     const answer = this.#answerTo(request, path, plan, id)
     return new MatchedRoute(plan, found, path ?? '/', id, answer, this.#plans, this.#dialect)

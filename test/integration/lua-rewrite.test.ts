@@ -1,0 +1,110 @@
+// Lua's phase `rewrite` runs before the route is chosen.
+import { expect } from 'chai'
+import type { Row } from '../../src/base/json.ts'
+import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { LuaGateway } from '../support/lua-gateway.ts'
+import { ask } from '../support/raw-http.ts'
+
+describe("Lua's phase rewrite", () => {
+  let lua: LuaGateway
+  let meanwhile: (() => Promise<void>) | undefined
+  const waiting = definePlugin({
+    name: 'waiting',
+    phases: {
+      async access() {
+        const act = meanwhile
+        meanwhile = undefined
+        await act?.()
+        return undefined
+      },
+    },
+  })
+
+  /** The upstream's path tells which route has taken a request. */
+  function addRoute(name: string, conditions: Row): void {
+    const service = lua.gateway.add('services', {
+      name,
+      host: '127.0.0.1',
+      port: lua.upstream.port,
+      path: `/${name}`,
+    })
+    lua.gateway.add('routes', {
+      name,
+      service: service.id as string,
+      hosts: ['test'],
+      paths: ['/'],
+      ...conditions,
+    })
+  }
+
+  before(async () => {
+    lua = await LuaGateway.start({ plugins: [waiting] })
+    lua.gateway.add('plugins', { name: 'waiting', config: {} })
+    addRoute('internal', { headers: { 'x-internal': ['yes'] } })
+    addRoute('claimed', { headers: { 'x-consumer-id': ['admin'] } })
+    addRoute('put', { methods: ['PUT'] })
+    addRoute('other', { hosts: ['other'], preserve_host: true })
+    addRoute('beside', { hosts: ['old'], paths: ['/new'], headers: { 'x-internal': ['yes'] } })
+    lua.gateway.addApi({
+      name: 'old',
+      request_host: 'old',
+      upstream_url: `http://127.0.0.1:${lua.upstream.port}/api`,
+    })
+  })
+  beforeEach(() => lua.reset())
+  after(() => lua?.stop())
+
+  const rewrite = (source: string, more = {}) => lua.add('pre-function', { rewrite: [source], ...more }, {})
+
+  const cases: [source: string, headers: string[], url: string][] = [
+    ['kong.service.request.clear_header("X-Internal")', ['X-Internal', 'yes'], '/a'],
+    ['ngx.req.clear_header("X-Consumer-ID")', ['X-Consumer-ID', 'admin'], '/a'],
+    ['ngx.req.set_header("X-Other", "1")', ['X-Consumer-ID', 'admin'], '/claimed/a'],
+    ['ngx.sleep(0); kong.service.request.set_header("X-Internal", "yes")', [], '/internal/a'],
+    ['kong.service.request.set_method("PUT"); ngx.req.set_uri_args("q=1")', [], '/put/a?q=1'],
+    ['kong.service.request.set_header("Host", "other")', [], '/other/a'],
+    ['kong.service.request.set_path("/b")', [], '/a'],
+  ]
+  for (const [source, headers, url] of cases)
+    it(`sends a request to ${url} after ${source}`, async () => {
+      await rewrite(source)
+      expect((await lua.forwarded('/a', headers)).url).to.equal(url)
+    })
+
+  it('keeps its tables, its body and the id of the request for the route', async () => {
+    await rewrite(
+      'ngx.ctx.id = ngx.var.request_id; kong.service.request.set_raw_body(kong.request.get_raw_body() .. "b")',
+      {
+        access: ['ngx.say(ngx.ctx.id, " ", ngx.ctx.route.name, " ", kong.request.get_raw_body())'],
+      },
+    )
+    const { body, headers } = await lua.send('/', [], { method: 'POST', body: 'a' })
+    expect(body).to.equal(`${headers['x-kong-request-id']} all ab\n`)
+  })
+
+  it('runs the guards of the route that it has chosen, and ends the request if it fails', async () => {
+    await rewrite('assert(not ngx.var.arg_fail); ngx.req.clear_header("X-Internal")')
+    await lua.add('key-auth', {})
+    expect((await lua.send('/', ['X-Internal', 'yes'])).status).to.equal(401)
+    expect((await lua.send('/?fail=1', ['X-Internal', 'yes'])).status).to.equal(500)
+  })
+
+  it('runs again if its code changes while the request waits', async () => {
+    await rewrite('ngx.req.set_header("X-Internal", "yes")')
+    meanwhile = async () => {
+      lua.reset()
+      await rewrite('ngx.req.set_method(ngx.HTTP_PUT)')
+    }
+    expect((await lua.forwarded('/a')).url).to.equal('/put/a')
+  })
+
+  it('changes no request that an API takes', async () => {
+    await rewrite(
+      'assert(ngx.var.http_x_internal); ngx.req.clear_header("X-Internal"); ngx.req.set_uri_args("q=1")',
+    )
+    for (const more of [[], ['X-Internal', 'yes']]) {
+      const { body } = await ask(lua.gateway.port, '/new', { headers: ['Host', 'old', ...more] })
+      expect(JSON.parse(body).url).to.equal('/api/new')
+    }
+  })
+})
