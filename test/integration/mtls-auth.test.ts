@@ -23,6 +23,7 @@ import { answeredTo, ask, type RawRequest, type RawResponse } from '../support/r
 
 const missing = '401 No required TLS certificate was sent'
 const failed = '401 TLS certificate failed verification'
+const demandsPolicy = 'policyConstraints=critical,requireExplicitPolicy:0'
 const dayMs = 24 * 60 * 60_000
 
 /** If (r, s) is a valid signature of ECDSA, then so is (r, n - s), where n is the order of the curve. */
@@ -232,6 +233,10 @@ describe('mtls-auth', () => {
         'fewer authorities',
         () => below(issuing.authority('lower', { by: middle(`${isAuthority},pathlen:0`) })),
       ],
+      'without the policy that its issuer demands': [
+        'demands a policy',
+        () => below(middle(isAuthority, 'certificatePolicies=1.2.3', demandsPolicy)),
+      ],
       'below name constraints': [
         'name constraints',
         () => below(middle(isAuthority, 'nameConstraints=permitted;DNS:a.test')),
@@ -264,6 +269,43 @@ describe('mtls-auth', () => {
     it('does not count the new key of an authority against its path length', async () => {
       const renewed = issuing.authority('middle', { by: middle(`${isAuthority},pathlen:0`) })
       expect(await send(below(renewed))).equal('alice')
+    })
+
+    it('finds the valid chain beside a cross-signed copy of the root, in any order', async () => {
+      const crossed = issuing.authority('root', {
+        by: issuing.authority('older'),
+        flags: ['-key', `${root.path}.key`],
+      })
+      const both = [trust(crossed), rootId]
+      for (const ca_certificates of [both, both.toReversed()]) {
+        await configure({ ca_certificates })
+        expect(await send(alice)).equal('alice')
+      }
+    })
+
+    it('finds the valid chain beside a copy of its issuer that has a fault', async () => {
+      const by = middle(isAuthority)
+      const weak = issuing.authority('middle', { by: root, flags: ['-key', `${by.path}.key`, '-sha1'] })
+      await configure({ ca_certificates: [trust(weak), rootId] })
+      expect(await send(below(by))).equal('alice')
+    })
+
+    it('gives up on copies of an authority that sign each other and lead nowhere', async () => {
+      const first = issuing.authority('loop')
+      const copy = () => issuing.authority('loop', { by: first, flags: ['-key', `${first.path}.key`] })
+      const own = below(first)
+      const cert = [own, ...Array.from({ length: 5 }, copy)].map((one) => one.cert).join('')
+      expect(await send({ ...own, cert })).equal(failed)
+      expect(reasons()).include('too many')
+    })
+
+    it('accepts limits on policies that the chain meets', async () => {
+      const limits = ['policyConstraints=critical,inhibitPolicyMapping:0', 'inhibitAnyPolicy=critical,0']
+      expect(await send(below(middle(isAuthority, ...limits)))).equal('alice')
+      const by = middle(isAuthority, 'certificatePolicies=1.2.3,1.2.4', demandsPolicy)
+      const under = (policy: string) =>
+        issuing.issue('/CN=alice', { by, extensions: [`certificatePolicies=${policy}`] })
+      expect([await send(under('1.2.4')), await send(under('1.2.5'))]).deep.equal(['alice', failed])
     })
 
     it('announces authorities that have signed each other, and still answers', async () => {

@@ -1,7 +1,7 @@
 // Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the route, and can
 // change while a connection is open.
 import type { X509Certificate } from 'node:crypto'
-import { partsOf, tags } from './der.ts'
+import { hexOf, partAt, partsOf, tags } from './der.ts'
 import { extensionIds, extensionOf, fieldsOf, hasStrongSignature, isIssuedBy, isValidAt } from './x509.ts'
 
 export interface Trust {
@@ -14,7 +14,7 @@ export interface Trust {
 export type Chain = readonly [X509Certificate, X509Certificate, ...X509Certificate[]]
 
 /**
- * Returns the chain from the client's certificate to one of the authorities.
+ * Returns a valid chain from the client's certificate to one of the authorities.
  * @param others  the further certificates that the client has sent
  * @throws {Error} with the reason why the certificate is not accepted
  */
@@ -26,25 +26,50 @@ export function verifyChain(
 ): Chain {
   if (!isValidAt(own, nowMs)) throw new Error(`it is valid from ${own.validFrom} to ${own.validTo}`)
   const candidates = [...trust.authorities, ...others].filter((one) => one.ca && isValidAt(one, nowMs))
-  const chain: Chain = [own, ...issuersOf(own, candidates, trust)]
-  for (const [depth, certificate] of chain.entries()) {
-    const fault = faultOf(certificate, depth, chain)
-    if (fault) throw new Error(`${depth === 0 ? 'it' : 'one of its issuers'} ${fault}`)
+  let firstFault: string | undefined
+  for (const chain of chainsOf(own, candidates, trust)) {
+    const fault = faultOfChain(chain)
+    if (!fault) return chain
+    firstFault ??= fault
   }
-  return chain
+  throw new Error(firstFault ?? 'its chain does not lead to a valid root in ca_certificates')
 }
 
-function issuersOf(
-  certificate: X509Certificate,
+/** A few certificates that sign each other make very many paths. Go's verifier has the same limit. */
+const signatureChecksMax = 100
+
+/**
+ * Yields each chain that ends at a trusted authority. An authority can have several certificates, as when an older root has
+ * signed it too, and any of them can be a dead end (RFC 4158, 2.4).
+ */
+function chainsOf(
+  own: X509Certificate,
   candidates: readonly X509Certificate[],
   trust: Trust,
-): [X509Certificate, ...X509Certificate[]] {
-  const issuer = candidates.find((candidate) => isIssuedBy(certificate, candidate))
-  if (!issuer) throw new Error('its chain does not lead to a valid root in ca_certificates')
-  if (trust.authorities.includes(issuer) && (trust.allowsPartial || isIssuedBy(issuer, issuer)))
-    return [issuer]
-  const left = candidates.filter((candidate) => candidate !== issuer)
-  return [issuer, ...issuersOf(issuer, left, trust)]
+): Iterable<Chain> {
+  let checks = 0
+  function* continuing(path: readonly X509Certificate[]): Generator<Chain> {
+    const last = path.at(-1) ?? own
+    for (const issuer of candidates) {
+      if (path.includes(issuer) || !last.checkIssued(issuer)) continue
+      if (++checks > signatureChecksMax) throw new Error('it has too many possible chains')
+      if (!last.verify(issuer.publicKey)) continue
+      const [first = issuer, ...above] = [...path, issuer]
+      const isTrusted =
+        trust.authorities.includes(issuer) && (trust.allowsPartial || isIssuedBy(issuer, issuer))
+      if (isTrusted) yield [own, first, ...above]
+      else yield* continuing([...path, issuer])
+    }
+  }
+  return continuing([])
+}
+
+function faultOfChain(chain: Chain): string | undefined {
+  for (const [depth, certificate] of chain.entries()) {
+    const fault = faultOf(certificate, depth, chain)
+    if (fault) return `${depth === 0 ? 'it' : 'one of its issuers'} ${fault}`
+  }
+  return undefined
 }
 
 const clientAuthentication = '1.3.6.1.5.5.7.3.2'
@@ -70,6 +95,8 @@ function faultOf(certificate: X509Certificate, depth: number, chain: Chain): str
   const below = chain.slice(1, depth).filter(({ subject, issuer }) => subject !== issuer)
   if (below.length > authoritiesBelowMax(certificate)) return 'allows fewer authorities below it'
   if (extensionOf(certificate, 'nameConstraints')) return 'has name constraints, which Troop cannot check'
+  if (demandsPolicy(certificate) && !sharesPolicy(chain))
+    return 'demands a policy that the chain does not have'
   const { extensions } = fieldsOf(certificate)
   const isUnknown = [...extensions].some(
     ([id, { isCritical }]) => isCritical && !knownExtensions.includes(id),
@@ -80,4 +107,27 @@ function faultOf(certificate: X509Certificate, depth: number, chain: Chain): str
 function authoritiesBelowMax(certificate: X509Certificate): number {
   const limit = partsOf(extensionOf(certificate, 'basicConstraints')).find(({ tag }) => tag === tags.integer)
   return limit ? limit.content.readUIntBE(0, limit.content.length) : Number.POSITIVE_INFINITY
+}
+
+const requireExplicitPolicy = 0x80
+const anyPolicy = '551d2000'
+/** Not among the known extensions, since Troop does not follow mappings. */
+const policyMappings = '551d21'
+
+/** Troop accepts every policy, so the other limits on policies only count together with this one (RFC 5280, 6.1.5). */
+function demandsPolicy(certificate: X509Certificate): boolean {
+  if (!fieldsOf(certificate).extensions.get(extensionIds.policyConstraints)?.isCritical) return false
+  return partsOf(extensionOf(certificate, 'policyConstraints')).some(
+    ({ tag }) => tag === requireExplicitPolicy,
+  )
+}
+
+/** Stricter than RFC 5280, which also follows mappings and `anyPolicy`: all certificates below the trusted one name one policy. */
+function sharesPolicy(chain: Chain): boolean {
+  const below = chain.slice(0, -1)
+  if (below.some((certificate) => fieldsOf(certificate).extensions.has(policyMappings))) return false
+  const [own = [], ...others] = below.map((certificate) =>
+    partsOf(extensionOf(certificate, 'policies')).map((policy) => hexOf(partAt(policy, 0))),
+  )
+  return own.some((policy) => policy !== anyPolicy && others.every((policies) => policies.includes(policy)))
 }

@@ -17,7 +17,9 @@ export const extensionIds = {
   nameConstraints: '551d1e',
   revocationLists: '551d1f',
   policies: '551d20',
+  policyConstraints: '551d24',
   extendedKeyUsage: '551d25',
+  inhibitAnyPolicy: '551d36',
   authorityAccess: '2b06010505070101',
   netscapeType: '6086480186f8420101',
 } as const
