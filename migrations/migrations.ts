@@ -21,6 +21,7 @@ import * as luaFields from './lua-fields.ts'
 import * as mtlsCredentials from './mtls-credentials.ts'
 import * as newerPlugins from './newer-plugins.ts'
 import * as openidFields from './openid-fields.ts'
+import * as preservedMethod from './preserved-method.ts'
 import * as requiredVersions from './required-versions.ts'
 import * as routeExpressions from './route-expressions.ts'
 import * as secretReferences from './secret-references.ts'
@@ -61,4 +62,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0012_mtls_credentials': mtlsCredentials,
   '0013_acme': acme,
   '0014_openid_fields': openidFields,
+  '0015_preserved_method': preservedMethod,
 }

@@ -65,6 +65,19 @@ describe('forward-auth', () => {
     expect(plugin.upstream.seen[0]).include({ method: 'PUT', body: 'text' })
   })
 
+  it("asks with the client's method and without its body, with preserve_method", async () => {
+    await configure({ preserve_method: true })
+    respond = (response) => response.writeHead(response.req.method === 'DELETE' ? 403 : 200).end('text')
+    const methods = ['POST', 'DELETE', 'PATCH', 'OPTIONS', 'GET']
+    const statuses = []
+    for (const method of methods) statuses.push((await plugin.send('/', [], { method, body: 'text' })).status)
+    expect(statuses).deep.equal([200, 403, 200, 200, 200])
+    expect(questions.map(({ method }) => method)).deep.equal(methods)
+    for (const { headers } of questions)
+      expect([headers['content-length'] ?? '0', headers['transfer-encoding']]).deep.equal(['0', undefined])
+    expect(plugin.upstream.seen[0]).include({ method: 'POST', body: 'text' })
+  })
+
   it('describes the request as its route sees it, whatever the client claims', async () => {
     const claimed = ['X-Forwarded-Method', 'X-Forwarded-Uri', 'X-Forwarded-Host', 'X-Forwarded-For']
     await configure({ request_headers: claimed })

@@ -225,6 +225,22 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.not.include('requires-0.4.0')
   })
 
+  it("prevent forward-auth only if it asks with the client's method", async () => {
+    const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
+    const message = 'nodes with a version before 0.4.0 cannot serve forward-auth with preserve_method: old'
+    await register('old', '0.3.0')
+    await owned.query(
+      `insert into gateway_plugins (name, config, protocols) values ('forward-auth', '{}', '[]')`,
+    )
+    await setConfig({ preserve_method: false })
+    expect(await refusal(setConfig({ preserve_method: true }))).to.include({ message })
+    await owned.query('delete from nodes')
+    await setConfig({ preserve_method: true })
+    expect(await requirements()).to.include('requires-0.4.0')
+    await setConfig({ preserve_method: false })
+    expect(await requirements()).to.not.include('requires-0.4.0')
+  })
+
   it('do not prevent a stream route, which 0.2.0 stores too and has no port for', async () => {
     await register('old', '0.2.0')
     const routes = storedEntities.find(({ name }) => name === 'gateway_routes') as Table

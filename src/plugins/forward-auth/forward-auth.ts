@@ -1,6 +1,15 @@
 // Lets another service decide about each request, as oauth2-proxy and Authelia do.
 import { Fault } from '../../model/fault.ts'
-import { described, integer, list, notForConsumers, record, required, text } from '../../model/fields.ts'
+import {
+  described,
+  flag,
+  integer,
+  list,
+  notForConsumers,
+  record,
+  required,
+  text,
+} from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
 import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
@@ -30,6 +39,10 @@ export const forwardAuth = definePlugin({
         uri: described(
           text({ ...required, referenceable: true, format: httpUrl }),
           'The URL of the service that decides.',
+        ),
+        preserve_method: described(
+          flag(false),
+          "Asks with the client's method in place of `GET`, still without a body. oauth2-proxy needs this for rules about methods.",
         ),
         request_headers: described(
           names(['Authorization', 'Cookie', 'Accept', 'X-Requested-With']),
@@ -73,7 +86,8 @@ export const forwardAuth = definePlugin({
     return {
       async access(request, config) {
         const headers = questionOf(request, config.request_headers)
-        const call = { url: new URL(config.uri), headers, timeoutMs: config.timeout }
+        const method = config.preserve_method ? request.incoming.method : 'GET'
+        const call = { url: new URL(config.uri), method, headers, timeoutMs: config.timeout }
         const decision = await askOnce(request, call, ask)
         const isApproved = decision.status < 300
         const forClient = isApproved ? ['Set-Cookie'] : [...alwaysForClient, ...config.client_headers]
@@ -111,7 +125,7 @@ function askOnce(
   call: HttpCall,
   ask: (call: HttpCall) => Promise<HttpResult>,
 ): Promise<HttpResult> {
-  const question = JSON.stringify([call.url, call.headers])
+  const question = JSON.stringify([call.url, call.method, call.headers])
   const earlier = decisions.get(request.incoming)
   if (earlier?.question === question) return earlier.decision
   const decision = ask(call)
