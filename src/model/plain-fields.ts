@@ -44,6 +44,7 @@ export const plainFields: ReadonlyMap<string, readonly string[]> = new Map(
       ...['authorization_query_args_names', 'authorization_query_args_values'],
       ...['redirect_uri', 'login_redirect_uri', 'session_cookie_name'],
       ...['audience_required', 'scopes_required', 'roles_required', 'groups_required'],
+      'id_token_audiences',
       ...['audience_claim', 'scopes_claim', 'roles_claim', 'groups_claim'],
       ...['consumer_claim', 'credential_claim', 'authenticated_groups_claim'],
       ...['upstream_headers_claims', 'upstream_headers_names'],
