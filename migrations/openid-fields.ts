@@ -2,7 +2,21 @@
 import type { Kysely } from 'kysely'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 
-const fields = ['require_at_jwt', 'id_token_audiences']
+const fields = [
+  'require_at_jwt',
+  'id_token_audiences',
+  'authorization_endpoint',
+  'token_endpoint',
+  'userinfo_endpoint',
+  'revocation_endpoint',
+  'end_session_endpoint',
+  'jwks_endpoint',
+  'extra_jwks_uris',
+  'hide_credentials',
+  'session_cookie_domain',
+  'unauthorized_redirect_uri',
+  'upstream_user_info_header',
+]
 
 const rows: NewerRows = {
   version: '0.4.0',

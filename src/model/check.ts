@@ -15,7 +15,9 @@ export function checkRecord(shape: Shape, row: Row, options: CheckOptions): Reco
   for (const name in row) {
     // `constructor` is not a field.
     const field = Object.hasOwn(shape.fields, name) ? shape.fields[name] : undefined
-    const fault = field ? checkValue(field, row[name] as Json, options) : new Fault('unknown-field')
+    const fault = field
+      ? checkValue(field, row[name] as Json, options)
+      : (shape.shorthand_fields?.[name]?.fault ?? new Fault('unknown-field'))
     if (fault) faults.fields.set(name, fault)
   }
   for (const check of shape.entity_checks ?? []) checkEntity(check, row, faults, options)

@@ -107,7 +107,10 @@ export type Fields = Readonly<Record<string, Field>>
 
 /** A former name of a field, accepted and returned beside the new one; only accepted if it has `replace`. */
 export interface Alias extends Field {
-  /** Returns the present fields in its place, which count more than those given beside it. */
+  /**
+   * Returns the present fields in its place, which count more than those given beside it. If it returns the alias itself,
+   * the value is refused with `fault`.
+   */
   readonly replace?: (value: Json) => JsonObject
   readonly deprecation?: {
     readonly replaced_with?: readonly { readonly path: readonly string[] }[]
@@ -154,6 +157,7 @@ interface ConditionalChoice {
 /** The fields of a record or an entity, and the rules over several of them. */
 export interface Shape {
   readonly fields: Fields
+  readonly shorthand_fields?: Readonly<Record<string, Alias>>
   readonly entity_checks?: readonly EntityCheck[]
 }
 

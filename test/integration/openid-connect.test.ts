@@ -6,6 +6,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { tableOf } from '../../src/model/stored.ts'
 import { sessionEntity } from '../../src/plugin-kit/auth/session-entity.ts'
+import { openidFields } from '../../src/plugins/openid-connect/openid-fields.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
@@ -264,6 +265,197 @@ describe('sign-in by OpenID Connect', () => {
         .and.not.include(cookieOf(response)[1]?.slice(-64))
     })
 
+    it('leaves -._~ in the id and the secret of its client as they are', async () => {
+      await configure({ client_id: '12-ab.apps', client_secret: 'G-a_b~ :+*é' })
+      await signIn({ aud: '12-ab.apps' })
+      expect(atob(String(issuer.authorization).slice(6))).equal('12-ab.apps:G-a_b~+%3A%2B%2A%C3%A9')
+    })
+
+    it('tells pages from scripts behind a service worker, and over plain HTTP', async () => {
+      await configure()
+      const cases: [string[], number][] = [
+        [['Sec-Fetch-Dest', 'empty', 'Sec-Fetch-Mode', 'navigate'], 302],
+        [['User-Agent', 'Mozilla/5.0', 'Accept', 'text/html,*/*'], 302],
+        [['User-Agent', 'curl/8', 'Accept', '*/*'], 302],
+        [['User-Agent', 'Mozilla/5.0', 'Accept', '*/*'], 401],
+        [['X-Requested-With', 'XMLHttpRequest'], 401],
+      ]
+      for (const [headers, status] of cases) expect(await statusOf(headers), String(headers)).equal(status)
+    })
+
+    it('sends a stale callback to the page of the session, or else to the issuer, once', async () => {
+      await configure({ redirect_uri: 'http://test/wiki/callback' })
+      const stale = '/wiki/callback?code=c&state=s'
+      const cookie = cookieOf(await callBack({}, '/wiki/page?a=1'))
+      expect(locationOf(await plugin.send(stale, cookie))).equal('/wiki/page?a=1')
+      expect(locationOf(await callBack({}, stale))).equal('/wiki/')
+      expect(await statusOf([], issuer.approve(locationOf(await plugin.send(stale))))).equal(401)
+    })
+
+    it('takes a link with a state and a code for a page, and gives up on a browser without cookies', async () => {
+      const link = '/search?state=CA&code=94105'
+      for (const redirect_uri of ['http://test/callback', null]) {
+        await configure({ redirect_uri })
+        expect(locationOf(await callBack({}, link))).equal(link)
+        const again = await plugin.send(issuer.approve(locationOf(await plugin.send('/'))))
+        expect(await statusOf([], issuer.approve(locationOf(again)))).equal(401)
+      }
+    })
+
+    it('signs in once more for a route that asks for more, even if another route takes the callback', async () => {
+      const wishes: JsonObject[] = [
+        { scopes: ['admin'] },
+        { audience: ['api'] },
+        { authorization_query_args_names: ['acr_values'], authorization_query_args_values: ['gold'] },
+        { search_user_info: true, groups_claim: ['name'], groups_required: ['Ann'] },
+      ]
+      for (const config of wishes) {
+        await configure()
+        const first = await signIn()
+        await configure(config)
+        const begun = await plugin.send('/', first)
+        expect(begun.status, JSON.stringify(config)).equal(302)
+        expect(await statusOf([...first, 'Sec-Fetch-Dest', 'empty'])).equal(
+          config.groups_required ? 403 : 200,
+        )
+        await configure()
+        const second = cookieOf(
+          await plugin.send(issuer.approve(locationOf(begun)), [...first, ...cookieOf(begun)]),
+        )
+        expect(await statusOf(second)).equal(200)
+        await until(async () => (await statusOf(first)) === 302)
+        await configure(config)
+        expect(await statusOf(second)).equal(200)
+      }
+    })
+
+    it('splits only scopes at spaces', async () => {
+      await configure({ audience_required: ['api'], groups_required: ['Admins'] })
+      const all = { aud: 'api', groups: 'Admins' }
+      const claims = [all, { ...all, aud: 'other api' }, { ...all, groups: 'Former Admins' }]
+      expect(await Promise.all(claims.map(statusFor))).deep.equal([200, 403, 403])
+      await configure({ groups_claim: ['scope'], groups_required: ['read'] })
+      expect(await statusFor({ scope: 'openid read' })).equal(200)
+    })
+
+    it('lets no caller past a deny list whose groups the issuer has left out', async () => {
+      await configure({ authenticated_groups_claim: ['groups'] })
+      await plugin.setup.add('acl', { deny: ['banned'] })
+      const leftOut = { _claim_names: { groups: 'src1' } }
+      const claims: JsonObject[] = [{}, { ...leftOut, groups: ['a'] }, leftOut, { hasgroups: true }]
+      expect(await Promise.all(claims.map(statusFor))).deep.equal([200, 200, 403, 403])
+    })
+
+    it('hides an accepted token in the header, the query and a form', async () => {
+      await configure({ hide_credentials: true, upstream_access_token_header: null })
+      const token = issuer.sign()
+      const parameters = `a=1&access_token=${token}`
+      const responses = [
+        await plugin.send('/', bearer(token)),
+        await plugin.send(`/?${parameters}`),
+        await plugin.send('/', form, { method: 'POST', body: parameters }),
+      ]
+      for (const { status, body } of responses)
+        expect([status, body.includes(token)]).deep.equal([200, false])
+      for (const { body } of responses.slice(1)) expect(body).include('a=1')
+    })
+
+    it('redirects to unauthorized_redirect_uri in place of 401, but not of 403', async () => {
+      await configure({ unauthorized_redirect_uri: ['/sorry'], audience_required: ['api'] })
+      const refused = [await plugin.send('/', bearer('bad')), await callBack({ nonce: 'other' })]
+      expect(refused.map(locationOf)).deep.equal(['/sorry', '/sorry'])
+      expect([await statusFor({}), await statusFor({ aud: 'api' })]).deep.equal([403, 200])
+    })
+
+    it('gives the cookie its domain, and the service the user info', async () => {
+      await configure({ session_cookie_domain: 'example.test', upstream_user_info_header: 'X-Info' })
+      const response = await callBack()
+      expect(setCookies(response)[1]).include('; Domain=example.test;')
+      expect(atob(String(seenBy(await plugin.send('/', cookieOf(response)))['x-info']))).include('"Ann"')
+      expect(seenBy(await plugin.send('/', [...bearer(issuer.sign()), 'X-Info', 'x']))).not.any.keys('x-info')
+    })
+
+    it('calls the endpoints and trusts the keys that the configuration names', async () => {
+      const other = await new ScriptedIssuer().start()
+      try {
+        const tokens = [issuer.sign(), other.sign({ iss: issuer.url })]
+        const statuses = () => Promise.all(tokens.map((token) => statusOf(bearer(token))))
+        await configure({ extra_jwks_uris: [`${other.url}/keys`] })
+        expect(await statuses()).deep.equal([200, 200])
+        await configure({
+          ...{ jwks_endpoint: `${other.url}/keys`, token_endpoint: `${other.url}/token` },
+          ...{
+            authorization_endpoint: `${other.url}/in`,
+            end_session_endpoint: `${other.url}/out?logout_uri=x`,
+          },
+          logout_uri_suffix: '/logout',
+        })
+        expect(await statuses()).deep.equal([401, 200])
+        const begun = await plugin.send('/')
+        expect(locationOf(begun)).include(`${other.url}/in?`)
+        const cookie = cookieOf(
+          await plugin.send(other.approve(locationOf(begun), { iss: issuer.url }), cookieOf(begun)),
+        )
+        expect(await statusOf(cookie)).equal(200)
+        expect(locationOf(await plugin.send('/logout', cookie, { method: 'POST' }))).include(
+          '/out?logout_uri=x&client_id=',
+        )
+      } finally {
+        await other.stop()
+      }
+    })
+
+    it("loads the defaults of Kong's dumps, and the later forms of its fields", async () => {
+      const { config } = await configure({
+        ...{
+          client_arg: 'client_id',
+          session_compressor: 'none',
+          session_cookie_maxsize: 4000,
+          session_cookie_renew: 600,
+        },
+        ...{
+          session_strategy: 'default',
+          session_bind: null,
+          consumer_groups_claim: null,
+          consumer_groups_optional: false,
+        },
+        ...{
+          password_param_type: ['body', 'header', 'query'],
+          principals: { enabled: false, directory: 'default' },
+        },
+        ...{
+          token_exchange: null,
+          downstream_headers: null,
+          session_memcached_ssl_verify: true,
+          response_mode: 'form_post',
+        },
+        ...{ consumer_claims: [['sub']], upstream_headers: [{ header: 'X-Mail', path: ['email'] }] },
+        auth_methods: ['authorization_code'],
+        login_action: 'redirect',
+      })
+      expect(config).deep.include({
+        ...{
+          consumer_claim: ['sub'],
+          upstream_headers_claims: ['email'],
+          upstream_headers_names: ['X-Mail'],
+        },
+        auth_methods: ['authorization_code', 'session'],
+      })
+    })
+
+    it('tells a field of Kong that it lacks from a typing error', async () => {
+      const lacked: JsonObject[] = [
+        { session_bind: ['ip'] },
+        { principals: { enabled: true } },
+        { consumer_claims: [['a'], ['b']] },
+        { upstream_headers: [{ header: 'X', path: ['a', 'b'] }] },
+      ]
+      for (const config of lacked)
+        expect(await plugin.refusalOf(configOf(config))).include('Troop lacks this field of Kong')
+      expect(await plugin.refusalOf(configOf({ session_bnd: ['ip'] }))).include('unknown field')
+      expect(openidFields.auth_methods.warn(['password', 'session'])).include('no caller in: password')
+    })
+
     it('keeps the query of redirect_uri when it redeems the code', async () => {
       await configure({ redirect_uri: 'http://test/callback?app=wiki' })
       expect(await statusOf(await signIn())).equal(200)
@@ -294,8 +486,12 @@ describe('sign-in by OpenID Connect', () => {
       await configure()
       const [begun, other] = [await plugin.send('/'), await plugin.send('/')]
       const callback = issuer.approve(locationOf(begun))
-      expect([await statusOf([], callback), await statusOf(cookieOf(other), callback)]).deep.equal([401, 401])
-      expect(await statusOf(cookieOf(begun), `${callback}x`)).equal(401)
+      const stale = [
+        plugin.send(callback),
+        plugin.send(callback, cookieOf(other)),
+        plugin.send(`${callback}x`, cookieOf(begun)),
+      ]
+      for (const response of await Promise.all(stale)) expect(locationOf(response)).include(issuer.url)
       const wrong: JsonObject[] = [{ nonce: 'other' }, { aud: 'other' }, { iss: 'other' }, { exp: 1001 }]
       for (const claims of wrong) expect((await callBack(claims)).status).equal(401)
       expect(
@@ -493,6 +689,40 @@ describe('sign-in by OpenID Connect', () => {
         '/',
         302,
       ])
+    })
+
+    it('sends the redirect URIs of the community plugin, and returns to the page', async () => {
+      await configure({ http_proxy: null, https_proxy: null })
+      for (const [page, callback] of Object.entries({ '/app': '/app/', '/app/': '/app', '/': '/cb' })) {
+        const { searchParams } = new URL(locationOf(await plugin.send(page)))
+        expect(searchParams.get('redirect_uri')).equal(`http://test${callback}`)
+        expect(locationOf(await callBack({}, page))).equal(page)
+      }
+    })
+
+    it('prefers user info to the ID token, and shows the user to Lua', async () => {
+      await configure({ header_claims: ['name'], header_names: ['X-Name'] })
+      const access = [
+        'local c = kong.client.get_credential() kong.service.request.set_header("X-Lua", c.sub .. c.username)',
+      ]
+      await plugin.setup.add('post-function', { access })
+      const seen = seenBy(await plugin.send('/', await signIn({ name: 'Old', preferred_username: '-a' })))
+      expect(seen).include({ 'x-name': 'Ann', 'x-lua': 'ann-a' })
+    })
+
+    it('refuses a caller whose groups the issuer has left out only behind acl', async () => {
+      await configure()
+      const cookie = await signIn({ _claim_names: { groups: 'src1' } })
+      expect(await statusOf(cookie)).equal(200)
+      await plugin.setup.add('acl', { deny: ['banned'] })
+      expect(await statusOf(cookie)).equal(403)
+    })
+
+    it('takes tokens by use_jwks only where it would introspect', async () => {
+      await configure({ use_jwks: 'yes' })
+      expect(await statusFor({})).equal(302)
+      await configure({ use_jwks: 'yes', introspection_endpoint: `${issuer.url}/introspection` })
+      expect(await statusFor({})).equal(200)
     })
 
     it('introspects with bearer_only, and names its realm', async () => {

@@ -31,6 +31,8 @@ export class ScriptedIssuer {
   granted: JsonObject = {}
   /** The last part of each path that was asked for. */
   readonly calls: string[] = []
+  /** The header `Authorization` of the last call for tokens. */
+  authorization: string | undefined
   readonly #server = new Upstream()
   readonly #codes = new Map<string, { readonly asked: URLSearchParams; readonly idToken: string }>()
   readonly refreshTokens = new Set<string>()
@@ -82,11 +84,12 @@ export class ScriptedIssuer {
     return `${new URL(String(asked.get('redirect_uri'))).pathname}?code=${code}&state=${asked.get('state')}`
   }
 
-  #answer({ url = '' }: IncomingMessage, form: URLSearchParams): Answer {
+  #answer({ url = '', headers }: IncomingMessage, form: URLSearchParams): Answer {
     const call = url.split('/').at(-1) as string
     this.calls.push(call)
     if (this.isAway) return [503, {}]
     if (call === 'keys') return [200, { keys: this.keys.map(publicPart) }]
+    if (call === 'token') this.authorization = headers.authorization
     if (call === 'token') return this.#grant(form)
     if (call === 'userinfo') return [200, { sub: 'ann', name: 'Ann' }]
     if (call === 'introspection') return [200, this.opaque[String(form.get('token'))] ?? { active: false }]

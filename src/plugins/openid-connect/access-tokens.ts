@@ -9,7 +9,7 @@ import { andThen, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts
 import { bearerTokens } from '../../plugin-kit/auth/bearer.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import { isTime } from '../../plugin-kit/auth/token-times.ts'
-import { queryValues } from '../../plugin-kit/query.ts'
+import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'
 import { GrantRefused } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
 import { type Issuers, isAllowedIssuer } from './issuers.ts'
@@ -140,6 +140,20 @@ export function tokensOf(request: PluginRequest, settings: Settings): string[] |
     request.query && places.includes('query') ? [...inHeader, ...tokensIn(request.query)] : inHeader
   if (tokens.length > 1) return [...new Set(tokens)]
   return tokens.length === 0 && places.includes('body') ? andThen(formOf(request), tokensIn) : tokens
+}
+
+/** Removes the token from the places in which `tokensOf` has found it. */
+export function hideToken(request: PluginRequest, settings: Settings): undefined | Promise<undefined> {
+  const places = settings.bearer_token_param_type
+  const inHeader = places.includes('header') && bearerTokens(request).length > 0
+  const inQuery = places.includes('query') && tokensIn(request.query).length > 0
+  if (inHeader) request.headers.remove('Authorization')
+  if (inQuery) request.query = withoutParameter(request.query, 'access_token')
+  if (inHeader || inQuery) return undefined
+  return andThen(formOf(request), (form) => {
+    request.setBody(Buffer.from(withoutParameter(form, 'access_token') ?? '', 'latin1'))
+    return undefined
+  })
 }
 
 function tokensIn(parameters: string | undefined): string[] {

@@ -5,6 +5,7 @@ import type { View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { andThen, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
+import type { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { redactTokens } from './redaction.ts'
@@ -15,6 +16,8 @@ import { callerNameOf } from './token-kinds.ts'
 interface Admission {
   /** The kind of requirement that the caller misses. */
   readonly lacks: string | undefined
+  /** True if the configuration needs groups that the issuer has left out. */
+  readonly hasUnknownGroups: boolean
   readonly credential: Row
   readonly groups: readonly string[] | null
   readonly headers: readonly (readonly [name: string, value: string])[]
@@ -25,9 +28,11 @@ interface Admission {
 const { consumers } = gatewayTables
 
 const admissionsOf = memoize((settings: Settings) =>
-  memoize((caller: Caller): Admission => {
+  memoize((given: Caller): Admission => {
+    const caller = settings.isCommunity ? withUserInfoFirst(given) : given
     const { claims } = caller
-    const groupsPath = settings.authenticated_groups_claim
+    const groupsPath = settings.authenticated_groups_claim ?? []
+    const areLeftOut = isLeftOut(claims, groupsPath)
     const id = nameAt(claims, settings.credential_claim) ?? callerNameOf(claims)
     const headers = settings.headers.flatMap(([name, valueFor]) => {
       const value = valueFor(caller) ?? null
@@ -35,10 +40,15 @@ const admissionsOf = memoize((settings: Settings) =>
     })
     return {
       lacks: requirements.find(
-        (kind) => !meets(wordsAt(claims, settings[`${kind}_claim`]), settings[`${kind}_required`]),
+        (kind) =>
+          !meets(wordsAt(claims, settings[`${kind}_claim`], kind === 'scopes'), settings[`${kind}_required`]),
       ),
-      credential: { id: String(id) },
-      groups: groupsPath?.length ? wordsAt(claims, groupsPath) : null,
+      // The plugin oidc always has a claim for groups. It finds no consumer, so acl refuses its callers without groups.
+      hasUnknownGroups:
+        (areLeftOut && !settings.isCommunity) ||
+        (Boolean(settings.groups_required?.length) && isLeftOut(claims, settings.groups_claim)),
+      credential: { id: String(id), ...(settings.isCommunity && personOf(claims)) },
+      groups: groupsPath.length > 0 && !areLeftOut ? wordsAt(claims, groupsPath) : null,
       headers,
       tokenNames: headers.flatMap(([name, value]) =>
         name.toLowerCase() !== 'authorization' && hasToken(value, caller) ? name : [],
@@ -56,8 +66,13 @@ export function admit(
   caller: Caller,
   settings: Settings,
   catalog: View,
+  unknownGroups: FailureLog,
 ): Row | Promise<Row> {
-  const { lacks, credential, groups, headers, tokenNames } = admissionsOf(settings)(caller)
+  const { lacks, hasUnknownGroups, credential, groups, headers, tokenNames } = admissionsOf(settings)(caller)
+  if (hasUnknownGroups) {
+    unknownGroups.add(1)
+    throw forbidden("The issuer has left the caller's groups out of its token")
+  }
   if (lacks) throw forbidden(`The caller lacks the required ${lacks}`)
   for (const [name, value] of headers) request.headers.set(name, value)
   if (tokenNames.length > 0) redactTokens(request, tokenNames)
@@ -70,6 +85,18 @@ export function admit(
     if (settings.consumer_optional) return credential
     throw forbidden('The caller has no consumer')
   })
+}
+
+/** The scopes stay those that the issuer has granted. */
+function withUserInfoFirst(caller: Caller): Caller {
+  const { claims, userInfo } = caller
+  return userInfo ? { ...caller, claims: { ...claims, ...userInfo, scope: claims.scope ?? null } } : caller
+}
+
+/** Other claims stay out of the credential, since Troop gives members such as `consumer` a meaning. */
+function personOf({ sub, preferred_username, name, email }: JsonObject): Row {
+  const members = Object.entries({ sub, preferred_username, name, email, username: preferred_username })
+  return Object.fromEntries(members.filter(([, value]) => typeof value === 'string')) as Row
 }
 
 function hasToken(value: string, { accessToken, idToken }: Caller): boolean {
@@ -104,14 +131,24 @@ function claimAt(claims: JsonObject, path: readonly string[]): Json | undefined 
   )
 }
 
+/** Entra ID does this for users with many groups (OpenID Connect Core, 5.6.2). */
+function isLeftOut(claims: JsonObject, [name]: readonly string[]): boolean {
+  if (name === undefined || Object.hasOwn(claims, name)) return false
+  return (
+    claimAt(claims, ['_claim_names', name]) !== undefined || (name === 'groups' && claims.hasgroups === true)
+  )
+}
+
 function nameAt(claims: JsonObject, path: readonly string[]): string | undefined {
   const value = claimAt(claims, path)
   return typeof value === 'string' || typeof value === 'number' ? String(value) : undefined
 }
 
-function wordsAt(claims: JsonObject, path: readonly string[]): string[] {
+/** Only scopes are lists with spaces (RFC 6749, 3.3). The group `Former Admins` is one name. */
+function wordsAt(claims: JsonObject, path: readonly string[], areScopes = false): string[] {
+  const hasSpaces = areScopes || ['scope', 'scp'].includes(path.at(-1) ?? '')
   const value = claimAt(claims, path)
-  const parts = typeof value === 'string' ? value.split(' ') : [value].flat()
+  const parts = typeof value === 'string' && hasSpaces ? value.split(' ') : [value].flat()
   return parts.flatMap((part) =>
     part === undefined || part === '' || typeof part === 'object' ? [] : String(part),
   )

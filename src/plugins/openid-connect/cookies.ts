@@ -35,7 +35,10 @@ export function takeSecrets({ headers }: PluginRequest, { session_cookie_name: n
 export function sessionCookie(request: PluginRequest, settings: Settings, secret: string | null): string {
   const { session_cookie_name: name, session_cookie_same_site: sameSite } = settings
   const pair = secret === null ? `${name}=; Max-Age=0` : `${name}=${mark}${secret}`
-  return pair + attributesOf(request, settings) + (sameSite === 'Default' ? '' : `; SameSite=${sameSite}`)
+  const domain = settings.session_cookie_domain ? `; Domain=${settings.session_cookie_domain}` : ''
+  return (
+    pair + domain + attributesOf(request, settings) + (sameSite === 'Default' ? '' : `; SameSite=${sameSite}`)
+  )
 }
 
 /** The browser comes back from another site, so `Strict` would withhold this cookie. */

@@ -12,10 +12,11 @@ import {
 import { Authenticator, Denial } from '../../plugin-kit/auth/authenticator.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
-import { AccessTokens, tokensOf } from './access-tokens.ts'
+import { AccessTokens, hideToken, tokensOf } from './access-tokens.ts'
 import { admit } from './admission.ts'
-import { type Reply, takeSecrets } from './cookies.ts'
+import { type Reply, redirect, takeSecrets } from './cookies.ts'
 import { IssuerAway } from './errors.ts'
 import { Issuers } from './issuers.ts'
 import { Logout } from './logout.ts'
@@ -24,7 +25,18 @@ import { Refresher } from './refresher.ts'
 import { RefusalLog } from './refusal-log.ts'
 import { SessionStore, type Stored } from './session-store.ts'
 import { type Caller, type Settings, uses } from './settings.ts'
-import { callbackState, canShowPage, isAtRedirectUri, returnedFrom, SignIn } from './sign-in.ts'
+import {
+  callbackState,
+  canShowPage,
+  hasOwnForm,
+  isAtRedirectUri,
+  isRepeated,
+  landingOf,
+  pageNear,
+  returnedFrom,
+  SignIn,
+} from './sign-in.ts'
+import { covers, wishesOf } from './wishes.ts'
 
 type Outcome = undefined | PluginAnswer | Promise<undefined | PluginAnswer>
 
@@ -48,6 +60,7 @@ export class Guard {
   readonly #issuers: Issuers
   readonly #tokens: AccessTokens
   readonly #refusals: RefusalLog
+  readonly #unknownGroups: FailureLog
   readonly #store: SessionStore
   readonly #refresher: Refresher
   readonly #signIn: SignIn
@@ -61,6 +74,11 @@ export class Guard {
     this.#issuers = new Issuers(host)
     this.#tokens = new AccessTokens(this.#issuers, host.clock)
     this.#refusals = new RefusalLog(host)
+    this.#unknownGroups = new FailureLog(
+      host,
+      'callers were refused, since the issuer left their groups out of their tokens',
+      (requests) => ({ requests }),
+    )
     this.#store = new SessionStore(host)
     this.#refresher = new Refresher(host, this.#store, this.#issuers)
     this.#signIn = new SignIn(host, this.#store, this.#issuers)
@@ -73,7 +91,9 @@ export class Guard {
     const access = { request, settings, tools }
     const secrets = uses(settings, 'session') ? takeSecrets(request, settings) : undefined
     if (settings.skips(request)) return undefined
-    const outcome = secrets ? this.#withSessions(access, secrets) : this.#withoutSession(access)
+    const decide = () => (secrets ? this.#withSessions(access, secrets) : this.#withoutSession(access))
+    const page = settings.unauthorized_redirect_uri?.[0]
+    const outcome = page ? redirectingUnauthorized(page, decide) : decide()
     return outcome instanceof Promise ? outcome.catch(refuseIfAway) : outcome
   }
 
@@ -103,15 +123,37 @@ export class Guard {
     const state = uses(settings, 'authorization_code') ? callbackState(request) : undefined
     const returned = state && returnedFrom(request, settings, state)
     if (returned)
-      return this.#reply(access, 302, 'it finishes a sign-in', () =>
-        this.#signIn.finish(request, settings, returned),
+      return this.#reply(access, 302, 'it finishes a sign-in', async () =>
+        this.#signIn.finish(request, settings, returned, await find()),
       )
-    if (state && isAtRedirectUri(request, settings)) throw new Refusal(401, strayCallback)
     const found = andThen(find(), (stored) =>
       stored && !tools.explain ? this.#use(stored, settings) : stored,
     )
-    return andThen(found, (stored) =>
-      stored ? this.#identify(access, stored.session.grant) : this.#withoutSession(access),
+    return andThen(found, (stored) => {
+      if (state && isAtRedirectUri(request, settings)) return this.#withStaleCallback(access, state, stored)
+      return stored ? this.#withSession(access, stored) : this.#withoutSession(access)
+    })
+  }
+
+  /** Only a page can be fetched again after a further sign-in. The claims of the session decide about other requests. */
+  #withSession(access: Access, { session }: Stored): Outcome {
+    const { request, settings } = access
+    const isOutgrown = !covers(session.wishes, wishesOf(settings)) && uses(settings, 'authorization_code')
+    return isOutgrown && request.incoming.method === 'GET' && canShowPage(request)
+      ? this.#beginSignIn(access)
+      : this.#identify(access, session.grant)
+  }
+
+  /** The Back button brings such a callback, and so does a page of the issuer that was left open. */
+  #withStaleCallback(access: Access, state: string, stored?: Stored): Outcome {
+    const { request, settings } = access
+    if (stored) {
+      const page = landingOf(settings, stored.session.target ?? pageNear(request, settings))
+      return this.#reply(access, 302, 'the browser has signed in already', async () => redirect(page, []))
+    }
+    if (isRepeated(state) || !canShowPage(request)) throw new Refusal(401, strayCallback)
+    return this.#reply(access, 302, 'it begins a stale sign-in again', () =>
+      this.#signIn.repeat(request, settings),
     )
   }
 
@@ -135,9 +177,15 @@ export class Guard {
         return void tools.explain(`the token is verified with ${settings.issuer}`, 'unknown')
       }
       return andThen(this.#tokens.verify(token, settings), (verdict) =>
-        typeof verdict === 'string' ? this.#refuseToken(access, verdict) : this.#identify(access, verdict),
+        typeof verdict === 'string' ? this.#refuseToken(access, verdict) : this.#acceptToken(access, verdict),
       )
     })
+  }
+
+  #acceptToken(access: Access, caller: Caller): Outcome {
+    const { request, settings } = access
+    if (!settings.hide_credentials) return this.#identify(access, caller)
+    return andThen(hideToken(request, settings), () => this.#identify(access, caller))
   }
 
   #refuseToken(access: Access, reason: string): Outcome {
@@ -150,8 +198,12 @@ export class Guard {
   #withoutToken(access: Access): Outcome {
     const { request, settings } = access
     if (!uses(settings, 'authorization_code') || !canShowPage(request)) return this.#identify(access, noToken)
-    // Another redirect would never end for a browser that refuses cookies.
-    if (callbackState(request)) throw new Refusal(401, strayCallback)
+    const state = settings.redirect_uri?.length ? undefined : callbackState(request)
+    return state && hasOwnForm(state) ? this.#withStaleCallback(access, state) : this.#beginSignIn(access)
+  }
+
+  #beginSignIn(access: Access): Outcome {
+    const { request, settings } = access
     return this.#reply(access, 302, `it redirects to the sign-in at ${settings.issuer}`, () =>
       this.#signIn.begin(request, settings),
     )
@@ -159,7 +211,9 @@ export class Guard {
 
   #identify({ request, settings, tools }: Access, caller: Caller | Denial): Outcome {
     return this.#authenticator.authenticate(request, settings, tools.catalog, () =>
-      caller instanceof Denial ? caller : admit(request, caller, settings, tools.catalog),
+      caller instanceof Denial
+        ? caller
+        : admit(request, caller, settings, tools.catalog, this.#unknownGroups),
     )
   }
 
@@ -181,6 +235,19 @@ export class Guard {
     redactReply(request)
     return answer
   }
+}
+
+async function redirectingUnauthorized(
+  page: string,
+  decide: () => Outcome,
+): Promise<PluginAnswer | undefined> {
+  try {
+    const answer = await decide()
+    if (answer?.status !== 401) return answer
+  } catch (error) {
+    if (!(error instanceof Refusal) || error.answer.status !== 401) throw error
+  }
+  return redirect(page, []).answer
 }
 
 function refuseIfAway(error: unknown): never {

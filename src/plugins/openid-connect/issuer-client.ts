@@ -3,7 +3,7 @@ import type * as Library from 'openid-client'
 import type { JsonObject } from '../../base/json.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import type { Issuers } from './issuers.ts'
-import { type Caller, clientIdOf, type Settings } from './settings.ts'
+import { type Caller, clientIdOf, endpointsOf, type Settings } from './settings.ts'
 
 /** The secrets that tie the issuer's answer to the browser that began the sign-in. */
 export interface Attempt {
@@ -153,7 +153,11 @@ export class IssuerClient {
       { [library.clockTolerance]: Math.max(leeway, leewayMinSeconds) },
       authenticationOf(library, settings),
     )
-    if ([issuer, introspection_endpoint].some((url) => url?.startsWith('http:')))
+    if (
+      [issuer, introspection_endpoint, ...Object.values(endpointsOf(settings))].some((url) =>
+        url?.startsWith('http:'),
+      )
+    )
       library.allowInsecureRequests(client)
     client[library.customFetch] = (url, options) => this.#fetch(url, options)
     return client
@@ -180,9 +184,14 @@ function authenticationOf(
 ): Library.ClientAuth {
   const [method, secret] = [client_auth?.[0], client_secret?.[0]]
   if (method === 'none' || !secret) return library.None()
-  return method === 'client_secret_post'
-    ? library.ClientSecretPost(secret)
-    : library.ClientSecretBasic(secret)
+  if (method === 'client_secret_post') return library.ClientSecretPost(secret)
+  return (_server, { client_id }, _body, headers) =>
+    headers.set('authorization', `Basic ${btoa([client_id, secret].map(formEncoded).join(':'))}`)
+}
+
+/** Unlike the library, this leaves `-._~` alone: Google's ids have them, and Google does not decode (RFC 6749, 2.3.1). */
+function formEncoded(text: string): string {
+  return new URLSearchParams({ '': text }).toString().slice(1).replaceAll('%7E', '~').replaceAll('*', '%2A')
 }
 
 type LibraryError = Error & {

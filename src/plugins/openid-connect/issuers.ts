@@ -11,7 +11,7 @@ import { type HttpCall, HttpClient, type HttpResult } from '../../plugin-kit/htt
 import { IssuerAway } from './errors.ts'
 import { Fetched } from './fetched.ts'
 import { IssuerKeys } from './issuer-keys.ts'
-import type { Settings } from './settings.ts'
+import { endpointsOf, type Settings } from './settings.ts'
 
 /** The discovery document (OpenID Connect Discovery, 3). */
 export type Metadata = JsonObject & { readonly issuer: string }
@@ -104,9 +104,17 @@ export class Issuers {
     this.#http.close()
   }
 
-  readonly #documentsOf = memoize(({ issuer, issuers_allowed, ssl_verify }: Settings): Documents => {
+  readonly #documentsOf = memoize((settings: Settings): Documents => {
+    const { issuer, issuers_allowed, ssl_verify, jwks_endpoint, extra_jwks_uris } = settings
     const { clock } = this.#host
-    const key = JSON.stringify([issuer, issuers_allowed, ssl_verify])
+    const key = JSON.stringify([
+      issuer,
+      issuers_allowed,
+      ssl_verify,
+      endpointsOf(settings),
+      jwks_endpoint,
+      extra_jwks_uris,
+    ])
     const documents = this.#shared.get(key) ?? { metadata: new Fetched(clock), keys: new Fetched(clock) }
     this.#shared.set(key, documents)
     return documents
@@ -120,17 +128,28 @@ export class Issuers {
     const { issuer } = document
     if (typeof issuer !== 'string') throw this.away(url, 'the document names no issuer')
     if (isDocument || withoutFinalSlash(issuer) === given || settings.issuers_allowed?.length)
-      return { ...document, issuer }
+      return { ...document, ...endpointsOf(settings), issuer }
     throw this.away(url, `the issuer calls itself ${issuer}; if that is right, add it to issuers_allowed`)
   }
 
-  async #fetchKeys(settings: Settings, { jwks_uri }: Metadata): Promise<IssuerKeys> {
+  async #fetchKeys(settings: Settings, metadata: Metadata): Promise<IssuerKeys> {
+    const urls = [
+      settings.jwks_endpoint ?? this.#keysUrl(settings, metadata),
+      ...(settings.extra_jwks_uris ?? []),
+    ]
+    const sets = urls.map(async (url) => {
+      const { keys } = await this.#fetchObject(settings, url)
+      if (!Array.isArray(keys)) throw this.away(url, 'the document has no keys')
+      return keys
+    })
+    return new IssuerKeys((await Promise.all(sets)).flat())
+  }
+
+  #keysUrl({ issuer }: Settings, { jwks_uri }: Metadata): string {
     const url = URL.parse(String(jwks_uri))
-    if (url?.protocol !== 'https:' && url?.protocol !== new URL(settings.issuer).protocol)
-      throw this.away(settings.issuer, 'jwks_uri is missing, or lacks https')
-    const { keys } = await this.#fetchObject(settings, String(url))
-    if (!Array.isArray(keys)) throw this.away(String(url), 'the document has no keys')
-    return new IssuerKeys(keys)
+    if (url?.protocol !== 'https:' && url?.protocol !== new URL(issuer).protocol)
+      throw this.away(issuer, 'jwks_uri is missing, or lacks https')
+    return String(url)
   }
 
   async #fetchObject(settings: Settings, url: string): Promise<JsonObject> {

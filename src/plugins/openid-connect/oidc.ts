@@ -9,6 +9,7 @@ import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { forHttp, httpUrl } from '../../plugin-kit/schema-fields.ts'
+import { droppedAt } from './kong-fields.ts'
 import {
   clientAuthMethod,
   headerName,
@@ -20,7 +21,7 @@ import {
   url,
 } from './openid-fields.ts'
 import { openPhases } from './phases.ts'
-import { type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
+import { encodedJson, type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
 import { hasAudience } from './token-kinds.ts'
 
 const yesOrNo = (usual: 'yes' | 'no') => text({ one_of: ['yes', 'no'], default: usual })
@@ -141,7 +142,12 @@ export const oidc = definePlugin({
     fields: {
       ...forHttp,
       ...notForConsumers,
-      config: record(oidcFields, { warn: (config: Json) => warningOf(config as OidcConfig) }),
+      config: record(oidcFields, {
+        shorthand_fields: Object.fromEntries(
+          ['http_proxy', 'https_proxy'].map((name) => droppedAt(name, null)),
+        ),
+        warn: (config: Json) => warningOf(config as OidcConfig),
+      }),
     },
   },
   open: (host) => openPhases(host, translate),
@@ -154,7 +160,9 @@ function warningOf(config: OidcConfig): string | undefined {
     (methods.includes('bearer') && config.bearer_jwt_auth_enable !== 'yes')
   )
     return 'tokens that the issuer has made for any other application pass: use bearer_jwt_auth_enable alone, or openid-connect with audience_required'
-  return undefined
+  return config.use_jwks === 'yes' && !methods.includes('bearer')
+    ? 'use_jwks has no effect without introspection_endpoint or bearer_only'
+    : undefined
 }
 
 function translate(config: OidcConfig): Settings {
@@ -164,6 +172,7 @@ function translate(config: OidcConfig): Settings {
   const getsIdToken = config.redirect_after_logout_with_id_token_hint === 'yes'
   return {
     ...settings,
+    isCommunity: true,
     realm: config.realm,
     headers: [...settings.headers, ...tokenHeaders(config)],
     skips: (request) =>
@@ -210,7 +219,9 @@ function openidConfigOf(config: OidcConfig): OpenidConfig {
 
 function methodsOf(config: OidcConfig): OpenidConfig['auth_methods'] {
   const isBearerOnly = config.bearer_only === 'yes'
-  const usesKeys = config.use_jwks === 'yes' || config.bearer_jwt_auth_enable === 'yes'
+  // The community plugin reads `use_jwks` only where it would introspect.
+  const wouldIntrospect = isBearerOnly || config.introspection_endpoint !== null
+  const usesKeys = (config.use_jwks === 'yes' && wouldIntrospect) || config.bearer_jwt_auth_enable === 'yes'
   const introspects = config.introspection_endpoint ? config.use_jwks !== 'yes' : isBearerOnly && !usesKeys
   const isUsed = {
     bearer: usesKeys,
@@ -231,7 +242,7 @@ function tokenHeaders(config: OidcConfig): UpstreamHeader[] {
   const prefix = config.access_token_as_bearer === 'yes' ? 'Bearer ' : ''
   return [
     ...header(config.userinfo_header_name, config.disable_userinfo_header, ({ userInfo, claims }) =>
-      Buffer.from(JSON.stringify(userInfo ?? claims)).toString('base64'),
+      encodedJson(userInfo ?? claims),
     ),
     ...header(
       config.id_token_header_name,

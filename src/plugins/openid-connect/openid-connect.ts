@@ -16,6 +16,15 @@ const singleValues = ['client_id', 'client_secret', 'client_auth', 'redirect_uri
   (name): [string, Alias] => [name, { type: 'string', replace: (value) => ({ [name]: listOf(value) }) }],
 )
 
+/** Kong can sign a browser in for one request. Troop redirects after the sign-in, so it needs a session. */
+const withSession: Alias = {
+  type: 'array',
+  replace(value) {
+    const isLone = Array.isArray(value) && value.includes('authorization_code') && !value.includes('session')
+    return { auth_methods: isLone ? [...value, 'session'] : value }
+  },
+}
+
 export const openidConnect = definePlugin({
   name: 'openid-connect',
   priority: 1050,
@@ -30,7 +39,7 @@ export const openidConnect = definePlugin({
       ...forHttp,
       ...notForConsumers,
       config: record(openidFields, {
-        shorthand_fields: { ...kongFields, ...Object.fromEntries(singleValues) },
+        shorthand_fields: { ...kongFields, ...Object.fromEntries(singleValues), auth_methods: withSession },
         check(config: Json) {
           const fault = faultOf(config as OpenidConfig)
           return fault === undefined ? undefined : new Fault('plugin', fault)
@@ -60,10 +69,6 @@ const pairs = [
 function faultOf(config: OpenidConfig): string | undefined {
   const uneven = pairs.find(([one, other]) => (config[one]?.length ?? 0) !== (config[other]?.length ?? 0))
   if (uneven) return `${uneven.join(' and ')} must have the same length`
-  if (config.login_action === 'redirect' && !config.login_redirect_uri?.length)
-    return 'the login_action redirect needs login_redirect_uri'
-  if (uses(config, 'authorization_code') && !uses(config, 'session'))
-    return 'auth_methods needs session beside authorization_code'
   if (uses(config, 'bearer') || uses(config, 'introspection') || uses(config, 'session')) return undefined
   return 'no caller could authenticate: auth_methods needs bearer, or a client_id with session or introspection'
 }

@@ -1,4 +1,5 @@
 // The configuration of openid-connect. The fields have the names that Kong Enterprise gives them.
+import type { Json } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, integer, list, required, text } from '../../model/fields.ts'
 import { cookieName, withoutPartialReference } from '../../model/formats.ts'
@@ -22,6 +23,20 @@ const seconds = (usual: number) => integer(0, yearSeconds, { ...required, defaul
 const words = list(text())
 const claimPath = (usual: string) => list(text(), { ...required, len_min: 1, default: [usual] })
 const tokenHeader: Format = (value) => fieldName(value.replace(/:bearer$/, ''))
+
+const endpoint = (purpose: string) =>
+  described(url, `The URL for ${purpose}, in place of the one that the issuer names.`)
+const domain: Format = (value) =>
+  /^\.?[\w-]+(?:\.[\w-]+)*$/.test(value)
+    ? undefined
+    : new Fault('plugin', 'expected a domain, such as example.com')
+
+function warnOfMethods(value: Json): string | undefined {
+  const idle = otherMethods.filter((method) => (value as string[]).includes(method))
+  return idle.length === 0 || idle.length === otherMethods.length
+    ? undefined
+    : `Troop lacks these methods of Kong, so they let no caller in: ${idle.join(', ')}`
+}
 
 export const location: Format = (value) =>
   /^(?:\/|https?:\/\/)[\x21-\x7e]*$/.test(value) && URL.canParse(value, 'http://host')
@@ -47,8 +62,12 @@ export const openidFields = {
     'How the gateway sends its secret. If this is not set, it uses `client_secret_basic`.',
   ),
   auth_methods: described(
-    list(text({ one_of: [...ownMethods, ...otherMethods] }), { ...required, default: ownMethods }),
-    'The ways in which callers authenticate. Only the four of the default have an effect.',
+    list(text({ one_of: [...ownMethods, ...otherMethods] }), {
+      ...required,
+      default: ownMethods,
+      warn: warnOfMethods,
+    }),
+    'The ways in which callers authenticate. Only the four of the default have an effect. `authorization_code` brings `session` with it.',
   ),
   bearer_token_param_type: described(
     list(text({ one_of: ['header', 'query', 'body'] }), {
@@ -62,10 +81,18 @@ export const openidFields = {
     'Refuses each bearer token that is no JWT with the type `at+jwt` (RFC 9068).',
   ),
   id_token_audiences: described(words, 'The audiences whose ID tokens pass as bearer tokens.'),
-  introspection_endpoint: described(
-    url,
-    'The URL for introspection, in place of the one that the issuer names.',
+  hide_credentials: described(
+    flag(false),
+    'Removes an accepted bearer token from the request. The service still gets it in `upstream_access_token_header`.',
   ),
+  authorization_endpoint: endpoint('sign-ins'),
+  token_endpoint: endpoint('tokens'),
+  userinfo_endpoint: endpoint('user info'),
+  introspection_endpoint: endpoint('introspection'),
+  revocation_endpoint: endpoint('revocation'),
+  end_session_endpoint: endpoint('logouts'),
+  jwks_endpoint: endpoint('keys'),
+  extra_jwks_uris: described(list(url), "The URLs of further keys, which count as the issuer's own."),
   cache_introspection: described(flag(true), 'Keeps the results of introspection.'),
   cache_ttl: described(
     seconds(3600),
@@ -84,11 +111,15 @@ export const openidFields = {
   ),
   login_action: described(
     text({ ...required, one_of: ['upstream', 'redirect'], default: 'upstream' }),
-    'Where a browser goes after its sign-in: with `upstream` to the URL that it had asked for, with `redirect` to `login_redirect_uri`.',
+    'Where a browser goes after its sign-in: with `upstream` to the URL that it had asked for, with `redirect` to `login_redirect_uri`, if that is set.',
   ),
   login_redirect_uri: described(
     list(text({ format: location }), { len_max: 1 }),
     'The target of the `login_action` `redirect`.',
+  ),
+  unauthorized_redirect_uri: described(
+    list(text({ format: location }), { len_max: 1 }),
+    'Where a request is redirected to, in place of getting 401.',
   ),
   search_user_info: described(
     flag(false),
@@ -128,6 +159,10 @@ export const openidFields = {
     headerName,
     'The header in which the service gets the ID token of a session.',
   ),
+  upstream_user_info_header: described(
+    headerName,
+    'The header in which the service gets the user info of a session, as JSON in base64. It turns on `search_user_info`.',
+  ),
   logout_uri_suffix: described(text(), 'The end of the paths that end a session, such as `/logout`.'),
   logout_methods: described(
     list(text({ one_of: ['GET', 'POST', 'DELETE'] }), { ...required, default: ['POST', 'DELETE'] }),
@@ -146,6 +181,10 @@ export const openidFields = {
   session_cookie_name: described(
     text({ ...required, default: 'session', format: cookieName }),
     'The name of the cookie.',
+  ),
+  session_cookie_domain: described(
+    text({ format: domain }),
+    'The attribute `Domain` of the cookie. All hosts in that domain then get the cookie.',
   ),
   session_cookie_same_site: described(
     text({

@@ -13,8 +13,15 @@ import { lookupBy } from '../../tables/define.ts'
 import type { Grant } from './issuer-client.ts'
 import { clientIdOf, type Settings } from './settings.ts'
 
+/** How a sign-in began. Sessions that a node of 0.3.0 has made lack these members. */
+export interface Origin {
+  /** The path and query that the browser had asked for. */
+  readonly target?: string
+  readonly wishes?: readonly string[] | undefined
+}
+
 /** Times are milliseconds since 1970, unless they say otherwise. */
-export interface Session {
+export interface Session extends Origin {
   readonly grant: Grant
   readonly signedInAt: number
   readonly grantedAt: number
@@ -70,13 +77,20 @@ export class SessionStore {
   }
 
   /** Resolves with the secret for the cookie once all nodes have the session. */
-  async insert(grant: Grant, settings: Settings): Promise<string> {
+  async insert(grant: Grant, origin: Origin, settings: Settings): Promise<string> {
     const { clock, random, writer } = this.#host
     const [secret, now] = [random.hex(32), clock.now()]
     const logoutIds = (['sid', 'sub'] as const).flatMap((claim) =>
       grant.claims[claim] ? logoutIdOf(settings, claim, String(grant.claims[claim])) : [],
     )
-    const session = { grant, signedInAt: now, grantedAt: now, issuedAt: Number(grant.claims.iat), logoutIds }
+    const session = {
+      ...origin,
+      grant,
+      signedInAt: now,
+      grantedAt: now,
+      issuedAt: Number(grant.claims.iat),
+      logoutIds,
+    }
     const id = idOf(settings, secret)
     const data = sealJson(session, keyOf(settings, secret), id, random)
     await writer.insert(sessions, { session_id: id, data, ...expiry(endOf(session, settings, now)) })

@@ -24,6 +24,8 @@ export interface Settings extends OpenidConfig {
   /** Returns why the issuer's keys must not decide about a token. Only this function keeps ID tokens out. */
   readonly misfitOf: (token: Token) => string | undefined
   readonly isLogout: (method: string, path: string) => boolean
+  /** True for the plugin oidc, which keeps the redirect URIs, the claims and the credential of the community plugin. */
+  readonly isCommunity?: true
   /** Where a browser goes after a logout, in place of the issuer's page for that. */
   readonly logoutPage?: { readonly url: string; readonly getsIdToken: boolean } | undefined
 }
@@ -35,6 +37,7 @@ export function settingsOf(config: OpenidConfig): Settings {
   const { logout_uri_suffix: suffix, logout_methods } = config
   return {
     ...config,
+    search_user_info: config.search_user_info || config.upstream_user_info_header !== null,
     realm: null,
     headers: headersOf(config),
     skips: ({ incoming }) => !config.run_on_preflight && incoming.method === 'OPTIONS',
@@ -56,7 +59,20 @@ function headersOf(config: OpenidConfig): UpstreamHeader[] {
   if (name) headers.push([name, ({ accessToken }) => (scheme ? `Bearer ${accessToken}` : accessToken)])
   if (config.upstream_id_token_header)
     headers.push([config.upstream_id_token_header, ({ idToken }) => idToken])
+  if (config.upstream_user_info_header)
+    headers.push([config.upstream_user_info_header, ({ userInfo }) => userInfo && encodedJson(userInfo)])
   return headers
+}
+
+export function encodedJson(claims: JsonObject): string {
+  return Buffer.from(JSON.stringify(claims)).toString('base64')
+}
+
+/** Returns the members of the discovery document that the configuration replaces. */
+export function endpointsOf(config: OpenidConfig): Record<string, string> {
+  const names = ['authorization', 'token', 'userinfo', 'revocation', 'end_session'] as const
+  const given = names.map((name) => [`${name}_endpoint`, config[`${name}_endpoint`]])
+  return Object.fromEntries(given.filter(([, url]) => url))
 }
 
 export function clientIdOf({ client_id }: OpenidConfig): string | undefined {

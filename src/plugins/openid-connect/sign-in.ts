@@ -10,13 +10,13 @@ import { attemptCookie, type Reply, redirect, sessionCookie } from './cookies.ts
 import { GrantRefused } from './errors.ts'
 import { type Attempt, IssuerClient } from './issuer-client.ts'
 import type { Issuers } from './issuers.ts'
-import type { SessionStore } from './session-store.ts'
+import type { Origin, SessionStore, Stored } from './session-store.ts'
 import { clientIdOf, type Settings } from './settings.ts'
+import { covers, userInfoWish, wishesOf } from './wishes.ts'
 
 /** An attempt that a browser has come back from. */
-export interface Returned {
+export interface Returned extends Origin {
   readonly attempt: Attempt
-  /** The path and query that the browser had asked for. */
   readonly target: string
 }
 
@@ -25,6 +25,8 @@ const attemptSeconds = 900
 /** Each tab has an attempt of its own. These two bounds keep their cookies within the limits for a request's head. */
 const attemptsMax = 5
 const targetCharsMax = 1500
+/** Ends the secret and the state of an attempt that follows a stale one. A browser that refuses cookies gets no third. */
+const repeatMark = '-again'
 
 export class SignIn {
   readonly #host: PluginHost
@@ -40,17 +42,35 @@ export class SignIn {
   }
 
   /** Sends the browser to the issuer. */
-  async begin(request: PluginRequest, settings: Settings): Promise<Reply> {
-    const secret = this.#host.random.hex(32)
+  begin(request: PluginRequest, settings: Settings): Promise<Reply> {
+    const { path, search } = clientUrl(request)
+    const callbackPath = settings.isCommunity ? communityCallbackOf(path) : path
+    const target = [path + search, path].find(({ length }) => length <= targetCharsMax) ?? '/'
+    return this.#begin(request, settings, { callbackPath, target, mark: '' })
+  }
+
+  /** Sends a browser with a stale callback to the issuer again. */
+  repeat(request: PluginRequest, settings: Settings): Promise<Reply> {
+    const page = pageNear(request, settings)
+    const target = page.length <= targetCharsMax ? page : '/'
+    return this.#begin(request, settings, { callbackPath: clientUrl(request).path, target, mark: repeatMark })
+  }
+
+  async #begin(
+    request: PluginRequest,
+    settings: Settings,
+    { callbackPath, target, mark }: Record<'callbackPath' | 'target' | 'mark', string>,
+  ): Promise<Reply> {
+    const secret = this.#host.random.hex(32) + mark
     const attempt = attemptOf(secret, settings)
     const url = await new IssuerClient(this.#issuers, settings)
-      .signInUrl(attempt, redirectUriOf(request, settings).href)
+      .signInUrl(attempt, redirectUriOf(request, settings, callbackPath).href)
       .catch((error) => {
         throw error instanceof GrantRefused ? this.#issuers.away(settings.issuer, error.message) : error
       })
-    const { path, search } = clientUrl(request)
-    const target = [path + search, path].find(({ length }) => length <= targetCharsMax) ?? '/'
-    const pair = `${cookieNameOf(settings, attempt.state)}=${secret}.${Buffer.from(target, 'latin1').toString('base64url')}`
+    // The callback can arrive on another route, so the cookie carries the wishes of this one.
+    const parts = [secret, Buffer.from(target, 'latin1').toString('base64url'), ...wishesOf(settings)]
+    const pair = `${cookieNameOf(settings, attempt.state)}=${parts.join('.')}`
     const dropped = attemptNames(request, settings).slice(0, 1 - attemptsMax)
     return redirect(url, [
       ...dropped.map((name) => attemptCookie(request, settings, `${name}=`, 0)),
@@ -58,19 +78,30 @@ export class SignIn {
     ])
   }
 
-  /** Makes a session of the issuer's code. The redirect takes the code out of the browser's address. */
-  async finish(request: PluginRequest, settings: Settings, { attempt, target }: Returned): Promise<Reply> {
+  /**
+   * Makes a session of the issuer's code. The redirect takes the code out of the browser's address.
+   * @param earlier  the session that the browser has already
+   */
+  async finish(
+    request: PluginRequest,
+    settings: Settings,
+    { attempt, ...origin }: Returned,
+    earlier: Stored | undefined,
+  ): Promise<Reply> {
+    const search_user_info = settings.search_user_info || Boolean(origin.wishes?.includes(userInfoWish))
     const spent = attemptCookie(request, settings, `${cookieNameOf(settings, attempt.state)}=`, 0)
     const { href } = redirectUriOf(request, settings)
     try {
-      const grant = await new IssuerClient(this.#issuers, settings).redeem(
+      const grant = await new IssuerClient(this.#issuers, { ...settings, search_user_info }).redeem(
         attempt,
         href,
         clientUrl(request).search,
       )
-      const cookie = sessionCookie(request, settings, await this.#store.insert(grant, settings))
-      const fixed = settings.login_action === 'redirect' ? settings.login_redirect_uri?.[0] : undefined
-      return redirect(fixed ?? target, [spent, cookie])
+      const cookie = sessionCookie(request, settings, await this.#store.insert(grant, origin, settings))
+      // The browser forgets the cookie of an outgrown session, so no logout would end it.
+      if (earlier && !covers(earlier.session.wishes, origin.wishes))
+        this.#store.inBackground(this.#store.remove(earlier))
+      return redirect(landingOf(settings, origin.target), [spent, cookie])
     } catch (error) {
       if (!(error instanceof GrantRefused)) throw error
       this.#failures.add(1, error)
@@ -91,13 +122,30 @@ export function returnedFrom(
   settings: Settings,
   state: string,
 ): Returned | undefined {
-  const [secret, encoded = ''] =
+  const [secret, encoded = '', ...wishes] =
     cookieOf(request.headers.all('Cookie'), cookieNameOf(settings, state))?.split('.') ?? []
   const attempt = secret === undefined ? undefined : attemptOf(secret, settings)
   if (attempt?.state !== state) return undefined
   const target = Buffer.from(encoded, 'base64url').toString('latin1')
-  // Browsers read `//host` and `/\host` as another host.
-  return { attempt, target: /^\/(?![/\\])[\x21-\x7e\x80-\xff]*$/.test(target) ? target : '/' }
+  return { attempt, target: onThisHost(target), wishes: wishes.length > 0 ? wishes : undefined }
+}
+
+/** Browsers read `//host` and `/\host` as another host. */
+function onThisHost(target: string): string {
+  return /^\/(?![/\\])[\x21-\x7e\x80-\xff]*$/.test(target) ? target : '/'
+}
+
+/** Returns where a browser goes after its sign-in. */
+export function landingOf({ login_action, login_redirect_uri }: Settings, target: string): string {
+  return (login_action === 'redirect' ? login_redirect_uri?.[0] : undefined) ?? target
+}
+
+/** Guesses the page that a stale callback belongs to. */
+export function pageNear(request: PluginRequest, settings: Settings): string {
+  const { path } = clientUrl(request)
+  if (settings.redirect_uri?.length) return onThisHost(path.slice(0, path.lastIndexOf('/') + 1))
+  if (!settings.isCommunity) return onThisHost(path)
+  return path === '/cb' ? '/' : onThisHost(communityCallbackOf(path))
 }
 
 export function isAtRedirectUri(request: PluginRequest, settings: Settings): boolean {
@@ -107,24 +155,54 @@ export function isAtRedirectUri(request: PluginRequest, settings: Settings): boo
   )
 }
 
-/** Scripts and images cannot show the issuer's page. Clients other than browsers do not send `Sec-Fetch-Dest`. */
+/** Without `redirect_uri`, each page takes callbacks, and only its form tells the gateway's state from `state=CA`. */
+export function hasOwnForm(state: string): boolean {
+  return /^[\w-]{43}$/.test(isRepeated(state) ? state.slice(0, -repeatMark.length) : state)
+}
+
+export function isRepeated(state: string): boolean {
+  return state.endsWith(repeatMark)
+}
+
+/** Scripts, images and gRPC clients cannot show the issuer's page. */
 export function canShowPage({ headers }: PluginRequest): boolean {
-  return ['document', 'iframe', 'frame'].includes(headers.get('sec-fetch-dest') ?? 'document')
+  // A navigation that a service worker passes on has the destination `empty`.
+  if (headers.get('sec-fetch-mode') === 'navigate') return true
+  const destination = headers.get('sec-fetch-dest')
+  if (destination) return ['document', 'iframe', 'frame'].includes(destination)
+  // Browsers send neither header over plain HTTP, but they ask for HTML when they open a page.
+  const isScript =
+    headers.get('x-requested-with') === 'XMLHttpRequest' ||
+    (headers.get('user-agent')?.startsWith('Mozilla/') &&
+      headers.get('accept')?.includes('text/html') === false)
+  return !isScript && !headers.get('content-type')?.startsWith('application/grpc')
 }
 
 /** The issuer learns the digests, from which the secret and the verifier do not follow. */
 function attemptOf(secret: string, settings: Settings): Attempt {
   const digest = (purpose: string) =>
     hash('sha256', JSON.stringify([purpose, secret, settings.issuer, clientIdOf(settings)]), 'base64url')
-  return { state: digest('state'), nonce: digest('nonce'), verifier: digest('verifier') }
+  return {
+    state: digest('state') + (isRepeated(secret) ? repeatMark : ''),
+    nonce: digest('nonce'),
+    verifier: digest('verifier'),
+  }
 }
 
-function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings): URL {
+function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callbackPath?: string): URL {
   const { scheme, host, path } = clientUrl(request)
   const own = URL.parse(`${scheme}://${host}${path}`)
   if (!own) throw new Refusal(400, 'The request has no valid host')
   const given = (redirect_uri ?? []).map((uri) => new URL(uri, own))
-  return given.find((uri) => uri.host === own.host) ?? given[0] ?? own
+  return (
+    given.find((uri) => uri.host === own.host) ?? given[0] ?? new URL(own.origin + (callbackPath ?? path))
+  )
+}
+
+/** People have registered these paths with their issuers, which compare them exactly. */
+function communityCallbackOf(path: string): string {
+  if (path === '/') return '/cb'
+  return path.endsWith('/') ? path.slice(0, -1) : `${path}/`
 }
 
 function cookieNameOf({ session_cookie_name }: Settings, state: string): string {
