@@ -408,6 +408,8 @@ export interface PluginResponse {
    * response until then. For a response with a body, `changeBody` does this.
    */
   holdHead(act: () => Promise<unknown>): void
+  /** For a plugin that codes the body itself: from now on, the gateway neither decompresses it nor removes `Content-Encoding`. */
+  keepCoding(): void
 }
 
 /**

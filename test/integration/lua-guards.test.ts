@@ -2,18 +2,22 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { loadPlugins } from '../../src/node/host/plugins.ts'
 import { definePlugin, type Plugin } from '../../src/plugin-api/plugin.ts'
 import { BenchClock } from '../../src/testing/bench-clock.ts'
 import { LuaGateway } from '../support/lua-gateway.ts'
 
-const schema = 'return { name = "mine", fields = { { config = { type = "record", fields = {} } } } }'
+const schema = `
+  local paths = require("kong.db.schema.typedefs").router_paths
+  return { name = "mine", fields = { { config = { type = "record", fields = { { paths = paths } } } } } }`
 const handler = `
   left_behind = "secret"
   return {
     PRIORITY = 1,
     access = function()
+      kong.service.request.set_header("X-Path", os.getenv("PATH") .. loadstring("return left_behind")())
       kong.service.request.set_header("X-Cached", (kong.cache:get("k", nil, function() return ngx.var.arg_v end)) or "")
     end,
     response = function()
@@ -119,6 +123,60 @@ describe('guards in Lua', () => {
     expect(await cachedAfter(20_000, 'own=c&v=2')).to.equal('b 1')
     expect(await cachedAfter(10_001, 'own=d&v=2')).to.equal('d 1')
   })
+
+  it('keep the environment and the globals of plugins from snippets', async () => {
+    lua.use('mine')
+    await lua.add('post-function', {
+      access: ['ngx.req.set_header("X-Seen", tostring(left_behind or _G.left_behind or os.getenv))'],
+    })
+    expect((await lua.forwarded()).headers).to.include({
+      'x-path': `${process.env.PATH}secret`,
+      'x-seen': 'nil',
+    })
+  })
+
+  it('read JSON as deep as cjson does, and a path as nginx does', async () => {
+    await pre('ngx.say(kong.request.get_body().role, " ", ngx.var.uri)')
+    const body = `{"role":"admin","a":${'['.repeat(999)}1${']'.repeat(999)}}`
+    const response = await lua.send('/a%2f..%2fadmin', ['Content-Type', 'application/json'], {
+      method: 'POST',
+      body,
+    })
+    expect(response.body, lua.errors.join()).to.equal('admin /admin\n')
+  })
+
+  it("read the service's own header after they have hidden it", async () => {
+    lua.upstream.answer = (_, response) => void response.writeHead(200, { 'X-A': '1' }).end()
+    const source =
+      'ngx.header.x_a = nil; ngx.header.seen = ngx.var.upstream_http_x_a .. kong.service.response.get_header("X-A")'
+    await lua.add('pre-function', { header_filter: [source] })
+    const { headers } = await lua.send()
+    expect([headers['x-a'], headers.seen]).to.deep.equal([undefined, '11'])
+  })
+
+  it('end a request whose body inflates beyond the bound', async () => {
+    await pre('pcall(require("kong.tools.gzip").inflate_gzip, kong.request.get_raw_body())')
+    const post = (bytes: number) => statusOf('/', [], { method: 'POST', body: gzipSync(Buffer.alloc(bytes)) })
+    expect([await post(100_000), await post(100_001)]).to.deep.equal([200, 500])
+  })
+
+  for (const access of ['return', 'kong.service.request.enable_buffering()'])
+    it(`compress a response themselves after ${access}`, async () => {
+      lua.upstream.answer = (_, response) => void response.end('plain')
+      await lua.add('pre-function', {
+        access: [access],
+        header_filter: ['kong.response.set_header("Content-Encoding", "gzip")'],
+        body_filter: [
+          `local body = kong.response.get_raw_body()
+          if body then kong.response.set_raw_body(ngx.encode_base64(require("kong.tools.gzip").deflate_gzip(body))) end`,
+        ],
+      })
+      const { headers, body } = await lua.send()
+      expect([headers['content-encoding'], String(gunzipSync(Buffer.from(body, 'base64')))]).to.deep.equal([
+        'gzip',
+        'plain',
+      ])
+    })
 
   describe('in the phase response', () => {
     beforeEach(() => lua.use('mine'))

@@ -48,6 +48,45 @@ describe("Kong's functions for Lua", () => {
     { method: 'POST', body },
   ]
 
+  describe('that need no request', () => {
+    itGives([
+      ['ngx.cookie_time(1290079655), #ngx.today(), #ngx.localtime()', 'Thu, 18-Nov-10 11:27:35 GMT', 10, 19],
+      ['require("ngx.re").split("a,b,,c,,", ",")', ['a', 'b', '', 'c']],
+      ['require("ngx.re").split("a,b,c", "(,)", nil, nil, 2)', ['a', ',', 'b,c']],
+      ['require("ngx.re").split("abc", "")', ['a', 'b', 'c']],
+      ['#require("kong.tools.table").EMPTY', 0],
+      [
+        `local url = require "socket.url"
+        local u = url.parse("http://a:b@[::1]:80/c;d?e#f")
+        return u.host, u.port, u.password, u.path, url.build(u), url.escape("a-b"), url.unescape("%41+")`,
+        ...['::1', '80', 'b', '/c', 'http://a:b@[::1]:80/c;d?e#f', 'a%2db', 'A+'],
+      ],
+      [
+        `local cache = require("resty.lrucache").new(2)
+        cache:set("a", 1); cache:set("b", 2); cache:get("a"); cache:set("c", 3)
+        return cache:get_keys(), cache:get("b"), cache:get("a")`,
+        ...[['c', 'a'], null, 1, null, 0],
+      ],
+    ])
+  })
+
+  describe('that read the connection', () => {
+    itGives(
+      [
+        ['ngx.var.server_addr, ngx.var.ssl_server_name, ngx.var.remote_user', '127.0.0.1', null, 'ann'],
+        ['ngx.var.binary_remote_addr:byte(1, -1)', 127, 0, 0, 1],
+        [
+          'kong.client.get_forwarded_port() == kong.client.get_port(), tonumber(ngx.var.request_time) >= 0',
+          true,
+          true,
+        ],
+        ['\nngx.req.set_uri("/b"); return ngx.var.uri, ngx.var.upstream_uri', '/b', '/a'],
+      ],
+      '/a',
+      ['Authorization', `Basic ${btoa('ann:x')}`],
+    )
+  })
+
   describe('that read the request', () => {
     const target = '/a/../items//7/b%61r?q=1&q=a+%C3%A9&flag&Empty='
     const headers = [

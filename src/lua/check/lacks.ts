@@ -53,6 +53,8 @@ function findMissing({ module, names }: Use, { hasModule, isStrict }: Surroundin
   if (module !== undefined && !tree) {
     return !isBuiltIn(module) && hasModule?.(module) ? undefined : `the module ${module}`
   }
+  // Only plugins have modules of their own, and only plugins can read the environment.
+  if (!hasModule && pathOf(module, names) === 'os.getenv') return 'os.getenv'
   const missing = tree?.findMissing(names)
   if (!missing) return undefined
   const isNilInKong = module === undefined && missing.length === 1 && !globalsOfKong.has(names[0] as string)
@@ -71,6 +73,8 @@ function pathOf(module: string | undefined, names: readonly string[]): string {
 }
 
 function describeLack(name: string): string {
+  if (name === 'os.getenv')
+    return 'Troop lacks os.getenv here: only installed plugins can read the environment'
   const module = name.replace('the module ', '')
   return `Troop lacks ${name}${Object.hasOwn(refusedModules, module) ? `: ${refusedModules[module]}` : ''}`
 }

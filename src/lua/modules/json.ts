@@ -29,7 +29,7 @@ export const defaultJsonOptions: JsonOptions = {
 
 /** An array is sparse if its last index exceeds the safe one, and more than half of its places are gaps. */
 const sparseSafeIndex = 10
-const depthMax = 200
+const depthMax = 1000
 
 const escapes: Readonly<Record<string, string>> = {
   '"': '"',

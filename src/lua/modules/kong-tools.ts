@@ -3,6 +3,7 @@ import { faultText } from '../../model/errors.ts'
 import { headerName } from '../../model/formats.ts'
 import { type LuaLibrary, namesOf, results } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'
+import { gzip } from './gzip.ts'
 import type { ModuleContext } from './module-context.ts'
 import { randomBytesOf } from './resty-digests.ts'
 
@@ -57,6 +58,7 @@ const table: LuaLibrary<ModuleContext> = {
   name: 'kong.tools.table',
   kind: 'module',
   names: [
+    'EMPTY',
     'concat',
     'cycle_aware_deep_copy',
     'deep_copy',
@@ -72,6 +74,7 @@ const table: LuaLibrary<ModuleContext> = {
 local M = ...
 
 M.pack = table.pack
+M.EMPTY = setmetatable({}, { __newindex = function() error("Attempt to modify read-only table") end })
 
 function M.unpack(list, first, last)
   return unpack(list, first or 1, last or list.n or #list)
@@ -153,7 +156,7 @@ const http: LuaLibrary<ModuleContext> = {
   },
 }
 
-const parts = [uuid, rand, string, table, http]
+const parts = [uuid, rand, string, table, http, gzip]
 
 const all: LuaLibrary<ModuleContext> = {
   name: 'kong.tools.utils',

@@ -10,13 +10,17 @@ import { digestModules } from './resty-digests.ts'
 import { restyHttp } from './resty-http.ts'
 import { restyJwtModules } from './resty-jwt.ts'
 import { keyModules } from './resty-keys.ts'
+import { restyLrucache } from './resty-lrucache.ts'
 import { restyRedis } from './resty-redis.ts'
+import { socketUrl } from './socket-url.ts'
 
 export const luaModules: readonly LuaLibrary<ModuleContext>[] = [
   ...cjsonModules,
   jwtParser,
   ...kongTools,
   restyHttp,
+  restyLrucache,
+  socketUrl,
   restyRedis,
   restyCookie,
   ...restyJwtModules,

@@ -1,4 +1,5 @@
 // Facts about the client's request, which `kong.request`, `kong.client` and `ngx.var` report.
+import type { TLSSocket } from 'node:tls'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { toBytes } from '../runtime/values.ts'
@@ -29,8 +30,14 @@ export function peerAddressOf({ incoming }: PluginRequest): string {
   return incoming.remoteAddress.replace(/^::ffff:(?=\d+\.)/, '')
 }
 
-export function peerPortOf({ incoming }: PluginRequest): number | undefined {
-  return (incoming.connection as { readonly remotePort?: number } | undefined)?.remotePort
+export function peerPortOf(request: PluginRequest): number | undefined {
+  return socketOf(request).remotePort
+}
+
+export function socketOf({
+  incoming,
+}: PluginRequest): Partial<Pick<TLSSocket, 'remotePort' | 'localAddress' | 'servername'>> {
+  return incoming.connection ?? {}
 }
 
 /** The gateway has removed these fields, unless a trusted proxy sent them. */

@@ -20,6 +20,10 @@ export const kongClient: LuaLibrary<PdkContext> = {
     get_ip: ofRequest(peerAddressOf),
     get_forwarded_ip: ofRequest(({ clientAddress }) => clientAddress),
     get_port: ofRequest(peerPortOf),
+    // The gateway takes no port from the headers of a trusted proxy.
+    get_forwarded_port: ofRequest((request) =>
+      request.clientAddress === peerAddressOf(request) ? peerPortOf(request) : undefined,
+    ),
     get_consumer: (context) => callerIn(context, withRoute).get('consumer'),
     get_credential: (context) => callerIn(context, withRoute).get('credential'),
     get_protocol: during(withRoute, ({ request }, allowsTerminated) => {

@@ -9,6 +9,7 @@ import { encodeBody, parseBody } from './bodies.ts'
 import { beforeUpstream, during, type PdkContext, withResponse } from './context.ts'
 import {
   addField,
+  type Fields,
   fieldArgument,
   fieldsArgument,
   firstOf,
@@ -149,9 +150,7 @@ export const kongServiceResponse: LuaLibrary<PdkContext> = {
     ),
   },
   internals: {
-    headers: during(withResponse, (state) =>
-      sourceOf(state) === 'service' ? tableOfFields(responseFieldsOf(state)) : {},
-    ),
+    headers: during(withResponse, (state) => tableOfFields(serviceFieldsOf(state))),
   },
   source: getHeadersSource,
   names: ['get_headers'],
@@ -162,7 +161,18 @@ export function serviceStatusOf(state: RequestState): number | undefined {
 }
 
 export function serviceHeaderOf(state: RequestState, name: LuaValue): string | undefined {
-  return sourceOf(state) === 'service' ? firstOf(responseFieldsOf(state), name) : undefined
+  return firstOf(serviceFieldsOf(state), name)
+}
+
+/** The fields of the service's response without the changes of Lua. A response of the gateway has no such fields. */
+export function serviceFieldsOf(state: RequestState): Fields {
+  const fields = responseFieldsOf(state)
+  const { replaced } = state.response
+  const isOfService = sourceOf(state) === 'service'
+  const all = (name: string) => (isOfService ? (replaced.get(name.toLowerCase()) ?? fields.all(name)) : [])
+  const names = () =>
+    [...new Set([...fields.names(), ...replaced.keys()])].filter((name) => all(name).length > 0)
+  return { names, all, put() {} }
 }
 
 function serviceBodyOf({ response }: RequestState): Buffer {

@@ -33,6 +33,7 @@ export class LuaThread implements ThreadServices {
       bounds: this.options.bounds,
       refusalOfModule: (name, { modules }) => (modules ? undefined : this.#refusalOf(name)),
       findModule: (name, { modules }) => modules?.(name),
+      hasModules: ({ modules }) => modules !== undefined,
     })
     return this.#runtime
   }

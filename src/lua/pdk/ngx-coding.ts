@@ -53,6 +53,14 @@ export const ngxCoding: LuaLibrary<PdkContext> = {
     now: ({ clock }) => Math.floor(clock.now()) / 1000,
     update_time() {},
     utctime: ({ clock }) => new Date(clock.now()).toISOString().slice(0, 19).replace('T', ' '),
+    localtime: ({ clock }) => localTime(clock.now()),
+    today: ({ clock }) => localTime(clock.now()).slice(0, 10),
+    // nginx writes the year with two digits up to 2037.
+    cookie_time: (_, seconds) =>
+      httpTime(seconds).replace(
+        / (\w{3}) (\d{4})/,
+        (_, month, year) => `-${month}-${year > 2037 ? year : year.slice(2)}`,
+      ),
     http_time: (_, seconds) => httpTime(seconds),
     ...ofString('parse_http_time', (text) => (text.endsWith(' GMT') && Date.parse(text) / 1000) || undefined),
   },
@@ -67,6 +75,11 @@ export const ngxBase64: LuaLibrary<PdkContext> = {
       decodeBase64(stringArgument(text, 1, 'decode_base64url'), /^[\w-]*$/) ??
       results(undefined, 'invalid input'),
   },
+}
+
+function localTime(ms: number): string {
+  const wall = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000)
+  return wall.toISOString().slice(0, 19).replace('T', ' ')
 }
 
 /** nginx reads up to the first `=`, and needs no padding. Node alone would skip invalid characters. */

@@ -6,7 +6,14 @@ import { memoize } from '../../base/memoize.ts'
 import { compileProgram } from '../../plugin-kit/pattern.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaLibrary, results } from '../runtime/library.ts'
-import { type HostValue, type LuaValue, stringArgument, toBytes, toText } from '../runtime/values.ts'
+import {
+  type HostValue,
+  LuaTable,
+  type LuaValue,
+  stringArgument,
+  toBytes,
+  toText,
+} from '../runtime/values.ts'
 import type { PdkContext } from './context.ts'
 
 /** As nginx's `lua_regex_cache_max_entries`. */
@@ -89,6 +96,33 @@ end
 function M.sub(subject, pattern, replacement, options) return replace(subject, pattern, replacement, options, 1) end
 function M.gsub(subject, pattern, replacement, options) return replace(subject, pattern, replacement, options) end`,
   names: ['match', 'find', 'gmatch', 'sub', 'gsub'],
+}
+
+/** The module `ngx.re`, which is not the table of that name. */
+export const ngxReModule: LuaLibrary<PdkContext> = {
+  name: 'ngx.re',
+  kind: 'module',
+  functions: {
+    /** The first group of a separator is a part too. Without a limit, empty parts at the end are dropped. */
+    split(context, subject, pattern, options, state, limit) {
+      const bytes = stringArgument(subject, 1, 'split')
+      const most = Number(limit) > 0 ? Number(limit) : Number.POSITIVE_INFINITY
+      let from = state instanceof LuaTable ? Number(state.get('pos') ?? 1) - 1 : 0
+      const parts: HostValue[] = []
+      let count = 1
+      for (const { groups } of search(context, subject, pattern, options, Number.POSITIVE_INFINITY, from)) {
+        const [start, end] = groups[0] as readonly [number, number]
+        if (start === end && (start === from || start === bytes.length)) continue
+        if (count++ >= most) break
+        parts.push(bytes.slice(from, start))
+        if (groups[1]) parts.push(bytes.slice(...groups[1]))
+        from = end
+      }
+      parts.push(bytes.slice(from))
+      if (most === Number.POSITIVE_INFINITY) while (parts.at(-1) === '') parts.pop()
+      return parts
+    },
+  },
 }
 
 function search(

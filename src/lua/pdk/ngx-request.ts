@@ -32,6 +32,13 @@ export const ngxReq: LuaLibrary<PdkContext> = {
       const state = context.stateIn(withBody)
       return context.phase === 'response' ? undefined : state.readBody().then(() => undefined)
     },
+    set_uri: during(beforeUpstream, (state, uri, jumps) => {
+      if (jumps) throw new LuaFault('ngx.req.set_uri cannot jump to another location in Troop')
+      state.uri = stringArgument(uri, 1, 'set_uri')
+    }),
+    discard_body: during(beforeUpstream, (state) => {
+      if (!state.body && state.request.incoming.body) state.setBody('')
+    }),
     get_body_data: during(withRequest, ({ body }) => (body?.length ? body : undefined)),
     // A body is never kept in a file.
     get_body_file: () => undefined,

@@ -1,46 +1,56 @@
 // `ngx.var`. A variable that Troop lacks raises an error, since a guard could take nil for permission.
+import { posix } from 'node:path'
+import type { Clock } from '../../base/clock.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
-import { hostOf, pathOf, peerAddressOf, peerPortOf, schemeOf } from './client-request.ts'
+import { hostOf, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
+import { type PdkContext, withRequest } from './context.ts'
 import { inAllSpellings } from './fields.ts'
-import { responseFieldsOf, sourceOf, statusOf } from './kong-response.ts'
-import { serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
+import { responseFieldsOf, statusOf } from './kong-response.ts'
+import { serviceFieldsOf, serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
 import type { RequestState } from './request-state.ts'
 import { unescapeComponent } from './uri-coding.ts'
 
-type Variable = (state: RequestState) => string | number | undefined
+type Variable = (state: RequestState, clock: Clock) => string | number | undefined
 
 const queryOf: Variable = ({ request }) => request.query || undefined
 const requestIdOf: Variable = ({ request }) => request.id
 
 const variables: Readonly<Record<string, Variable>> = {
   args: queryOf,
+  binary_remote_addr: ({ request }) => addressBytes(request.clientAddress),
   content_length: ({ fields }) => fields.all('content-length')[0],
   content_type: ({ fields }) => fields.all('content-type')[0],
   host: ({ request }) => hostOf(request),
   https: ({ request }) => (request.incoming.encrypted ? 'on' : ''),
   is_args: ({ request }) => (request.query ? '?' : ''),
   kong_request_id: requestIdOf,
+  msec: (_, clock) => (clock.now() / 1000).toFixed(3),
   query_string: queryOf,
   realip_remote_addr: ({ request }) => peerAddressOf(request),
   remote_addr: ({ request }) => request.clientAddress,
   remote_port: ({ request }) => peerPortOf(request),
+  remote_user: ({ fields }) => basicUserOf(fields.all('authorization')[0]),
   request: ({ request: { incoming } }) =>
     `${incoming.method} ${incoming.target} HTTP/${incoming.httpVersion}`,
   request_body: ({ body }) => body?.toString('latin1') || undefined,
   request_id: requestIdOf,
   request_method: ({ request }) => request.method,
+  request_time: ({ request }, clock) =>
+    (Math.max(clock.now() - request.incoming.receivedAt, 0) / 1000).toFixed(3),
   request_uri: ({ request }) => pathAndQuery(request.incoming.target),
   scheme: ({ request }) => schemeOf(request),
+  server_addr: ({ request }) => socketOf(request).localAddress?.replace(/^::ffff:(?=\d+\.)/, ''),
   server_port: ({ request }) => request.incoming.localPort,
   server_protocol: ({ request }) => `HTTP/${request.incoming.httpVersion}`,
+  ssl_server_name: ({ request }) => socketOf(request).servername || undefined,
   status: (state) => statusOf(state) ?? '000',
   upstream_host: ({ request }) => request.host,
   upstream_scheme: ({ service }) => String(service.protocol ?? ''),
   upstream_status: serviceStatusOf,
   upstream_uri: ({ request }) => request.path,
-  uri: ({ request }) => pathOf(request).replace(/%[\da-f]{2}/gi, unescapeComponent),
+  uri: ({ request, uri }) => uri ?? decodedPath(rawPathOf(request)),
 }
 
 /** By the beginning of their names. */
@@ -49,8 +59,7 @@ const families: Readonly<Record<string, (state: RequestState, name: string) => s
   cookie_: ({ fields }, name) => findPair(fields.all('cookie').join(';').split(/; */), name),
   http_: ({ fields }, name) => joined(inAllSpellings(fields, name), name === 'cookie' ? '; ' : ', '),
   sent_http_: (state, name) => joined(inAllSpellings(responseFieldsOf(state), name), ', '),
-  upstream_http_: (state, name) =>
-    sourceOf(state) === 'service' ? joined(inAllSpellings(responseFieldsOf(state), name), ', ') : undefined,
+  upstream_http_: (state, name) => joined(inAllSpellings(serviceFieldsOf(state), name), ', '),
 }
 
 const setters: Readonly<Record<string, (state: RequestState, value: string) => void>> = {
@@ -64,9 +73,10 @@ const setters: Readonly<Record<string, (state: RequestState, value: string) => v
 
 export const variableNames = [...Object.keys(variables), ...Object.keys(families).map((start) => `${start}*`)]
 
-export function readVariable(state: RequestState, key: LuaValue): string | undefined {
+export function readVariable(context: PdkContext, key: LuaValue): string | undefined {
+  const state = context.stateIn(withRequest)
   const name = String(key).toLowerCase()
-  if (Object.hasOwn(variables, name)) return variables[name]?.(state)?.toString()
+  if (Object.hasOwn(variables, name)) return variables[name]?.(state, context.clock)?.toString()
   const family = Object.keys(families).find((start) => name.startsWith(start))
   if (family === undefined) throw new LuaFault(`ngx.var.${name} does not exist in Troop`)
   return families[family]?.(state, name.slice(family.length))
@@ -81,6 +91,29 @@ export function writeVariable(state: RequestState, key: LuaValue, value: LuaValu
 /** Returns the value as it is written. nginx compares the name without its case. */
 function findPair(pairs: readonly string[], name: string): string | undefined {
   return pairs.find((pair) => pair.toLowerCase().startsWith(`${name}=`))?.slice(name.length + 1)
+}
+
+/** nginx decodes first, so that `%2f..%2f` leads up too. */
+function decodedPath(path: string): string {
+  const decoded = path.replace(/%[\da-f]{2}/gi, unescapeComponent)
+  return posix.normalize(/\/\.\.?$/.test(decoded) ? `${decoded}/` : decoded || '/')
+}
+
+function basicUserOf(authorization: string | undefined): string | undefined {
+  const [, login = ''] = /^basic +(\S+)/i.exec(authorization ?? '') ?? []
+  return /^([^:]+):/.exec(Buffer.from(login, 'base64').toString('latin1'))?.[1]
+}
+
+/** Returns 4 or 16 bytes. */
+function addressBytes(address: string): string | undefined {
+  if (!address.includes(':')) return String.fromCharCode(...address.split('.').map(Number))
+  // A URL has the address in hex alone.
+  const host = URL.parse(`http://[${address.split('%')[0]}]`)?.hostname.slice(1, -1)
+  if (!host) return undefined
+  const [front = '', back = ''] = host
+    .split('::')
+    .map((half) => half.replace(/\w+:?/g, (group) => group.replace(':', '').padStart(4, '0')))
+  return Buffer.from(front + back.padStart(32 - front.length, '0'), 'hex').toString('latin1')
 }
 
 function joined(values: readonly string[], separator: string): string | undefined {

@@ -93,7 +93,7 @@ export const ngx: LuaLibrary<PdkContext> = {
   },
   internals: {
     ...requestTableInternals,
-    get_variable: during(withRequest, readVariable),
+    get_variable: readVariable,
     set_variable: during(beforeUpstream, writeVariable),
     get_header: during(withRequest, (state, name) =>
       oneOrList(valuesOf(responseFieldsOf(state), nameArgument(name))),

@@ -1,6 +1,7 @@
 // Kong's plugin development kit and the part of nginx's API that Troop has.
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
+import { environment } from './environment.ts'
 import { kong, kongNode, kongTable } from './kong.ts'
 import { kongCache } from './kong-cache.ts'
 import { kongClient, kongRouter } from './kong-client.ts'
@@ -10,7 +11,7 @@ import { kongResponse } from './kong-response.ts'
 import { kongService, kongServiceRequest, kongServiceResponse } from './kong-service.ts'
 import { ngx, printing } from './ngx.ts'
 import { ngxBase64, ngxCoding } from './ngx-coding.ts'
-import { ngxRe } from './ngx-re.ts'
+import { ngxRe, ngxReModule } from './ngx-re.ts'
 import { ngxReq, ngxResp } from './ngx-request.ts'
 import { ngxShared } from './ngx-shared.ts'
 
@@ -35,5 +36,7 @@ export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
   ngxShared,
   ngx,
   ngxBase64,
+  ngxReModule,
   printing,
+  environment,
 ]

@@ -35,6 +35,8 @@ export class RequestState {
   record: LogRecord | undefined
   /** The request's body, once Lua has read or replaced it. */
   body: Buffer | undefined
+  /** Set by `ngx.req.set_uri`. As in Kong, it changes `ngx.var.uri`, but neither the route nor the upstream's path. */
+  uri: string | undefined
   #response: ResponseState | undefined
   #calls: OutgoingCalls | undefined
   #tables: Tables | undefined

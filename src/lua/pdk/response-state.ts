@@ -25,6 +25,8 @@ export class ResponseState implements Fields {
   readonly #request: PluginRequest
   /** By the name in lower case. */
   readonly #early = new Map<string, EarlyField>()
+  /** The values that fields of the head had before Lua changed them, by the name in lower case. */
+  readonly replaced = new Map<string, string[]>()
   #earlyStatus: number | undefined
   #head: PluginResponse | undefined
   /** Set when Lua has answered in place of the upstream. */
@@ -58,7 +60,7 @@ export class ResponseState implements Fields {
     for (const { name, values } of this.#early.values()) {
       const present = head.headers.all(name)
       const isAdded = head.source === 'service' && name.toLowerCase() !== 'content-type'
-      if (isAdded || present.length === 0) putHeader(head.headers, name, [...values, ...present])
+      if (isAdded || present.length === 0) this.#change(head, name, [...values, ...present])
     }
   }
 
@@ -84,7 +86,7 @@ export class ResponseState implements Fields {
   put(given: string, values: readonly string[]): void {
     const name = given.replaceAll('_', '-')
     if (values.length > 0 && isFraming(name)) return
-    if (this.#head) putHeader(this.#head.headers, name, values)
+    if (this.#head) this.#change(this.#head, name, values)
     else if (values.length > 0) this.#early.set(name.toLowerCase(), { name, values })
     else this.#early.delete(name.toLowerCase())
   }
@@ -111,6 +113,14 @@ export class ResponseState implements Fields {
       this.exits++
       this.answer = new Refusal(status, message, this.#singleFields())
     }
+  }
+
+  #change(head: PluginResponse, name: string, values: readonly string[]): void {
+    const lower = name.toLowerCase()
+    if (!this.replaced.has(lower)) this.replaced.set(lower, head.headers.all(name))
+    // Code that sets this field compresses or decompresses the body itself.
+    if (lower === 'content-encoding') head.keepCoding()
+    putHeader(head.headers, name, values)
   }
 
   get #speaksGrpc(): boolean {

@@ -20,6 +20,7 @@ const validators = {
   name: formats.name,
   path: formats.path,
   privateKey: formats.privateKey,
+  routePath: formats.routePath,
   serverName: (value) => formats.host(value) ?? formats.serverName(value),
   tag: formats.tag,
   url: faultOfUrl,
@@ -39,6 +40,11 @@ function without(reference: string): JsonObject {
 const httpMethod = { type: 'string', match: '^%u+$' }
 const protocol = { type: 'string', one_of: protocols }
 const protocolSet = { type: 'set', required: true, default: httpProtocols }
+const routePath = {
+  ...validated('routePath'),
+  match_any: { patterns: ['^/', '^~/'], err: 'should start with: / (fixed path) or ~/ (regex path)' },
+  match_none: [{ pattern: '//', err: 'must not have empty segments' }],
+}
 const tag = { ...validated('tag'), required: true }
 
 const definitions: Readonly<Record<string, JsonObject>> = {
@@ -73,6 +79,8 @@ const definitions: Readonly<Record<string, JsonObject>> = {
   protocol,
   protocols: { ...protocolSet, elements: protocol },
   protocols_http: { ...protocolSet, elements: { type: 'string', one_of: httpProtocols } },
+  router_path: routePath,
+  router_paths: { type: 'array', elements: routePath },
   sni: validated('serverName'),
   tag,
   tags: { type: 'set', elements: tag },

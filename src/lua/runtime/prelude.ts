@@ -25,9 +25,19 @@ local function set_up(M, members, internals, source)
   return source and source(M, setmetatable(internals, { __index = core })) or M
 end
 
+-- The globals that the modules of users share. Other code does not inherit them.
+local module_globals = setmetatable({}, { __index = _G })
+
+-- Libraries look for the standard names with rawget and pairs too.
+local function fill_module_globals()
+  for name, value in pairs(_G) do module_globals[name] = value end
+  module_globals._G = module_globals
+end
+
 local function load_module(name)
   local members, internals, source = core.library(name)
   if members then return set_up({}, members, internals, source) end
+  if module_globals._G == _G then fill_module_globals() end
   local module = core.user_module(name)(name)
   if module == nil then return true end
   return module
@@ -67,5 +77,6 @@ end
 
 local function identity(value) return value end
 
-return open_global, seal, collect_all, identity, require, core.hold(own_globals), core.hold({ __index = _G })
+return open_global, seal, collect_all, identity, require, core.hold(own_globals), core.hold({ __index = _G }),
+  core.hold(module_globals), core.hold({ __index = module_globals })
 `

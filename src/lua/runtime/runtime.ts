@@ -23,6 +23,8 @@ export interface LuaRuntimeOptions<Context> {
   refusalOfModule?(name: string, context: Context): string | undefined
   /** Finds a module of a user, at every `require`. The runtime runs it once, and keeps its result under the name. */
   findModule?(name: string, context: Context): { source: string; chunk: string } | undefined
+  /** True for code that consists of modules. The texts that it loads then see the global variables of modules. */
+  hasModules?(context: Context): boolean
 }
 
 /** The results of the prelude. */
@@ -34,6 +36,8 @@ type Prelude = [
   require: LuaRef,
   ownGlobals: LuaRef,
   globalsMetatable: LuaRef,
+  moduleGlobals: LuaRef,
+  moduleMetatable: LuaRef,
 ]
 
 /** A runtime is given up if a collection leaves more than this share of its memory in use. */
@@ -50,6 +54,8 @@ export class LuaRuntime<Context> {
   readonly #identity: LuaRef
   readonly #ownGlobals: LuaRef
   readonly #globalsMetatable: LuaRef
+  readonly #moduleGlobals: LuaRef
+  readonly #moduleMetatable: LuaRef
   #isFull = false
 
   constructor(options: LuaRuntimeOptions<Context>) {
@@ -60,12 +66,15 @@ export class LuaRuntime<Context> {
       this.#isFull ||= this.collectGarbage() > this.#bounds.memoryBytes * liveShareMax
     })
     this.#modules = new Map(libraries.filter(({ kind }) => kind === 'module').map((one) => [one.name, one]))
-    const [openGlobal, seal, collect, identity, require, ownGlobals, globalsMetatable] = this.#runPrelude()
+    const [openGlobal, seal, collect, identity, require, ownGlobals, globalsMetatable, ...ofModules] =
+      this.#runPrelude()
     this.require = require
     this.#collect = collect
     this.#identity = identity
     this.#ownGlobals = ownGlobals
     this.#globalsMetatable = globalsMetatable
+    this.#moduleGlobals = ofModules[0]
+    this.#moduleMetatable = ofModules[1]
     this.#openGlobals(standardLibraries, openGlobal)
     this.#seal(seal)
     this.#openGlobals(options.libraries, openGlobal)
@@ -88,10 +97,14 @@ export class LuaRuntime<Context> {
    * @throws {LuaSyntaxError}
    */
   compile(source: string, chunk: string, globals: Readonly<Record<string, HostValue>> = {}): LuaRef {
+    return this.#compile(source, chunk, globals, this.#globalsMetatable)
+  }
+
+  #compile(source: string, chunk: string, globals: HostValue, metatable: LuaRef): LuaRef {
     const { instance, stack } = this.#machine
     return this.#machine.keep((L) => {
       this.#machine.load(L, translate(source, chunk), `@${chunk}`)
-      stack.pushAll(L, [globals, this.#globalsMetatable])
+      stack.pushAll(L, [globals, metatable])
       instance.api.lua_setmetatable(L, -2)
       instance.api.lua_setupvalue(L, -2, 1)
     })
@@ -161,7 +174,7 @@ export class LuaRuntime<Context> {
         check_module: (context, name) => this.#checkModule(stringArgument(name, 1, 'require'), context),
         library: (_, name) => this.#library(name as string),
         user_module: (context, name) => this.#userModule(toText(name as string), context),
-        compile: (_, source, chunk) => this.#compileString(source as string, chunk as string),
+        compile: (context, source, chunk) => this.#compileString(source as string, chunk as string, context),
       }),
     }
   }
@@ -223,17 +236,20 @@ export class LuaRuntime<Context> {
   #userModule(name: string, context: Context): LuaRef {
     const found = this.#sourceOf(name, context)
     try {
-      return this.#machine.keep((L) =>
-        this.#machine.load(L, translate(found.source, found.chunk), `@${found.chunk}`),
-      )
+      return this.#machine.keep((L) => {
+        this.#machine.load(L, translate(found.source, found.chunk), `@${found.chunk}`)
+        this.#machine.stack.push(L, this.#moduleGlobals)
+        this.#machine.instance.api.lua_setupvalue(L, -2, 1)
+      })
     } catch (error) {
       throw error instanceof LuaSyntaxError ? new LuaFault(toBytes(error.message)) : error
     }
   }
 
-  #compileString(source: string, chunk: string): HostResult {
+  #compileString(source: string, chunk: string, context: Context): HostResult {
+    const metatable = this.#options.hasModules?.(context) ? this.#moduleMetatable : this.#globalsMetatable
     try {
-      return this.compile(toText(source), toText(chunk))
+      return this.#compile(toText(source), toText(chunk), {}, metatable)
     } catch (error) {
       if (error instanceof LuaSyntaxError) return results(undefined, toBytes(error.message))
       throw error

@@ -5,8 +5,8 @@ import { type CApi, type LuaInstance, registryIndex, type Thread, Type, typeName
 import { LuaFault } from './errors.ts'
 import { type HostValue, type LuaRef, LuaTable, type LuaValue } from './values.ts'
 
-/** A table that contains itself ends here. */
-const depthMax = 200
+/** A table that contains itself ends here. The values of the deepest JSON that cjson reads must fit. */
+const depthMax = 1000
 /** The price of a copy in instructions. A table may hold one large value many times, so a copy needs a bound. */
 const instructionsPerEntry = 10
 const bytesPerInstruction = 16

@@ -17,6 +17,7 @@ export class MutableResponse implements PluginResponse {
   readonly originalStatus: number
   #replacement: Uint8Array | undefined = undefined
   #isHeadHeld = false
+  #keepsCoding = false
   #transforms: BodyTransform[] | undefined = undefined
   #holds: (() => Promise<unknown>)[] | undefined = undefined
   #originalFields: readonly (string | undefined)[] | undefined
@@ -45,6 +46,14 @@ export class MutableResponse implements PluginResponse {
   pipeBody(pipe: BodyPipe, { holdsHead = false } = {}): void {
     this.#isHeadHeld ||= holdsHead
     this.#addTransform({ pipe })
+  }
+
+  keepCoding(): void {
+    this.#keepsCoding = true
+  }
+
+  get #codingToUndo(): string | undefined {
+    return this.#keepsCoding ? undefined : this.headers.get('content-encoding')
   }
 
   holdHead(act: () => Promise<unknown>): void {
@@ -86,16 +95,16 @@ export class MutableResponse implements PluginResponse {
    * @throws {UpstreamFailed} if the body can't be decoded, and the errors of plugins
    */
   async change(body: Buffer, bytesMax: number): Promise<Uint8Array> {
-    const plain = await decodeWhole(body, this.headers.get('content-encoding'), bytesMax)
+    const plain = await decodeWhole(body, this.#codingToUndo, bytesMax)
     let changed: Uint8Array = plain
     for (const transform of this.#transforms ?? []) {
       const before = asBuffer(changed)
       if ('change' in transform) changed = await transform.change(before)
       else changed = await concatChunks(pipeThrough(singleChunk(before), [transform.pipe]))
     }
-    if (changed === plain) return body
+    if (changed === plain && (plain === body || !this.#keepsCoding)) return body
     removeContentFields(this.headers, this.#originalFields)
-    this.headers.remove('content-encoding')
+    if (!this.#keepsCoding) this.headers.remove('content-encoding')
     return changed
   }
 
@@ -111,7 +120,7 @@ export class MutableResponse implements PluginResponse {
    * @throws {UpstreamFailed} for an unknown encoding
    */
   preparePipe(): (sink: PipeSink) => PipedResponse {
-    const coding = this.headers.get('content-encoding')
+    const coding = this.#codingToUndo
     requireKnownCoding(coding)
     this.removeContentFields()
     if (isEncoded(coding)) this.headers.remove('content-encoding')

@@ -47,7 +47,7 @@ describe('the modules of Lua', () => {
 
     it('refuses a text that is nested too deeply', async () => {
       const [, reason] = await lua.run('return require("cjson.safe").decode(("["):rep(1e5))')
-      expect(reason).to.equal('Found too many nested data structures (201) at character 201')
+      expect(reason).to.equal('Found too many nested data structures (1001) at character 1001')
     })
   })
 

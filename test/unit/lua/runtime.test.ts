@@ -74,7 +74,7 @@ describe('the Lua runtime', () => {
 
     it('raises an error for a table that contains itself', async () => {
       const { message } = await lua.failureOf('local t = {} t.t = t test.host.echo(t)')
-      expect(message).to.equal('code:1: a table is nested more than 200 deep, or contains itself')
+      expect(message).to.equal('code:1: a table is nested more than 1000 deep, or contains itself')
     })
 
     it('gives each compiled chunk its own globals', async () => {
@@ -169,8 +169,9 @@ describe('the Lua runtime', () => {
   })
 
   describe('require', () => {
-    it("runs a user's module once, which may wait", async () => {
-      expect(await lua.run('require "counter" return require("counter").waited, loads')).to.deep.equal([7, 1])
+    it("runs a user's module once, which may wait and keeps its globals", async () => {
+      const source = 'return require("counter").waited, require("counter") == require("counter"), loads'
+      expect(await lua.run(source)).to.deep.equal([7, true, undefined])
     })
 
     it("applies a refusal to users' code, also after a module of Troop has loaded the module", async () => {
