@@ -195,6 +195,11 @@ export class Datastore {
     return this.#states.get(digest)
   }
 
+  /** The state of this history whose transaction ends at the position. */
+  stateAt(position: Position): State | undefined {
+    return this.#history.findLast((state) => state.position === position)
+  }
+
   get events(): readonly LogEvent[] {
     return this.#events
   }

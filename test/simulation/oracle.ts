@@ -104,6 +104,8 @@ export class Oracle {
     object,
     Map<string, { readonly states: number; readonly loads: number; readonly atMs: number }>
   >()
+  /** The state that each node's last registration made. */
+  readonly #registrations = new WeakMap<SimulatedNode, State | undefined>()
   #historiesLost = 0
 
   constructor(world: World) {
@@ -168,6 +170,7 @@ export class Oracle {
     const now = this.#world.scheduler.now
     const last = lives.at(-1)
     if (last) last.toMs = now
+    this.#registrations.set(node, this.#world.datastore.stateAt(life))
     this.#recordOf(node).isOutlived = false
     lives.push({ name, life, fromMs: now, toMs: Number.POSITIVE_INFINITY })
   }
@@ -246,7 +249,9 @@ export class Oracle {
     // Such a node needs no lease, and so may lack any write that it has not acknowledged.
     if (isResumed && node.settings.copy?.start === 'always') return
     // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew, and catches up.
-    const isFirst = lives.length === 1 && this.#world.datastore.nodes.get(name)?.life === life
+    // Its new registration can have the position of the lost one.
+    const isKept = this.#registrations.get(node) === this.#world.datastore.stateAt(life)
+    const isFirst = lives.length === 1 && isKept && this.#world.datastore.nodes.get(name)?.life === life
     if (isFirst && position < life)
       this.fail('C2', `${node.label} serves at ${position}, registered at ${life}`)
   }
@@ -506,7 +511,8 @@ export class Oracle {
     can: (node: SimulatedNode) => boolean,
   ): void {
     const histories = this.#historiesLost
-    if (nodes.length === 0) return
+    // The head of a dropped or half-restored datastore is out of the nodes' reach.
+    if (nodes.length === 0 || this.#world.datastore.condition !== 'whole') return
     this.#world.scheduler.after(forMs, () => {
       if (histories !== this.#historiesLost) return
       for (const node of nodes) {

@@ -60,7 +60,7 @@ describe('a configuration file', () => {
   const commitWaits = () =>
     until(async () => {
       const waiting = await group.database.query(
-        `select from pg_stat_activity where datname = current_database() and query like 'set constraints all%'
+        `select from pg_stat_activity where datname = current_database() and query like '%set constraints all%'
            and wait_event = 'advisory'`,
       )
       return waiting.length > 0
@@ -68,7 +68,7 @@ describe('a configuration file', () => {
   const noApplyRuns = () =>
     until(async () => {
       const running = await group.database.query(
-        `select from pg_stat_activity where datname = current_database() and query like 'set constraints all%'
+        `select from pg_stat_activity where datname = current_database() and query like '%set constraints all%'
            and state = 'active' and pid <> pg_backend_pid()`,
       )
       return running.length === 0
