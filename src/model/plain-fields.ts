@@ -44,7 +44,7 @@ export const plainFields: ReadonlyMap<string, readonly string[]> = new Map(
       ...['authorization_query_args_names', 'authorization_query_args_values'],
       ...['redirect_uri', 'login_redirect_uri', 'session_cookie_name'],
       ...['authorization_endpoint', 'token_endpoint', 'userinfo_endpoint', 'revocation_endpoint'],
-      ...['end_session_endpoint', 'jwks_endpoint', 'extra_jwks_uris', 'id_token_audiences'],
+      ...['end_session_endpoint', 'jwks_endpoint', 'extra_jwks_uris'],
       ...['unauthorized_redirect_uri', 'session_cookie_domain', 'upstream_user_info_header'],
       ...['audience_required', 'scopes_required', 'roles_required', 'groups_required'],
       'id_token_audiences',
