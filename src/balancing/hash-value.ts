@@ -9,7 +9,7 @@ export interface HashedRequest {
   readonly credential: Row | null
   readonly clientAddress: string
   readonly incoming: { readonly headers: HashedHeaders; readonly target: string }
-  /** Headers and query for the upstream. They count if the client sent no value, since plugins can add one. */
+  /** Headers and query for the upstream. Their values count first, since plugins can set them. */
   readonly headers: HashedHeaders
   readonly query: string | undefined
   /** Named groups of the route's regular expression. */
@@ -28,6 +28,10 @@ export function hashValue(
   return readSource(request, hashOn) ?? readSource(request, hashFallback)
 }
 
+/** Only plugins vouch for these headers, so a client's copy that they have removed does not count. */
+const identityHeader = /^x[-_](?:consumer|credential|anonymous|authenticated)[-_]/i
+
+/** A value that a plugin has removed still counts, or `hide_credentials` would send all callers to one address. */
 function readSource(request: HashedRequest, { kind, name }: HashSource): string | undefined {
   const { consumer, credential, clientAddress, incoming, headers, query, captures } = request
   switch (kind) {
@@ -38,13 +42,15 @@ function readSource(request: HashedRequest, { kind, name }: HashSource): string 
     case 'ip':
       return clientAddress
     case 'header':
-      return headerOf(incoming.headers, name) ?? headerOf(headers, name)
+      return (
+        headerOf(headers, name) ?? (identityHeader.test(name) ? undefined : headerOf(incoming.headers, name))
+      )
     case 'cookie':
-      return cookieOf(incoming.headers.all('cookie'), name) ?? cookieOf(headers.all('cookie'), name)
+      return cookieOf(headers.all('cookie'), name) ?? cookieOf(incoming.headers.all('cookie'), name)
     case 'path':
       return decoded(incoming.target.split('?', 1)[0] ?? '')
     case 'query_arg':
-      return argumentOf(queryOf(incoming.target), name) ?? argumentOf(query, name)
+      return argumentOf(query, name) ?? argumentOf(queryOf(incoming.target), name)
     case 'uri_capture':
       return captures?.[name]
   }
@@ -60,7 +66,7 @@ function joined(values: readonly string[], separator: string): string | undefine
 
 /** Kong 3.9 finds `X-Session` only under the name `x_session`, so its configurations have such names. */
 function headerOf(headers: HashedHeaders, name: string): string | undefined {
-  return joined(headers.all(name), ', ') ?? joined(headers.all(name.replaceAll('_', '-')), ', ')
+  return joined(headers.all(name.replaceAll('_', '-')), ', ') ?? joined(headers.all(name), ', ')
 }
 
 function queryOf(target: string): string | undefined {

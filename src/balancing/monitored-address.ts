@@ -17,6 +17,8 @@ export interface ProbeContext {
   readonly clock: Clock
   /** A probe has changed the verdict. */
   onVerdict(address: MonitoredAddress, outcome: Outcome): void
+  /** A probe has got a status that is in neither list, and that differs from the last such status. */
+  onUnlisted(address: MonitoredAddress, status: number): void
 }
 
 /** Bounds the memory of an address that flaps. */
@@ -36,6 +38,7 @@ export class MonitoredAddress {
   readonly #context: () => ProbeContext
   /** Of the memory, after the last probe that failed. */
   #countsOfProbes = 0
+  #unlistedStatus: number | undefined
   #outages: readonly Outage[] | undefined
   #timer: Timer | undefined
   #isStopped = false
@@ -88,13 +91,19 @@ export class MonitoredAddress {
     const { clock, limiter, settings, tls } = this.#context()
     const startedAt = clock.monotonic()
     const timer = this.#timer
-    const outcome = await limiter.run(() => probe({ ...this.state, settings, tls, clock }))
+    const onUnlisted = (status: number) => this.#onUnlisted(status)
+    const outcome = await limiter.run(() => probe({ ...this.state, settings, tls, clock, onUnlisted }))
     // A request has changed the verdict meanwhile, which restarts the interval.
     if (this.#isStopped || this.#timer !== timer) return
     if (outcome) this.recordOutcome('probe', outcome)
     if (outcome && this.#count(outcome.report)) this.#context().onVerdict(this, outcome)
     else this.scheduleProbe(startedAt)
     if (outcome?.report !== 'success') this.#countsOfProbes = this.memory.counts
+  }
+
+  #onUnlisted(status: number): void {
+    if (status !== this.#unlistedStatus) this.#context().onUnlisted(this, status)
+    this.#unlistedStatus = status
   }
 
   /** Returns true if the report of a probe has changed the verdict. */

@@ -129,12 +129,18 @@ export class MonitoredUpstream {
       limiter: new ConcurrencyLimiter(probe.concurrency),
       tls: () => tlsFor(balancer.clientCertificate),
       onVerdict: (address, outcome) => this.onVerdict(address, 'probe', outcome),
+      onUnlisted: (address, status) =>
+        this.#deps.logger.warn('a probe got a status that is in neither list of http_statuses', {
+          ...this.#fieldsOf(address),
+          status,
+        }),
     }
     const texts = new Set(targets.map(({ target }) => String(target)))
     for (const [text, target] of this.#targets) if (!texts.has(text)) this.#removeTarget(text, target)
     for (const row of targets) this.#setTarget(row)
     // Otherwise the intervals go on, or frequent changes would prevent all probes.
     if (isNew) for (const address of this.#addresses()) address.scheduleProbe()
+    for (const address of this.#addresses()) this.#restoreUnchecked(address)
   }
 
   stop(): void {
@@ -157,11 +163,12 @@ export class MonitoredUpstream {
     address.recordVerdict(by, outcome?.report)
     address.scheduleProbe()
     address.isMarked &&= by === 'admin'
-    const { host, port, address: ip } = address.state
-    const fields = { upstream: this.#name, target: formatAddress({ host, port }), address: ip, by }
+    const fields = { ...this.#fieldsOf(address), by }
     const cause = outcome && outcome.report !== 'success' && { reason: outcome.reason }
     if (address.memory.isDown) this.#deps.logger.warn('a target is unhealthy', { ...fields, ...cause })
     else this.#deps.logger.info('a target is healthy again', fields)
+    // A worker can give its verdict just before it learns that the checks are off.
+    this.#restoreUnchecked(address)
   }
 
   raiseEpoch(): void {
@@ -256,6 +263,16 @@ export class MonitoredUpstream {
         ...(lastFailure && { lastFailure }),
       }))
     })
+  }
+
+  /** Without checks, nothing else would bring the address back. A verdict by hand holds. */
+  #restoreUnchecked(address: MonitoredAddress): void {
+    if (this.#settings.isChecked || address.isMarked) return
+    if (address.memory.setVerdict(true)) this.onVerdict(address, 'admin')
+  }
+
+  #fieldsOf({ state: { host, port, address } }: MonitoredAddress) {
+    return { upstream: this.#name, target: formatAddress({ host, port }), address }
   }
 
   #healthOf(weight: number, isDown: boolean): Health {

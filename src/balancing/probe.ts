@@ -21,12 +21,17 @@ export interface ProbeOptions extends ProbedAddress {
   /** Authorities and client certificate. */
   readonly tls: () => ConnectionOptions
   readonly clock: Clock
+  /** The response has a status that is in neither list. */
+  readonly onUnlisted: (status: number) => void
 }
 
 type OnOutcome = (outcome: Outcome | undefined) => void
 
 /** No status line is longer. */
 const lineBytesMax = 8192
+/** Informational heads, such as 103, can precede the response (RFC 9110, 15.2). 101 is final. */
+const interimStatus = /^HTTP\/1\.1 1(?!01)\d\d/
+const interimHeads = /^(?:HTTP\/1\.1 1(?!01)\d\d[^\n]*\n(?:[^\r\n][^\n]*\n)*\r?\n)+/
 /** Fields that a gRPC call sets itself, or that HTTP/2 forbids (RFC 9113, 8.2.2). */
 const notMetadata = /^(content-.*|te|connection|proxy-connection|keep-alive|transfer-encoding|upgrade)$/i
 
@@ -107,16 +112,20 @@ function requestStatus(socket: Socket, options: ProbeOptions, onOutcome: OnOutco
   const { path, checks } = options.settings
   const { host, fields } = headersOf(options)
   const fieldLines = fields.map(({ name, value }) => `${name}: ${value}`)
-  const lines = [`GET ${path} HTTP/1.0`, ...fieldLines, `Host: ${host}`]
+  const closing = fields.some(({ name }) => name.toLowerCase() === 'connection') ? [] : ['Connection: close']
+  const lines = [`GET ${path} HTTP/1.1`, ...fieldLines, `Host: ${host}`, ...closing]
   // A line end within a value would begin another field.
   socket.write(`${lines.map((line) => line.replace(/[\r\n]/g, '')).join('\r\n')}\r\n\r\n`)
   let text = ''
   socket.on('data', (chunk) => {
-    text += chunk.toString('latin1')
-    if (!text.includes('\n') && text.length < lineBytesMax) return
+    text = (text + chunk.toString('latin1')).replace(interimHeads, '')
+    const isIncomplete = !text.includes('\n') || interimStatus.test(text)
+    if (isIncomplete && text.length < lineBytesMax) return
     const status = /^HTTP\/\d+\.\d+\s+(\d{3})/.exec(text)?.[1]
-    if (status === undefined) onOutcome({ report: 'http', reason: 'the response is not HTTP' })
-    else onOutcome(outcomeOf(Number(status), checks))
+    if (status === undefined) return onOutcome({ report: 'http', reason: 'the response is not HTTP' })
+    const outcome = outcomeOf(Number(status), checks)
+    if (!outcome) options.onUnlisted(Number(status))
+    onOutcome(outcome)
   })
 }
 

@@ -34,7 +34,7 @@ class Target {
   respond = (response: ServerResponse) => void response.end(`${this.port}`)
   readonly #server: Server = createServer(async (request, response) => {
     response.statusCode = this.status
-    if (request.httpVersion === '1.0') {
+    if (request.headers.via === undefined) {
       this.probes.push(request)
       response.end()
       return

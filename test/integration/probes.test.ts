@@ -63,6 +63,7 @@ describe('a probe', () => {
       settings,
       tls,
       clock: fairClock,
+      onUnlisted: () => {},
       ...options,
     })
   }
@@ -71,6 +72,8 @@ describe('a probe', () => {
     expect(await check(await httpServer('HTTP/1.1 200 OK\r\n\r\n'))).to.equal('success')
     expect(await check(await httpServer('HTTP/1.0 500 Oh\r\n\r\n'))).to.equal('http')
     expect(await check(await httpServer('HTTP/1.1 302 Found\r\n\r\n'))).to.equal(undefined)
+    const hints = 'HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n'
+    expect(await check(await httpServer(`${hints}HTTP/1.1 500 Oh\r\n\r\n`))).to.equal('http')
     expect(await check(await httpServer('220 mail ready\r\n'))).to.equal('http')
   })
 
@@ -79,7 +82,7 @@ describe('a probe', () => {
     const headers = { 'X-Probe': ['a', 'b\r\nX-Other: c'] }
     await check(await httpServer('HTTP/1.1 200 OK\r\n\r\n', received), { http_path: '/up?x', headers })
     expect(received).to.deep.equal([
-      'GET /up?x HTTP/1.0\r\nX-Probe: a\r\nX-Probe: bX-Other: c\r\nHost: localhost\r\n\r\n',
+      'GET /up?x HTTP/1.1\r\nX-Probe: a\r\nX-Probe: bX-Other: c\r\nHost: localhost\r\nConnection: close\r\n\r\n',
     ])
   })
 

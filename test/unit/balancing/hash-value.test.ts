@@ -10,14 +10,13 @@ describe('the hashed value of a request', () => {
     ...{ consumer: null, credential: null, clientAddress: '10.1.1.1' },
     incoming: { headers, target: '/a%2Fb/c?x=2&flag&x=%31&empty=' },
     headers: Headers.from([
-      'X-Session',
-      'changed',
+      ...['X-Session', 'a', 'x-session', 'b', 'X-Team', 'set', 'x_team', 'sent'],
       'X-Consumer-Username',
       'kim',
       'Cookie',
-      'sid=changed; added=4',
+      'sid=abc; added=4',
     ]),
-    query: 'x=changed&added=3',
+    query: 'x=2&flag&x=%31&empty=&added=3',
     captures: { 0: '/a', user: 'kim' },
   }
   const hashedBy = (row: Record<string, string>, changes: Partial<HashedRequest> = {}) =>
@@ -41,6 +40,24 @@ describe('the hashed value of a request', () => {
   for (const [name, expected, row] of cases) {
     it(`is the ${name}`, () => expect(hashedBy(row)).to.equal(expected))
   }
+
+  it('is the value that plugins have put in place of the one of the client', () => {
+    const sent = Headers.from(['X-Team', 'sent', 'x_team', 'sent', 'Cookie', 'added=sent'])
+    const changes = { incoming: { headers: sent, target: '/?added=sent' } }
+    expect(hashedBy({ hash_on: 'header', hash_on_header: 'x_team' }, changes)).to.equal('set')
+    expect(hashedBy({ hash_on: 'query_arg', hash_on_query_arg: 'added' }, changes)).to.equal('3')
+    expect(hashedBy({ hash_on: 'cookie', hash_on_cookie: 'added' }, changes)).to.equal('4')
+  })
+
+  it('is a value that a plugin hides from the service, but no identity that the client has claimed', () => {
+    const changes = {
+      incoming: { headers: Headers.from(['apikey', 'k', 'X-Consumer-Custom-ID', '7']), target: '/' },
+    }
+    expect(hashedBy({ hash_on: 'header', hash_on_header: 'apikey' }, changes)).to.equal('k')
+    expect(hashedBy({ hash_on: 'header', hash_on_header: 'X-Consumer-Custom-ID' }, changes)).to.equal(
+      undefined,
+    )
+  })
 
   it('is the id of the consumer, else of the credential', () => {
     const consumer = { id: 'c' }

@@ -311,6 +311,33 @@ describe('HealthMonitor', () => {
     server.close()
   })
 
+  it('logs a status of probes that is in neither list, once', async () => {
+    const { server, probe, address } = await startServer([426, 426, 404])
+    update(
+      'a',
+      { [address]: 1 },
+      { healthchecks: { active: { healthy: { interval: 1, http_statuses: [200] } } } },
+    )
+    for (let i = 0; i < 3; i++) await probe()
+    server.close()
+    expect(lines.map(({ fields }) => fields.status)).to.deep.equal([426, 404])
+  })
+
+  it('brings targets back when health checks are switched off, unless they were taken out by hand', async () => {
+    const weights = { '10.0.0.1:80': 1, '10.0.0.2:80': 1 }
+    update('a', weights, { healthchecks: { passive: passiveChecks(1) } })
+    monitor.find('a')?.setHealth('10.0.0.2:80', undefined, false)
+    const { balancer, target } = choose(connect(1), 'a')
+    const healths = () => monitor.find('a')?.addressReports.map(({ isHealthy }) => isHealthy)
+    balancer.report(target, { report: 'tcp', reason: 'a test' })
+    expect(healths()).to.deep.equal([false, false])
+    update('a', weights)
+    expect(healths()).to.deep.equal([true, false])
+    // This worker has not yet heard of the change.
+    balancer.report(target, { report: 'tcp', reason: 'a test' })
+    while (!healths()?.[0]) await nextTurn()
+  })
+
   it('waits a full interval with the next probe after requests have taken a target out', async () => {
     let probes = 0
     const server: Server = net.createServer((socket) => {
