@@ -1,12 +1,15 @@
 // session on real sockets, with key-auth to log in.
+import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
+import { systemRandom } from '../../src/base/random.ts'
 import { tableOf } from '../../src/model/stored.ts'
 import { describeWarning, findWarnings } from '../../src/model/warnings.ts'
 import { sessionEntity } from '../../src/plugin-kit/auth/session-entity.ts'
 import { session } from '../../src/plugins/session/session.ts'
 import { heldBytesMaxDefault } from '../../src/proxy/http/buffered-body.ts'
 import { completeConfig, findConfigFault } from '../../src/proxy/pipeline/stored-config.ts'
+import { hashDigest, hashPassword } from '../../src/tables/password-hash.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
@@ -270,6 +273,33 @@ describe('session', () => {
       const next = jar(await get('/', 'Cookie', cookie, 'apikey', 'spare'))
       expect((await isIn(next)).isIn).equal(true)
     })
+
+  for (const storage of ['cookie', 'kong'])
+    it(`ends when its key is changed in place, but not its tags, with storage ${storage}`, async () => {
+      await configure({ storage })
+      const key = setup.addKey(setup.addConsumer('eve'), 'lost')
+      const cookie = jar(await get('/', 'apikey', 'lost'))
+      setup.put('keyauth_credentials', { ...key, tags: ['a'] })
+      expect((await isIn(cookie)).isIn).equal(true)
+      setup.put('keyauth_credentials', { ...key, key: 'new' })
+      expect((await isIn(cookie)).isIn).equal(false)
+      expect((await isIn(jar(await get('/', 'Cookie', cookie, 'apikey', 'new')))).isIn).equal(true)
+    })
+
+  it("ends with its password, but not when the login replaces Kong's hash of it", async () => {
+    await configure()
+    await setup.add('basic-auth', { anonymous: 'anonymous' })
+    const eve = setup.addConsumer('eve')
+    const digest = hash('sha1', `lost${eve.id}`)
+    const login = setup.addCredential('basicauth_credentials', eve, { username: 'eve', password: digest })
+    const logIn = async () => jar(await get('/', 'Authorization', `Basic ${btoa('eve:lost')}`))
+    const first = await logIn()
+    setup.put('basicauth_credentials', { ...login, password: await hashDigest(digest, systemRandom) })
+    const cookies = [first, await logIn()]
+    for (const cookie of cookies) expect((await isIn(cookie)).isIn).equal(true)
+    setup.put('basicauth_credentials', { ...login, password: await hashPassword('new', systemRandom) })
+    for (const cookie of cookies) expect((await isIn(cookie)).isIn).equal(false)
+  })
 
   it('ends when its key expires or moves to another consumer', async () => {
     await configure()

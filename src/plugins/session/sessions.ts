@@ -50,10 +50,13 @@ export class Sessions {
       if (!held) return undefined
       return andThen(isLogout(request, config), (isLogout) => {
         if (isLogout) return explain ? ended : this.#end(request, config, shown)
-        return andThen(consumerOf(held.session.caller, catalog, this.#host), (consumer) => {
-          if (consumer) this.#identify(request, config, consumer, held)
-          return undefined
-        })
+        return andThen(
+          consumerOf(held.session.caller, config.secret as string, catalog, this.#host),
+          (consumer) => {
+            if (consumer) this.#identify(request, config, consumer, held)
+            return undefined
+          },
+        )
       })
     })
   }
@@ -65,7 +68,7 @@ export class Sessions {
       for (const cookie of cookiesOf(config)) cookie.clear(headers)
       return
     }
-    const caller = callerOf(request)
+    const caller = callerOf(request, config.secret as string)
     if (!caller) return
     const now = this.#now()
     const isSame = held && isSameCaller(held.session.caller, caller)

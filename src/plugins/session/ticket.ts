@@ -23,6 +23,8 @@ export interface Caller {
   readonly credential: string
   /** Name of the table that has the credential. Custom plugins and nodes of 0.2.0 name none. */
   readonly table?: string | undefined
+  /** Stands for the password or key of the credential at the login. Nodes before 0.4.0 set none. */
+  readonly fingerprint?: string | undefined
   readonly groups: readonly string[] | null
 }
 
