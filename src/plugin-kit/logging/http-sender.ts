@@ -7,8 +7,9 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
+import { retryAfterMs } from '../retry-after.ts'
 import type { QueueOptions } from './queue-fields.ts'
-import { NotSent, type RecordSender, Rejected, RejectedForGood } from './record-queue.ts'
+import { NotSent, type RecordSender, Rejected, RejectedForGood, Throttled } from './record-queue.ts'
 import type { ConnectionTimes } from './record-queues.ts'
 
 export interface HttpSenderOptions extends ConnectionTimes {
@@ -92,10 +93,11 @@ export class HttpSender implements RecordSender {
    * @throws {Rejected} for any status but 2xx; redirects are not followed
    */
   async #send(request: ClientRequest, body: Buffer): Promise<void> {
-    const { clock, timeoutMs, retriedStatuses } = this.#options
+    const { clock, timeoutMs } = this.#options
     const { promise, resolve, reject } = Promise.withResolvers<number>()
     let isReached = false
     let status: number | undefined
+    let retryAfter: string | undefined
     request.on('socket', (socket) => {
       const reached = () => {
         isReached = true
@@ -105,6 +107,7 @@ export class HttpSender implements RecordSender {
     })
     request.on('response', (response) => {
       status = response.statusCode ?? 0
+      retryAfter = response.headers['retry-after']
       response.on('error', () => {})
       response.resume()
     })
@@ -115,12 +118,19 @@ export class HttpSender implements RecordSender {
     request.end(body)
     try {
       const status = await promise
-      const Refusal = retriedStatuses?.includes(status) === false ? RejectedForGood : Rejected
-      if (status < 200 || status > 299) throw new Refusal(`the receiver answered with status ${status}`)
+      if (status < 200 || status > 299) throw this.#refusalOf(status, retryAfter)
     } finally {
       late.cancel()
       this.#requests.delete(request)
     }
+  }
+
+  #refusalOf(status: number, retryAfter: string | undefined): Rejected {
+    const { clock, retriedStatuses } = this.#options
+    const message = `the receiver answered with status ${status}`
+    if (retriedStatuses?.includes(status) === false) return new RejectedForGood(message)
+    const isBusy = status === 429 || status === 503
+    return isBusy ? new Throttled(message, retryAfterMs(retryAfter, clock.now())) : new Rejected(message)
   }
 
   /** @param agent  false for a new connection */

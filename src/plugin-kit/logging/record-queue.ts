@@ -13,6 +13,9 @@ const charsKeptByDefault = 16 * 1024 * 1024
 /** Pause after a failure. Constant retries would also delay other DNS lookups. */
 const pause: BackoffOptions = { initialMs: 100, maxMs: 5000 }
 
+/** Bounds the pause that a receiver asks for, so that a wrong header cannot stop the records for days. */
+const askedPauseMsMax = 300_000
+
 /** Interval between log lines about a backlog. */
 const logIntervalMs = 10_000
 
@@ -76,6 +79,16 @@ export class NotSent extends Error {
 /** The receiver refused the records. */
 export class Rejected extends Error {
   override readonly name = 'Rejected'
+}
+
+/** The receiver asks for a pause. */
+export class Throttled extends Rejected {
+  readonly pauseMs: number
+
+  constructor(message: string, pauseMs: number) {
+    super(message)
+    this.pauseMs = Math.min(pauseMs, askedPauseMsMax)
+  }
 }
 
 /** The receiver would refuse the records again, so even a queue with a policy drops them. */
@@ -238,7 +251,7 @@ export class RecordQueue {
       this.#drop(this.#closing ? [...records, ...this.#queued.splice(0)] : records, error)
       if (this.#policy) this.#endRetries()
     }
-    if (isFailing) this.#startPause()
+    if (isFailing) this.#startPause(error instanceof Throttled ? error.pauseMs : 0)
   }
 
   /** Without a policy, records that may have arrived are not sent again, since metrics would count twice. */
@@ -249,11 +262,11 @@ export class RecordQueue {
     return now < this.#retryUntil
   }
 
-  #startPause(): void {
+  #startPause(askedMs: number): void {
     this.#waiting.call()
     if (this.#pause || (this.#closing && this.#queued.length === 0)) return
     const { clock, random } = this.#host
-    const ms = backoffMs(this.#pauses++, this.#policy?.pause ?? pause, random)
+    const ms = Math.max(askedMs, backoffMs(this.#pauses++, this.#policy?.pause ?? pause, random))
     const leftMs = this.#closing ? (this.#retryUntil as number) - clock.monotonic() : ms
     this.#pause = clock.after(Math.min(ms, leftMs), () => {
       this.#pause = undefined

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
 import type { HttpCall, HttpClient, HttpResult } from '../../plugin-kit/http-client.ts'
+import { retryAfterMs } from '../../plugin-kit/retry-after.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { IssuerRefusal } from './errors.ts'
 import type { Advice } from './schedule.ts'
@@ -102,9 +103,7 @@ export class Issuer {
 
   /** Returns 0 without the header. */
   retryAfterMs({ headers }: HttpResult): number {
-    const [text = ''] = headers['retry-after'] ?? []
-    const ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - this.#deps.clock.now()
-    return ms > 0 ? ms : 0
+    return retryAfterMs(headers['retry-after']?.[0], this.#deps.clock.now())
   }
 
   async #register(): Promise<HttpResult> {
