@@ -5,7 +5,7 @@ import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Alias, Field } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { httpUrl } from '../../plugin-kit/schema-fields.ts'
-import { isOrderable } from './host-names.ts'
+import { isOrderable, wildcardRemedy } from './host-names.ts'
 
 const secret = { referenceable: true, encrypted: true } as const
 const off = { type: 'boolean', default: false } as const
@@ -135,7 +135,9 @@ export function warnOfConfig(config: Json): string | undefined {
   const { tos_accepted, domains, allow_any_domain, eab_kid, eab_hmac_key } = config as AcmeConfig
   if (!tos_accepted) return "an issuer with terms of service, such as Let's Encrypt, needs tos_accepted: true"
   if (!domains?.length && !allow_any_domain) return 'no name gets a certificate: set domains'
-  return !eab_kid === !eab_hmac_key ? undefined : 'eab_kid and eab_hmac_key only work together'
+  if (!eab_kid !== !eab_hmac_key) return 'eab_kid and eab_hmac_key only work together'
+  const listsName = domains?.some((entry) => !entry.includes('*'))
+  return listsName ? undefined : `only the hosts of routes get certificates: ${wildcardRemedy}`
 }
 
 function formerly(field: Field, ...path: readonly string[]): Alias {

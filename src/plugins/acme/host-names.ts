@@ -21,6 +21,17 @@ function covers(entry: string, name: string): boolean {
   return entry.endsWith('.*') ? name.startsWith(entry.slice(0, -1)) : entry === name
 }
 
+/** Returns the entries with `*`, and `allow_any_domain`, if they cover none of `names`. */
+export function idleWildcards({ domains, allow_any_domain }: Domains, names: readonly string[]): string[] {
+  const isIdle = (entry: string) =>
+    entry.includes('*') && !names.some((name) => covers(entry.toLowerCase(), name))
+  const idle = new Set((domains ?? []).filter(isIdle))
+  return allow_any_domain && names.length === 0 ? [...idle, 'allow_any_domain'] : [...idle]
+}
+
+export const wildcardRemedy =
+  'Troop orders no wildcard certificates, so list each name in domains or in the hosts of a route, or ask for it with POST /acme'
+
 export interface NameSources {
   readonly routes: () => readonly Row[]
   /** Names that have a certificate of the plugin, or for which the Admin API has asked. */

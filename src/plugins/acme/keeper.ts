@@ -10,7 +10,7 @@ import { HttpClient } from '../../plugin-kit/http-client.ts'
 import type { OrderRow } from './acme-entities.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { TurnLost } from './errors.ts'
-import { isAllowed, wantedNames } from './host-names.ts'
+import { idleWildcards, isAllowed, wantedNames, wildcardRemedy } from './host-names.ts'
 import { Renewal, type RenewalDeps } from './renewal.ts'
 import { dayMs } from './schedule.ts'
 import {
@@ -112,7 +112,9 @@ export class Keeper {
       ],
       own: new Set(own.map(([name]) => name)),
     })
-    tools.report(rows.filter(({ host, error }) => error !== null && names.has(host)).map(failureOf))
+    const failed = rows.filter(({ host, error }) => error !== null && names.has(host))
+    const idle = idleWildcards(config, [...names, ...served.keys()])
+    tools.report([...failed.map(failureOf), ...idle.map(idleFailure)])
     const byHost = new Map(rows.map((row) => [row.host, row]))
     const due = [...names].filter((name) =>
       isDue(byHost.get(name), basisOf(tools.plugin, served.get(name)?.cert), clock.now()),
@@ -172,6 +174,11 @@ export class Keeper {
     const level = error instanceof TurnLost || codeOf(error) === 'datastore-away' ? 'debug' : 'error'
     this.#deps.logger[level]('the certificates could not be looked after', { error })
   }
+}
+
+/** No order has failed, so the count is 0. */
+function idleFailure(entry: string): JobFailure {
+  return { subject: entry, count: 0, reason: `${entry} covers no name: ${wildcardRemedy}` }
 }
 
 function failureOf({ host, error, failures, holder, due_at }: OrderRow): JobFailure {

@@ -1,8 +1,10 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
-import type { Row } from '../../../src/base/json.ts'
-import type { AdminHost, JobRows, JobTools } from '../../../src/plugin-api/plugin.ts'
+import type { JsonObject, Row } from '../../../src/base/json.ts'
+import { gatewayTables } from '../../../src/model/stored.ts'
+import type { AdminHost, JobFailure, JobRows, JobTools } from '../../../src/plugin-api/plugin.ts'
 import type { HttpCall } from '../../../src/plugin-kit/http-client.ts'
+import { acme } from '../../../src/plugins/acme/acme.ts'
 import type { AcmeConfig } from '../../../src/plugins/acme/acme-fields.ts'
 import { IssuerRefusal } from '../../../src/plugins/acme/errors.ts'
 import { wantedNames } from '../../../src/plugins/acme/host-names.ts'
@@ -20,6 +22,7 @@ import { storeCertificate } from '../../../src/plugins/acme/stored-certificates.
 import { basisOf } from '../../../src/plugins/acme/turn.ts'
 import { certificate } from '../../support/certificate.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
+import { pluginWarnings } from '../../support/plugin-warnings.ts'
 
 const minuteMs = 60_000
 const lasting = (days: number) => ({ fromMs: 0, toMs: days * dayMs, serial: '01' })
@@ -87,7 +90,7 @@ describe('the keeper of acme', () => {
   const plugin = { config: { domains: ['a.test'], api_uri: 'http://127.0.0.1:1' } }
 
   /** Runs one round on a node whose clock is a year ahead, and returns the names that it tries to write. */
-  async function takenWith(values: Row, served: readonly Row[] = []): Promise<string[]> {
+  async function takenWith(values: Row, served: readonly Row[] = [], others: object = {}): Promise<string[]> {
     const clock = new ManualClock()
     clock.advance(365 * dayMs)
     const order = { host: 'a.test', holder: null, error: null, basis: basisOf(plugin, null), ...values }
@@ -110,13 +113,35 @@ describe('the keeper of acme', () => {
         return {}
       },
     }
-    await new Keeper({ clock } as unknown as AdminHost, tools as unknown as JobTools).run()
+    await new Keeper({ clock } as unknown as AdminHost, { ...tools, ...others } as unknown as JobTools).run()
     return taken
   }
 
   it("goes by the time of Postgres, whatever the node's clock says", async () => {
     expect(await takenWith({ due_at: dayMs + 1, holder: 'other' })).to.deep.equal([])
     expect(await takenWith({ due_at: dayMs, holder: 'other' })).to.deep.equal(['a.test'])
+  })
+
+  it('reports a wildcard that leads to no order, and the write warns of it', async () => {
+    const reportedFor = async (config: Row, routes: readonly Row[]) => {
+      const reported: string[] = []
+      const report = (failures: readonly JobFailure[]) =>
+        reported.push(...failures.map(({ reason }) => reason))
+      const rows = (table: unknown) => (table === gatewayTables.routes ? routes : [])
+      await takenWith({ due_at: 2 * dayMs }, [], { config, report, rows })
+      return reported.join()
+    }
+    const wild = { domains: ['*.Apps.test'] }
+    expect(await reportedFor(wild, [{ hosts: ['*.apps.test'] }])).match(
+      /^\*\.Apps\.test covers no .*POST \/acme/,
+    )
+    expect(await reportedFor({ allow_any_domain: true }, [{ paths: ['/'] }])).match(
+      /^allow_any_domain covers no /,
+    )
+    expect(await reportedFor({ ...wild, allow_any_domain: true }, [{ hosts: ['a.apps.test'] }])).equal('')
+    const warningsOf = (config: JsonObject) => pluginWarnings(acme, { tos_accepted: true, ...config }).join()
+    for (const config of [wild, { allow_any_domain: true }]) expect(warningsOf(config)).include('POST /acme')
+    expect(warningsOf({ domains: ['a.test'] })).equal('')
   })
 
   it('follows a request that has arrived during the last turn', async () => {
