@@ -92,10 +92,12 @@ describe('response-transformer', () => {
       'application/json; charset=utf-8',
       'application/problem; application/json',
       'Application/JSON',
+      'application/problem+json',
+      'application/hal+json; charset=utf-8',
     ]) {
       expect(await bodyOf('{"a":1}', type), type).equal('{}')
     }
-    for (const type of ['text/plain', 'application/x-json', 'application/hal+json']) {
+    for (const type of ['text/plain', 'application/x-json', 'application/jsonl', 'application/stream+json']) {
       expect(await bodyOf('{"a":1}', type), type).equal('{"a":1}')
     }
     expect(await bodyOf('{"a":1', 'application/json')).equal('{"a":1')

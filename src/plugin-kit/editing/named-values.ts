@@ -3,6 +3,7 @@ import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import { Parameters } from '../query.ts'
 import type { Editable } from './edits.ts'
 import { JsonMembers } from './json-members.ts'
+import { isJsonType } from './json-type.ts'
 import { Multipart } from './multipart.ts'
 
 export interface NamedValues extends Editable {
@@ -21,12 +22,18 @@ export function bodyReader({
 }: Pick<PluginRequest, 'headers'>): ((body: Buffer) => NamedValues | undefined) | undefined {
   const coding = headers.get('content-encoding')?.trim().toLowerCase() ?? 'identity'
   const type = headers.get('content-type') ?? ''
-  const read = readers.find(([known]) => type.toLowerCase().includes(known))?.[1]
+  const read = readerFor(type.toLowerCase())
   return coding === 'identity' && read ? (body) => read(body, type) : undefined
 }
 
-const readers = [
-  ['application/json', JsonMembers.parse],
+function readerFor(type: string): ((body: Buffer, type: string) => NamedValues | undefined) | undefined {
+  // The type itself decides before its parameters: a boundary can have any text.
+  const form = formReaders.find(([known]) => type.trimStart().startsWith(known))
+  if (!form && isJsonType(type)) return JsonMembers.parse
+  return (form ?? formReaders.find(([known]) => type.includes(known)))?.[1]
+}
+
+const formReaders = [
   ['application/x-www-form-urlencoded', (body: Buffer) => new Parameters(body.toString('latin1'))],
   ['multipart/form-data', Multipart.parse],
 ] as const

@@ -3,6 +3,7 @@ import type { JsonObject } from '../../base/json.ts'
 import type { Phases, PluginHeaders } from '../../plugin-api/plugin.ts'
 import { type Edits, edit, editableHeaders, isEmpty } from '../../plugin-kit/editing/edits.ts'
 import { JsonMembers, type Scalar } from '../../plugin-kit/editing/json-members.ts'
+import { isJsonType } from '../../plugin-kit/editing/json-type.ts'
 
 interface ResponseEdits {
   readonly headers: Edits
@@ -20,7 +21,7 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
     headers(response, config) {
       const edits = editsFor(config)
       edit(editableHeaders(response.headers), edits.headers)
-      if (isEmpty(edits.json) || !isJson(response.headers)) return
+      if (isEmpty(edits.json) || !response.headers.all('content-type').some(isJsonType)) return
       response.changeBody((body) => {
         const members = JsonMembers.parse(body)
         // A body that does not match its type passes unchanged.
@@ -52,8 +53,4 @@ function askForWhole(headers: PluginHeaders): void {
 function askForAnyVersion(headers: PluginHeaders): void {
   headers.remove('if-none-match')
   headers.remove('if-modified-since')
-}
-
-function isJson(headers: PluginHeaders): boolean {
-  return headers.all('content-type').some((type) => type.toLowerCase().includes('application/json'))
 }

@@ -1,0 +1,11 @@
+// Tells by `Content-Type` whether a body is one JSON text.
+
+/** The suffix `+json` is that of RFC 6839, 3.1. As in Kong, `application/json` also counts among the parameters. */
+const json = /(?:^|[;,])\s*application\/json|^[^;]*\+json\s*(?:[;,]|$)/i
+
+/** These types are sequences of texts. They may never end, so they must not be buffered. */
+const sequence = /^\s*application\/(?:jsonl|json-seq|(?:stream|connect|grpc[\w-]*)\+json)/i
+
+export function isJsonType(contentType: string): boolean {
+  return json.test(contentType) && !sequence.test(contentType)
+}
