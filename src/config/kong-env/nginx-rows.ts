@@ -55,8 +55,8 @@ export const commonDirectives: Record<string, Row> = {
     oneOf('on'),
   ),
   SSL_VERIFY_CLIENT: guard(
-    'Troop does not ask clients for certificates',
-    'check them at a load balancer that is the only way to Troop, and remove the variable',
+    'Troop asks clients for certificates only on routes with the plugin mtls-auth',
+    'add that plugin, or check them at a load balancer that is the only way to Troop, and remove the variable',
     oneOf('off'),
   ),
   ...each(
@@ -104,9 +104,16 @@ function commonRow(directive: string): Row {
   return commonDirectives[directive] ?? (proxyDirectives[directive] ? proxyOnly : other)
 }
 
+const proxyProtocol = guard(
+  'Troop sends no PROXY header to services',
+  'make the services stop expecting it, and remove the variable',
+  oneOf('off'),
+)
+
 /** A directive can guard connections only if a port takes them. */
 function streamRow(directive: string): Row {
-  const row = /^(PROXY|PREREAD|PROXY_PROTOCOL)_TIMEOUT$/.test(directive) ? tuning : commonRow(directive)
+  const other = directive === 'PROXY_PROTOCOL' ? proxyProtocol : commonRow(directive)
+  const row = /^(PROXY|PREREAD|PROXY_PROTOCOL)_TIMEOUT$/.test(directive) ? tuning : other
   const translate: Translate = (text, context) => {
     const isOpen = context.isOwn('stream_listen') || (context.textOf('STREAM_LISTEN') ?? 'off') !== 'off'
     return isOpen ? row.translate(text, context) : { unused: 'the node has no stream_listen' }

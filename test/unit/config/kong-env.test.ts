@@ -421,6 +421,11 @@ describe("Kong's variables", () => {
       expect(await faultsOf({ ...directive, [name]: '0.0.0.0:9000' })).to.match(/^KONG_NGINX_SPROXY_DENY/)
   })
 
+  it('say that Troop sends no PROXY header to services', async () => {
+    const variables = { KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'on', KONG_STREAM_LISTEN: '0.0.0.0:9000' }
+    expect(await faultsOf(variables)).to.match(/sends no PROXY header/)
+  })
+
   describe('that guard something', () => {
     const guards: Variables = {
       KONG_ROLE: 'data_plane',
