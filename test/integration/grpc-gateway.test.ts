@@ -64,6 +64,7 @@ describe('grpc-gateway', () => {
 
   const variables = {
     'GET /books/caf%C3%A9%20a%2Fb%2541': 'café a/b%41',
+    'PUT /any/dune': 'dune',
     'GET /books/a:b': 'a:b',
     'GET /v1/shelves/1/books/a%2Fb%3F': 'shelves/1/books/a%2Fb?',
     'DELETE /files/any/a/b/c.txt': 'a/b/c.txt',

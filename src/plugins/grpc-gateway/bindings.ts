@@ -42,7 +42,8 @@ export function findBinding(
   path: string,
 ): { binding: Binding; variables: ReadonlyMap<string, string> } | undefined {
   for (const binding of bindings) {
-    const variables = binding.httpMethod === httpMethod && binding.template.match(path)
+    const takesMethod = binding.httpMethod === httpMethod || binding.httpMethod === '*'
+    const variables = takesMethod && binding.template.match(path)
     if (variables) return { binding, variables }
   }
   return undefined
