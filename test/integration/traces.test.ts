@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { createServer, type Http2Session, type ServerHttp2Stream } from 'node:http2'
+import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
@@ -70,6 +73,9 @@ describe('traces', () => {
 
   const passed = () => upstream.seen.at(-1)?.headers ?? {}
 
+  const zipkinSpans = (): { kind: string; tags: Record<string, string> }[] =>
+    collector.seen.flatMap(({ body }) => JSON.parse(body))
+
   /** The first attempt fails, on a new connection. */
   function failOnce(): void {
     upstream.answer = (request) => {
@@ -77,6 +83,58 @@ describe('traces', () => {
       request.socket.destroy()
     }
   }
+
+  it('have the status of a gRPC call, and blame the request only for faults of the server', async () => {
+    const sessions: Http2Session[] = []
+    const service = createServer().on('session', (session) => sessions.push(session))
+    service.on('stream', (stream: ServerHttp2Stream, { ':path': path = '' }) => {
+      const [head, status] = [{ 'content-type': 'application/grpc' }, { 'grpc-status': path.split('/')[2] }]
+      if (path.endsWith('early')) return stream.respond({ ...head, ...status }, { endStream: true })
+      stream.respond(head, { waitForTrailers: true })
+      stream.on('wantTrailers', () => stream.sendTrailers(status)).end()
+    })
+    await once(service.listen(0, '127.0.0.1'), 'listening')
+    try {
+      const { port } = service.address() as AddressInfo
+      const { id } = gateway.add('services', { host: '127.0.0.1', port, protocol: 'grpc' })
+      gateway.add('routes', { paths: ['/calls'], strip_path: false, service: id as string })
+      await addOtel()
+      await addZipkin()
+      const outcomes = []
+      for (const call of ['0/late', '5/early', '13/late']) {
+        const spans = await otlp.waitFor((await send(`/calls/${call}`)).id, 2)
+        outcomes.push(
+          spans.map(({ isError, attributes }) => `${attributes['rpc.grpc.status_code']} ${isError}`).join(),
+        )
+      }
+      expect(outcomes).deep.equal(['0 false,0 false', '5 false,5 true', '13 true,13 true'])
+      const failed = () => zipkinSpans().filter(({ tags }) => tags['grpc.status_code'] === '13' && tags.error)
+      await until(() => failed().length === 2)
+    } finally {
+      for (const session of sessions) session.destroy()
+      service.close()
+    }
+  })
+
+  it('mark a request whose response breaks off after its head', async () => {
+    await addOtel()
+    await addZipkin()
+    const cut = Promise.withResolvers<() => void>()
+    upstream.answer = (request, response) => {
+      response.writeHead(200).write('half')
+      cut.resolve(() => request.socket.destroy())
+    }
+    const headers = { traceparent: sampled[1] as string }
+    const response = await fetch(`http://127.0.0.1:${gateway.port}/orders`, { headers })
+    ;(await cut.promise)()
+    await response.text().catch(() => undefined)
+    const [server] = await otlp.waitFor(traceId, 2)
+    expect(server?.attributes).include({
+      'http.response.status_code': 200,
+      'error.type': 'connection_failed',
+    })
+    await until(() => zipkinSpans().some(({ kind, tags }) => kind === 'SERVER' && tags.error))
+  })
 
   describe('of opentelemetry', () => {
     const spansOf = async (id: string, count: number) =>
@@ -177,6 +235,29 @@ describe('traces', () => {
       for (const { id } of [first, second]) expect(await spansOf(id, 2)).length(2)
     })
 
+    it('keep the parts of a header that the gateway does not decide', async () => {
+      await addOtel()
+      await send('/orders', ['traceparent', `00-${traceId}-${callerId}-03`])
+      expect(passed().traceparent).match(/-03$/)
+      for (const priority of ['2', '-1']) {
+        await send('/orders', ['x-datadog-trace-id', '7', 'x-datadog-sampling-priority', priority])
+        expect(passed()['x-datadog-sampling-priority']).equal(priority)
+      }
+      const root = `Root=1-${traceId.slice(0, 8)}-${traceId.slice(8)}`
+      await send('/orders', ['X-Amzn-Trace-Id', `${root};Lineage=a:1;Parent=${callerId};Foo=bar`])
+      expect(passed()['x-amzn-trace-id']).match(/^Root=[^;]+;Parent=\w+;Sampled=1;Lineage=a:1;Foo=bar$/)
+      await send('/orders', ['uber-trace-id', `${traceId}:${callerId}:0:3`])
+      expect(passed()['uber-trace-id']).match(/:03$/)
+    })
+
+    it("lose the caller's priority if the rate overrules it", async () => {
+      await addOtel({ sampling_rate: 0 })
+      await send('/orders', ['x-datadog-trace-id', '7', 'x-datadog-sampling-priority', '2'])
+      expect(passed()['x-datadog-sampling-priority']).equal('0')
+      await send('/orders', ['traceparent', `00-${traceId}-${callerId}-ff`])
+      expect(passed().traceparent).match(/-02$/)
+    })
+
     it('are not sent again after a status that OTLP calls final, so that later ones do not wait', async () => {
       await addOtel()
       otlp.status = 400
@@ -270,6 +351,7 @@ describe('traces', () => {
       await send('/orders', ['b3', `${traceId}-${callerId}-d`])
       expect(passed().b3).include(`-d-${callerId}`)
       expect(passed()).include({ 'x-b3-flags': '1' })
+      expect((await spans(3)).map(({ debug }) => debug)).deep.equal([true, true, true])
     })
 
     it('mark a failed attempt', async () => {

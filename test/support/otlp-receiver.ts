@@ -17,7 +17,7 @@ const Batch = protobuf
     }
     message Status { int32 code = 3; }
     message Attribute { string key = 1; Value value = 2; }
-    message Value { string text = 1; int32 number = 3; }`)
+    message Value { oneof value { string text = 1; int32 number = 3; } }`)
   .root.lookupType('Batch')
 
 type Attributes = Record<string, string | number | undefined>

@@ -23,6 +23,12 @@ export interface TimedAttempt {
   readonly status: number | undefined
 }
 
+/** Returns the last attempt if its response has broken off after the head. */
+export function brokenAttempt({ attempts }: Timeline): TimedAttempt | undefined {
+  const last = attempts.at(-1)
+  return last?.status !== undefined && last.failure !== undefined ? last : undefined
+}
+
 /** The members of a log record that are read here. Lua can remove any of them. */
 interface Recorded {
   readonly started_at: number

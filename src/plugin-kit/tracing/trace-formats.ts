@@ -19,6 +19,10 @@ export interface Caller {
   readonly isSampled: boolean | undefined
   /** B3's demand that no service or collector drops the trace. */
   readonly isDebug?: boolean
+  /** The flags of W3C or Jaeger, or the priority of Datadog, which say more than `isSampled`. */
+  readonly flags?: number
+  /** The further fields of AWS, such as `Lineage=…`. */
+  readonly fields?: readonly string[]
 }
 
 /** The ids that the service gets. */
@@ -30,6 +34,7 @@ export interface PassedTrace {
   readonly upstreamSpanId: string
   readonly isSampled: boolean
   readonly isDebug?: boolean
+  readonly caller?: Caller | undefined
 }
 
 type Received = Pick<PluginHeaders, 'get'>
@@ -46,8 +51,9 @@ export const readers: Readonly<Record<ReaderName, (headers: Received) => Caller 
 }
 
 export const writers: Readonly<Record<FormatName, (headers: PluginHeaders, trace: PassedTrace) => void>> = {
-  aws(headers, { id, upstreamSpanId, isSampled }) {
-    headers.set('x-amzn-trace-id', `Root=${awsRoot(id)};Parent=${upstreamSpanId};Sampled=${bit(isSampled)}`)
+  aws(headers, { id, upstreamSpanId, isSampled, caller }) {
+    const own = [`Root=${awsRoot(id)}`, `Parent=${upstreamSpanId}`, `Sampled=${bit(isSampled)}`]
+    headers.set('x-amzn-trace-id', [...own, ...(caller?.fields ?? [])].join(';'))
   },
   b3(headers, { id, requestSpanId, upstreamSpanId, isSampled, isDebug }) {
     headers.set('x-b3-traceid', id)
@@ -60,25 +66,38 @@ export const writers: Readonly<Record<FormatName, (headers: PluginHeaders, trace
   'b3-single'(headers, { id, requestSpanId, upstreamSpanId, isSampled, isDebug }) {
     headers.set('b3', `${id}-${upstreamSpanId}-${isDebug ? 'd' : bit(isSampled)}-${requestSpanId}`)
   },
-  datadog(headers, { id, upstreamSpanId, isSampled }) {
+  datadog(headers, trace) {
+    const { id, upstreamSpanId } = trace
     headers.set('x-datadog-trace-id', decimal(id))
     headers.set('x-datadog-parent-id', decimal(upstreamSpanId))
-    headers.set('x-datadog-sampling-priority', bit(isSampled))
+    headers.set('x-datadog-sampling-priority', String(flagsOf('datadog', trace)))
   },
   gcp(headers, { id, upstreamSpanId, isSampled }) {
     headers.set('x-cloud-trace-context', `${longId(id)}/${decimal(upstreamSpanId)};o=${bit(isSampled)}`)
   },
-  jaeger(headers, { id, requestSpanId, upstreamSpanId, isSampled }) {
-    headers.set('uber-trace-id', `${id}:${upstreamSpanId}:${requestSpanId}:0${bit(isSampled)}`)
+  jaeger(headers, trace) {
+    const { id, requestSpanId, upstreamSpanId } = trace
+    headers.set(
+      'uber-trace-id',
+      `${id}:${upstreamSpanId}:${requestSpanId}:${hexByte(flagsOf('jaeger', trace))}`,
+    )
   },
   ot(headers, { id, upstreamSpanId, isSampled }) {
     headers.set('ot-tracer-traceid', id)
     headers.set('ot-tracer-spanid', upstreamSpanId)
     headers.set('ot-tracer-sampled', bit(isSampled))
   },
-  w3c(headers, { id, upstreamSpanId, isSampled }) {
-    headers.set('traceparent', `00-${longId(id)}-${upstreamSpanId}-0${bit(isSampled)}`)
+  w3c(headers, { id, upstreamSpanId, isSampled, caller }) {
+    // The flag describes the id, so it stays whatever the decision is. Unknown flags must be cleared (Trace Context 2, 3.2.2.5).
+    const randomId = caller?.format === 'w3c' ? (caller.flags ?? 0) & 2 : 0
+    headers.set('traceparent', `00-${longId(id)}-${upstreamSpanId}-${hexByte(randomId + Number(isSampled))}`)
   },
+}
+
+/** Returns the caller's flags while the gateway keeps its format and its decision. */
+function flagsOf(format: FormatName, { caller, isSampled }: PassedTrace): number {
+  const isKept = caller?.format === format && caller.isSampled === isSampled
+  return (isKept ? caller.flags : undefined) ?? Number(isSampled)
 }
 
 /** Returns the member of a log record's `trace_id`, with the id as the tools of that format show it. */
@@ -99,8 +118,9 @@ const traceparent = /^(?!ff|00.{53}-)[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{
 function readW3c(headers: Received): Caller | undefined {
   const value = headers.get('traceparent')
   if (value === undefined || !traceparent.test(value)) return undefined
-  const isSampled = Number.parseInt(value.charAt(54), 16) % 2 === 1
-  return withIds('w3c', nonZero(value.slice(3, 35)), nonZero(value.slice(36, 52)), isSampled)
+  const flags = Number.parseInt(value.slice(53, 55), 16)
+  const caller = withIds('w3c', nonZero(value.slice(3, 35)), nonZero(value.slice(36, 52)), flags % 2 === 1)
+  return caller && { ...caller, flags }
 }
 
 function readB3Single(headers: Received): Caller | undefined {
@@ -125,8 +145,10 @@ function readJaeger(headers: Received): Caller | undefined {
   // Some clients encode the value as a part of a URL.
   const parts = headers.get('uber-trace-id')?.split(/:|%3A/i)
   if (parts?.length !== 4) return undefined
-  const [traceId, spanId, , flags = ''] = parts
-  return withIds('jaeger', traceIdOf(traceId), spanIdOf(spanId), Number.parseInt(flags, 16) % 2 === 1)
+  const [traceId, spanId, , digits = ''] = parts
+  const flags = Number.parseInt(digits, 16) & 0xff
+  const caller = withIds('jaeger', traceIdOf(traceId), spanIdOf(spanId), flags % 2 === 1)
+  return caller && { ...caller, flags }
 }
 
 function readOt(headers: Received): Caller | undefined {
@@ -148,6 +170,7 @@ function readDatadog(headers: Received): Caller | undefined {
     traceId: high + low,
     spanId,
     isSampled: priority ? Number(priority) > 0 : undefined,
+    ...(/^-?\d$/.test(priority ?? '') && { flags: Number(priority) }),
   }
 }
 
@@ -158,7 +181,8 @@ function readAws(headers: Received): Caller | undefined {
   const traceId = traceIdOf(time + rest)
   if (traceId === undefined) return undefined
   const spanId = spanIdOf(/\bParent=(\w+)/.exec(value)?.[1])
-  return { format: 'aws', traceId, spanId, isSampled: decision(/\bSampled=(\d)/.exec(value)?.[1]) }
+  const fields = value.split(';').filter((field) => /^(?!\s*(?:Root|Parent|Sampled)=).+=/i.test(field))
+  return { format: 'aws', traceId, spanId, fields, isSampled: decision(/\bSampled=(\d)/.exec(value)?.[1]) }
 }
 
 function readGcp(headers: Received): Caller | undefined {
@@ -224,6 +248,10 @@ function decimal(id: string): string {
 
 function awsRoot(id: string): string {
   return `1-${longId(id).slice(0, 8)}-${id.padStart(24, '0').slice(-24)}`
+}
+
+function hexByte(value: number): string {
+  return value.toString(16).padStart(2, '0')
 }
 
 function bit(isSet: boolean): string {

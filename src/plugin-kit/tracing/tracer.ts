@@ -4,6 +4,7 @@ import { memoize } from '../../base/memoize.ts'
 import type { Random } from '../../base/random.ts'
 import type { Phases, PluginHeaders, PluginRequest, RequestTrace } from '../../plugin-api/plugin.ts'
 import { PerRequest } from '../per-request.ts'
+import { observeGrpcCall } from './grpc-call.ts'
 import type { Propagation } from './propagation.ts'
 import {
   type Caller,
@@ -92,6 +93,7 @@ export class Tracer<Config extends object> {
       access: (request, config, { explain }) => {
         const trace = this.traceOf(request, config)
         trace.passOn(request)
+        if (trace.isSampled) observeGrpcCall(request)
         explain?.(explanationOf(trace, this.#optionsOf(config)))
         return undefined
       },

@@ -2,8 +2,9 @@
 import type { Row } from '../../base/json.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { grpcStatusesOf, isServerFault } from '../../plugin-kit/tracing/grpc-call.ts'
 import { clientCharsMax } from '../../plugin-kit/tracing/span-receiver.ts'
-import type { TimedAttempt, Timeline } from '../../plugin-kit/tracing/timeline.ts'
+import { brokenAttempt, type TimedAttempt, type Timeline } from '../../plugin-kit/tracing/timeline.ts'
 import { longId } from '../../plugin-kit/tracing/trace-formats.ts'
 import type { RandomIds, Trace } from '../../plugin-kit/tracing/tracer.ts'
 import type { Attributes, Span } from './otlp.ts'
@@ -34,6 +35,8 @@ function requestSpan(traced: TracedRequest): Span {
   const { scheme, host, path } = clientUrl(request)
   const [, address, port] = /^\[?(.*?)\]?(?::(\d{1,5}))?$/.exec(host) ?? []
   const route = routePathOf(request)
+  const grpcStatus = grpcStatusesOf(request, record).ofRequest
+  const errorType = requestErrorType(status, grpcStatus, timeline)
   return {
     traceId: longId(trace.id),
     id: trace.requestSpanId,
@@ -43,11 +46,12 @@ function requestSpan(traced: TracedRequest): Span {
     kind: 'server',
     startUs: timeline.startUs,
     endUs: timeline.endUs,
-    isError: status >= 500,
+    isError: errorType !== undefined,
     attributes: {
       ...methodAttributes(method),
       'http.route': route,
       'http.response.status_code': status,
+      'rpc.grpc.status_code': grpcStatus,
       'url.scheme': scheme,
       'url.path': path,
       'server.address': address || undefined,
@@ -55,7 +59,7 @@ function requestSpan(traced: TracedRequest): Span {
       'client.address': request.clientAddress,
       'network.protocol.version': httpVersion === '2.0' ? '2' : httpVersion,
       'user_agent.original': userAgent && Buffer.from(userAgent, 'latin1').toString(),
-      'error.type': status >= 500 ? String(status) : undefined,
+      'error.type': errorType,
       'kong.request.id': request.id,
       'kong.route': labelOf(request.route),
       'kong.service': labelOf(request.service),
@@ -65,11 +69,12 @@ function requestSpan(traced: TracedRequest): Span {
 }
 
 function attemptSpan(traced: TracedRequest, attempt: TimedAttempt, index: number, id: string): Span {
-  const { request, trace } = traced
+  const { request, record, trace } = traced
   const { protocol, host } = { ...request.service, ...request.serviceChanges } as Row
   const scheme = protocol === 'https' || protocol === 'grpcs' ? 'https' : 'http'
   const name = String(host)
-  const errorType = errorTypeOf(attempt)
+  const grpcStatus = attempt.status === undefined ? undefined : grpcStatusesOf(request, record).ofService
+  const errorType = errorTypeOf(attempt) ?? (grpcStatus ? `grpc_${grpcStatus}` : undefined)
   return {
     traceId: longId(trace.id),
     id,
@@ -84,6 +89,7 @@ function attemptSpan(traced: TracedRequest, attempt: TimedAttempt, index: number
       ...methodAttributes(request.method),
       'http.request.resend_count': index || undefined,
       'http.response.status_code': attempt.status,
+      'rpc.grpc.status_code': grpcStatus,
       'url.full': `${scheme}://${/^[^[].*:/.test(name) ? `[${name}]` : name}:${attempt.port}${request.path}`,
       'server.address': name,
       'server.port': attempt.port,
@@ -92,6 +98,17 @@ function attemptSpan(traced: TracedRequest, attempt: TimedAttempt, index: number
       'error.type': errorType,
     },
   }
+}
+
+function requestErrorType(
+  status: number,
+  grpcStatus: number | undefined,
+  timeline: Timeline,
+): string | undefined {
+  if (status >= 500) return String(status)
+  if (isServerFault(grpcStatus)) return `grpc_${grpcStatus}`
+  const broken = brokenAttempt(timeline)
+  return broken && errorTypeOf(broken)
 }
 
 function errorTypeOf({ failure, status = 0 }: TimedAttempt): string | undefined {

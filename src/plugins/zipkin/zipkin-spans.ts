@@ -3,8 +3,9 @@ import { isIP } from 'node:net'
 import type { Row } from '../../base/json.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
+import { grpcStatusesOf, isServerFault } from '../../plugin-kit/tracing/grpc-call.ts'
 import { clientCharsMax, shortened } from '../../plugin-kit/tracing/span-receiver.ts'
-import type { TimedAttempt, Timeline } from '../../plugin-kit/tracing/timeline.ts'
+import { brokenAttempt, type TimedAttempt, type Timeline } from '../../plugin-kit/tracing/timeline.ts'
 import type { RandomIds, Trace } from '../../plugin-kit/tracing/tracer.ts'
 import { reservedTags, type ZipkinConfig } from './zipkin-fields.ts'
 
@@ -76,10 +77,11 @@ function requestSpan(traced: Traced, name: string): SpanParts {
   }
 }
 
-function requestTags(request: PluginRequest, { record, config }: Traced): Tags {
+function requestTags(request: PluginRequest, { record, config, timeline }: Traced): Tags {
   const { incoming, consumer, credential } = request
   const { host, path } = clientUrl(request)
   const { status } = record.response as { readonly status: number }
+  const grpcStatus = grpcStatusesOf(request, record).ofRequest
   return {
     ...clientTags(incoming.headers.all(config.tags_header)),
     'http.method': incoming.method,
@@ -87,7 +89,8 @@ function requestTags(request: PluginRequest, { record, config }: Traced): Tags {
     'http.path': shortened(path),
     'http.protocol': `HTTP/${incoming.httpVersion}`,
     'http.status_code': status,
-    error: status >= 500 || undefined,
+    'grpc.status_code': grpcStatus,
+    error: status >= 500 || isServerFault(grpcStatus) || brokenAttempt(timeline) !== undefined || undefined,
     'kong.consumer': consumer?.id,
     'kong.credential': config.include_credential ? credential?.id : undefined,
   }
@@ -140,7 +143,9 @@ function attemptSpan(
   name: string,
   id: string,
 ): SpanParts {
-  const { startUs, endUs, failure } = attempt
+  const { startUs, endUs, failure, status } = attempt
+  const grpcStatus =
+    status === undefined ? undefined : grpcStatusesOf(traced.request, traced.record).ofService
   return {
     id,
     parentId: traced.trace.requestSpanId,
@@ -153,6 +158,8 @@ function attemptSpan(
     tags: {
       ...routeTags(traced.record),
       'kong.balancer.try': number,
+      'grpc.status_code': grpcStatus,
+      ...(grpcStatus && { error: true }),
       ...(failure && { error: true, 'kong.balancer.state': 'failed', 'http.status_code': failure }),
     },
   }
@@ -184,6 +191,7 @@ function spanOf({ trace, config }: Traced, { startUs, endUs, tags, phases, ...pa
   return {
     traceId: trace.id,
     ...parts,
+    debug: trace.isDebug || undefined,
     timestamp: startUs,
     // Zipkin takes a duration of 0 for a span that has not ended.
     duration: Math.max(endUs - startUs, 1),
