@@ -17,7 +17,9 @@ export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[]
   const visit = (field: Field | undefined, value: Json, path: Warning['path']): void => {
     if (!field || value === null) return
     if (field.referenceable && isVaultReference(value)) return
-    const message = warnOfReference(field, value) ?? field.warn?.(value, nowMs)
+    // Code can name a reference, as in `kong.vault.get`. The field's own finding then says more.
+    const own = isVaultReference(value) ? undefined : field.warn?.(value, nowMs)
+    const message = own ?? warnOfReference(field, value)
     if (message !== undefined) warnings.push({ path, message })
     if (Array.isArray(value)) {
       for (const [index, element] of value.entries()) visit(field.elements, element, [...path, index])

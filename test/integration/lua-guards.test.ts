@@ -85,6 +85,14 @@ describe('guards in Lua', () => {
       expect((await lua.send()).body).to.equal('staffstaff\n')
     })
 
+    it('make up a consumer whose id is no UUID, which is in no group', async () => {
+      // Postgres would refuse the lookup, so this row must not be found.
+      lua.gateway.add('acls', { consumer: 'ext-1', group: 'staff' })
+      await pre('kong.client.authenticate({ id = "ext-1" }, { id = "x" })')
+      await lua.add('acl', { allow: ['staff'] })
+      expect(await statusOf()).to.equal(403)
+    })
+
     it('change the consumer and the credential after they have set them', async () => {
       await pre(
         'local c = { id = "a" }; kong.client.authenticate(c, { id = "x" }); c.username = "ann"',

@@ -54,6 +54,12 @@ describe("Kong's functions for Lua", () => {
       ['require("ngx.re").split("a,b,,c,,", ",")', ['a', 'b', '', 'c']],
       ['require("ngx.re").split("a,b,c", "(,)", nil, nil, 2)', ['a', ',', 'b,c']],
       ['require("ngx.re").split("abc", "")', ['a', 'b', 'c']],
+      [
+        `require("kong.tools.mime_type").parse_mime_type('Text/HTML; Charset="a b"')`,
+        'text',
+        'html',
+        { charset: 'a b' },
+      ],
       ['#require("kong.tools.table").EMPTY', 0],
       [
         `local url = require "socket.url"

@@ -1,6 +1,7 @@
 // Compares the names that Lua uses with the ones that Troop has.
 import { once } from '../../base/packages.ts'
 import { luaLibraries } from '../libraries.ts'
+import { faultOfRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
 import { refusedModules, standardLibraries } from '../runtime/standard-library.ts'
 import { NameTree } from './name-tree.ts'
@@ -25,6 +26,17 @@ const globalsOfKong = new Set([
   ...['dofile', 'loadfile', 'getfenv', 'setfenv'],
 ])
 
+/** Kong has these modules, so code that tries one with `pcall` works there, and does less here without a word. */
+const modulesOfKong =
+  /^(?:kong\.(?!plugins\.|enterprise)|resty\.|ngx\.|pl\.|socket\b|ssl\b|lfs$|lpeg$|lyaml$)/
+
+/** Kong and its plugins set these members of a request's tables. In Troop they are nil. */
+const setByKong =
+  /^(?:ngx\.ctx\.(?:KONG_\w+|balancer_data|buffered_\w+|host_port|plugin_id|workspace)|kong\.ctx\.shared\.(?:authenticated_session|proxy_cache_hit))\b/
+
+/** Code for older versions of Kong has these names, and fails in Kong 3 as well. */
+const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
+
 const declared = once(() => {
   const names = NameTree.of([...standardLibraries, ...luaLibraries])
   for (const name of variableNames) names.globals.add(['ngx', 'var', name])
@@ -42,10 +54,20 @@ export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack
   const defined = new Set(writes.map(({ module, names }) => pathOf(module, names)))
   const lines = new Map<string, number>()
   for (const use of uses) {
-    const name = use.kind === 'read' ? findMissing(use, around) : undefined
-    if (name !== undefined && !defined.has(name) && !lines.has(name)) lines.set(name, use.line)
+    const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
+    const fault = use.regex && faultOfRegex(use.regex.pattern, use.regex.options)
+    const message = name === undefined || defined.has(name) ? fault : describeLack(name)
+    if (message !== undefined && !lines.has(message)) lines.set(message, use.line)
   }
-  return [...lines].map(([name, line]) => ({ line, message: describeLack(name) }))
+  return [...lines].map(([message, line]) => ({ line, message }))
+}
+
+function findUnsetMember({ module, names }: Use): string | undefined {
+  return setByKong.exec(pathOf(module, names))?.[0]
+}
+
+function isNeeded({ kind, module = '' }: Use): boolean {
+  return kind === 'read' || (kind === 'try' && modulesOfKong.test(module))
 }
 
 function findMissing({ module, names }: Use, { hasModule, isStrict }: Surroundings): string | undefined {
@@ -76,5 +98,6 @@ function describeLack(name: string): string {
   if (name === 'os.getenv')
     return 'Troop lacks os.getenv here: only installed plugins can read the environment'
   const module = name.replace('the module ', '')
+  if (goneFromKong.has(module)) return `Troop lacks ${name}, and so does Kong 3`
   return `Troop lacks ${name}${Object.hasOwn(refusedModules, module) ? `: ${refusedModules[module]}` : ''}`
 }

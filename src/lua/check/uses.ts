@@ -1,5 +1,5 @@
 // Finds the globals and modules that a chunk names, also through local variables that stand for them.
-import type { Chunk, Expression, Node } from 'luaparse'
+import type { CallExpression, Chunk, Expression, Node } from 'luaparse'
 
 /** A global or a module, with the members that are read from it. */
 export interface Reference {
@@ -12,6 +12,8 @@ export interface Use extends Reference {
   readonly line: number
   /** `try` is a module that `pcall` requires, so the code can do without it. */
   readonly kind: 'read' | 'write' | 'try'
+  /** Set for a call of `ngx.re` whose pattern is a literal. */
+  readonly regex?: { readonly pattern: string; readonly options: string }
 }
 
 /** Returns the uses in the order of the text. Names that are computed at run time are not found. */
@@ -79,10 +81,20 @@ class UseFinder {
   #visitChildren(node: Node): void {
     const tried = this.#triedModule(node)
     if (tried !== undefined) this.#add({ module: tried, names: [] }, node, 'try')
+    if (node.type === 'CallExpression') this.#addRegex(node)
     for (const [name, child] of Object.entries(node)) {
       if (name === 'body') this.#visitBlock(child)
       else if (name !== 'globals') this.#visitAll([child].flat())
     }
+  }
+
+  #addRegex(call: CallExpression): void {
+    const callee = this.#referenceOf(call.base)
+    const name = /^ngx\.re\.(\w+)$/.exec([callee?.module ?? [], callee?.names ?? []].flat().join('.'))?.[1]
+    const pattern = textOf(call.arguments[1])
+    if (!callee || name === undefined || pattern === undefined) return
+    const options = textOf(call.arguments[name.endsWith('sub') ? 3 : 2]) ?? ''
+    this.uses.push({ ...callee, line: call.loc?.start.line ?? 0, kind: 'read', regex: { pattern, options } })
   }
 
   #visitAll(nodes: readonly (Node | null | undefined)[]): void {
@@ -154,7 +166,9 @@ function memberOf(table: Reference | undefined, name: string | undefined): Refer
   return table && name !== undefined ? { ...table, names: [...table.names, name] } : undefined
 }
 
-/** The value of a string without escapes. Names do not need escapes. */
+/** The value of a string whose only escape is the double backslash. Names and most patterns need no other. */
 function textOf(node: Node | undefined): string | undefined {
-  return node?.type === 'StringLiteral' ? /^["']([^\\]*)["']$/.exec(node.raw)?.[1] : undefined
+  if (node?.type !== 'StringLiteral') return undefined
+  const long = /^\[(=*)\[\n?(.*)\]\1\]$/s.exec(node.raw)?.[2]
+  return long ?? /^["']((?:[^\\]|\\\\)*)["']$/.exec(node.raw)?.[1]?.replaceAll('\\\\', '\\')
 }

@@ -3,6 +3,7 @@ import type { LuaLibrary } from '../runtime/library.ts'
 import { cjsonModules } from './cjson.ts'
 import { jwtParser } from './jwt-parser.ts'
 import { kongTools } from './kong-tools.ts'
+import { mimeType } from './mime-type.ts'
 import type { ModuleContext } from './module-context.ts'
 import { cipherModules } from './resty-ciphers.ts'
 import { restyCookie } from './resty-cookie.ts'
@@ -18,6 +19,7 @@ export const luaModules: readonly LuaLibrary<ModuleContext>[] = [
   ...cjsonModules,
   jwtParser,
   ...kongTools,
+  mimeType,
   restyHttp,
   restyLrucache,
   socketUrl,

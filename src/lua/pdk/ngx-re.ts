@@ -169,6 +169,16 @@ function programOf({ thread }: PdkContext, pattern: string, options: string): RE
   return program
 }
 
+/** Returns the error that a call with this pattern would raise. */
+export function faultOfRegex(pattern: string, options: string): string | undefined {
+  try {
+    compile(toBytes(pattern), options)
+    return undefined
+  } catch (error) {
+    return toText((error as LuaFault).message)
+  }
+}
+
 function compile(pattern: string, options: string): RE2JS {
   const [unknown] = options.match(/[^aijmosu]/) ?? []
   if (unknown) throw new LuaFault(`ngx.re has no option "${unknown}" in Troop`)
