@@ -50,7 +50,7 @@ describe('activity of a cluster', () => {
   it('masks values of transformers and secrets within URLs', async () => {
     for (const [name, config] of [
       ['response-transformer', { add: { json: ['token:hidden'] }, rename: { json: ['old:shown'] } }],
-      ['request-transformer', { replace: { uri: '/shown?key=hidden' } }],
+      ['request-transformer', { replace: { uri: '/hidden' }, remove: { body: ['shown'] } }],
       ['redirect', { location: 'https://user:hidden@shown.test/?key=hidden' }],
     ] as const) {
       await post(two, '/plugins', { name, config, enabled: false })
