@@ -424,6 +424,8 @@ export interface PluginAnswer {
   readonly status: number
   /** Bytes and text are sent as they are, an object as JSON with a newline; undefined sends no body. */
   readonly body?: object | string | undefined
+  /** In `rewrite` and `access`: the client gets nothing, and its connection or stream is closed. Only logs have the status. */
+  readonly isSilent?: boolean
   readonly headers?: Readonly<Record<string, string>>
 }
 

@@ -162,6 +162,25 @@ describe('guards in Lua', () => {
     expect([headers['x-a'], headers.seen]).to.deep.equal([undefined, '11'])
   })
 
+  it('close the connection with ngx.exit(444), and log that status', async () => {
+    const alone = await LuaGateway.start()
+    try {
+      await alone.add('pre-function', { access: ['ngx.exit(444)'] })
+      expect(await alone.send().then(({ status }) => status, String)).to.match(/hang up|ECONNRESET/)
+      expect(await alone.gateway.record(1)).to.nested.include({ 'response.status': 444 })
+      expect(alone.upstream.requests).to.equal(0)
+    } finally {
+      await alone.stop()
+    }
+  })
+
+  it('name the coding of a response that they replace', async () => {
+    await lua.add('pre-function', {
+      header_filter: ['kong.response.exit(200, "x", { ["Content-Encoding"] = "br" })'],
+    })
+    expect((await lua.send()).headers['content-encoding']).to.equal('br')
+  })
+
   it('end a request whose body inflates beyond the bound', async () => {
     await pre('pcall(require("kong.tools.gzip").inflate_gzip, kong.request.get_raw_body())')
     const post = (bytes: number) => statusOf('/', [], { method: 'POST', body: gzipSync(Buffer.alloc(bytes)) })

@@ -60,6 +60,7 @@ describe("Kong's functions for Lua", () => {
         'html',
         { charset: 'a b' },
       ],
+      ['local into = {}; ngx.re.match("ab", "a(b)", "jo", nil, into); return into[1]', 'b'],
       ['#require("kong.tools.table").EMPTY', 0],
       [
         `local url = require "socket.url"

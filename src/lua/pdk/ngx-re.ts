@@ -57,8 +57,11 @@ local function first(subject, pattern, options, state, nth)
   return captures, from, to
 end
 
-function M.match(subject, pattern, options, state)
-  return (first(subject, pattern, options, state))
+function M.match(subject, pattern, options, state, given)
+  local captures = first(subject, pattern, options, state)
+  if not (captures and given) then return captures end
+  for key, value in pairs(captures) do given[key] = value end
+  return given
 end
 
 function M.find(subject, pattern, options, state, nth)

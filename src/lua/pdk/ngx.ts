@@ -39,6 +39,7 @@ const statuses = {
   GONE: 410,
   UPGRADE_REQUIRED: 426,
   TOO_MANY_REQUESTS: 429,
+  CLOSE: 444,
   ILLEGAL: 451,
   INTERNAL_SERVER_ERROR: 500,
   NOT_IMPLEMENTED: 501,
@@ -49,6 +50,9 @@ const statuses = {
   VERSION_NOT_SUPPORTED: 505,
   INSUFFICIENT_STORAGE: 507,
 }
+
+/** nginx closes the connection for this status, and sends nothing. */
+const closeStatus = 444
 
 /** Waiting takes no instructions, so a loop that sleeps needs a bound of its own. */
 const sleepMsMax = 60_000
@@ -174,6 +178,7 @@ function exit({ response }: RequestState, code: LuaValue): typeof endCall {
   if (code === 0) return endCall
   const status = code === -1 ? 500 : statusCode(code)
   if (response.printed !== undefined) response.exit(response.status ?? 200, response.printed)
+  else if (status === closeStatus && !response.head) response.hangUp(status)
   else if (status >= 400) response.fail(status, usualMessage(status))
   else response.exit(status === 200 ? (response.status ?? 200) : status, '')
   return endCall

@@ -104,6 +104,11 @@ export class ResponseState implements Fields {
       }
   }
 
+  hangUp(status: number): void {
+    this.exits++
+    this.answer = { status, isSilent: true }
+  }
+
   /** Answers with an error page in the format that the client accepts. Once a response exists, the format is JSON. */
   fail(status: number, message: string): void {
     if (this.#head) {
@@ -130,7 +135,10 @@ export class ResponseState implements Fields {
 
   #replace(head: PluginResponse, status: number, body: Buffer): void {
     const type = head.headers.all('content-type')
+    // A coding that Lua has named is that of the new body.
+    const coding = this.replaced.has('content-encoding') ? head.headers.all('content-encoding') : []
     head.replaceBody(body)
+    putHeader(head.headers, 'Content-Encoding', coding)
     putHeader(head.headers, 'Content-Type', type)
     head.status = status
     this.replacement = body

@@ -131,6 +131,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     try {
       if (match && !match.answer) this.#deps.counters.add('routed', 1)
       if (!this.#reply.isOpen) this.#finish()
+      else if (response?.isSilent) this.#hangUp(response.status)
       else if (response) this.#respond(response, { plugin, reason: reasonOf(error) })
       else if (request?.bodyLimit && request.isOverLimit)
         this.#respond(this.#bodyRefusal(request.bodyLimit.answer))
@@ -138,6 +139,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     } catch (error) {
       this.#fail(error)
     }
+  }
+
+  #hangUp(status: number): void {
+    this.#status = status
+    this.#reply.abort()
   }
 
   #forward(match: Match, request: ProxyRequest): void {
