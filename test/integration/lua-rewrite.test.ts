@@ -58,6 +58,9 @@ describe("Lua's phase rewrite", () => {
 
   const cases: [source: string, headers: string[], url: string][] = [
     ['kong.service.request.clear_header("X-Internal")', ['X-Internal', 'yes'], '/a'],
+    ['kong.service.request.clear_header("X-Internal")', ['X_Internal', 'yes'], '/a'],
+    ['ngx.req.set_header("X-Internal", "no")', ['x_internal', 'yes'], '/a'],
+    ['ngx.req.clear_header("X_Internal")', ['X-Internal', 'yes'], '/internal/a'],
     ['ngx.req.clear_header("X-Consumer-ID")', ['X-Consumer-ID', 'admin'], '/a'],
     ['ngx.req.set_header("X-Other", "1")', ['X-Consumer-ID', 'admin'], '/claimed/a'],
     ['ngx.sleep(0); kong.service.request.set_header("X-Internal", "yes")', [], '/internal/a'],
@@ -66,7 +69,7 @@ describe("Lua's phase rewrite", () => {
     ['kong.service.request.set_path("/b")', [], '/a'],
   ]
   for (const [source, headers, url] of cases)
-    it(`sends a request to ${url} after ${source}`, async () => {
+    it(`sends a request with [${headers}] to ${url} after ${source}`, async () => {
       await rewrite(source)
       expect((await lua.forwarded('/a', headers)).url).to.equal(url)
     })
@@ -88,6 +91,29 @@ describe("Lua's phase rewrite", () => {
     expect((await lua.send('/', ['X-Internal', 'yes'])).status).to.equal(401)
     expect((await lua.send('/?fail=1', ['X-Internal', 'yes'])).status).to.equal(500)
   })
+
+  for (const guard of ['key-auth', 'jwt'])
+    it(`gets no request past ${guard} that was a preflight only before it changed the method`, async () => {
+      await rewrite('if ngx.var.arg_method then kong.service.request.set_method(ngx.var.arg_method) end')
+      await lua.add(guard, { run_on_preflight: false })
+      expect((await lua.send('/', [], { method: 'OPTIONS' })).status).to.equal(200)
+      expect((await lua.send('/?method=DELETE', [], { method: 'OPTIONS' })).status).to.equal(401)
+    })
+
+  for (const [phase, status] of [
+    ['rewrite', 503],
+    ['access', 200],
+  ] as const)
+    it(`gives ${status} on a route with its own configuration if the global one with ${phase} is unusable`, async () => {
+      const config = { certificate: ['return'], [phase]: ['kong.response.exit(403)'] }
+      const row = lua.gateway.add('plugins', { name: 'pre-function', config })
+      try {
+        await lua.add('pre-function', { access: ['return'] })
+        expect((await lua.send('/')).status).to.equal(status)
+      } finally {
+        lua.gateway.catalog.remove('gateway_plugins', ({ id }) => id === row.id)
+      }
+    })
 
   it('runs again if its code changes while the request waits', async () => {
     await rewrite('ngx.req.set_header("X-Internal", "yes")')

@@ -30,6 +30,11 @@ export const runOnPreflight = described(
   'Demands credentials for `OPTIONS` requests, too. Otherwise these pass unchecked.',
 )
 
+/** An earlier plugin can give a request another method, with which it must not reach the service unchecked. */
+export function staysPreflight({ incoming, method }: PluginRequest): boolean {
+  return incoming.method === 'OPTIONS' && method === 'OPTIONS'
+}
+
 export interface AuthenticationConfig {
   /** Id or username of the consumer for requests without a right credential, which are refused otherwise. */
   readonly anonymous: string | null

@@ -10,6 +10,7 @@ import {
   authenticationFields,
   Denial,
   runOnPreflight,
+  staysPreflight,
 } from '../../plugin-kit/auth/authenticator.ts'
 import { bearerTokens } from '../../plugin-kit/auth/bearer.ts'
 import { BadToken, type Token } from '../../plugin-kit/auth/token.ts'
@@ -105,7 +106,7 @@ export const jwt = definePlugin({
     }
     return {
       access(request, config, tools) {
-        if (!config.run_on_preflight && request.incoming.method === 'OPTIONS') return undefined
+        if (!config.run_on_preflight && staysPreflight(request)) return undefined
         return authenticator.authenticate(request, config, tools.catalog, () =>
           findCredential(request, config, tools),
         )

@@ -8,6 +8,7 @@ import {
   Authenticator,
   authenticationFields,
   runOnPreflight,
+  staysPreflight,
   unauthorized,
 } from '../../plugin-kit/auth/authenticator.ts'
 import { bodyReader, type NamedValues } from '../../plugin-kit/editing/named-values.ts'
@@ -47,7 +48,7 @@ export const keyAuth = definePlugin({
     const authenticator = new Authenticator({ ...host, scheme: 'Key', identifier: 'id', table: credentials })
     return {
       access(request, config, { catalog }) {
-        if (!config.run_on_preflight && request.incoming.method === 'OPTIONS') return undefined
+        if (!config.run_on_preflight && staysPreflight(request)) return undefined
         return authenticator.authenticate(request, config, catalog, () =>
           andThen(findKey(request, config), (key) => {
             if (key === undefined) return 'No API key found in request'

@@ -31,6 +31,8 @@ export interface Chain {
   readonly steps: readonly PluginStep[]
   /** Refuses the requests: a row applies to them that this node can't run. */
   readonly unusable: RowUnusable | undefined
+  /** The first unusable row that has the phase `rewrite`. */
+  readonly unusableRewrite?: RowUnusable | undefined
 }
 
 export class PluginChains {
@@ -105,13 +107,22 @@ export class PluginChains {
   makeChain(rows: Iterable<Row>, vaults?: VaultValues): Chain {
     const steps: PluginStep[] = []
     let unusable: RowUnusable | undefined
+    let unusableRewrite: RowUnusable | undefined
     for (const row of rows) {
       const step = this.#makeStep(row, vaults)
-      if (step instanceof RowUnusable) unusable ??= step
-      else steps.push(step)
+      if (step instanceof RowUnusable) {
+        unusable ??= step
+        if (this.#hasRewrite(row)) unusableRewrite ??= step
+      } else steps.push(step)
     }
     if (steps.length === 0 && unusable === undefined) return emptyChain
-    return { steps: steps.sort((a, b) => a.order - b.order), unusable }
+    return { steps: steps.sort((a, b) => a.order - b.order), unusable, unusableRewrite }
+  }
+
+  /** Lua opens with all phases, so only its plugin can tell whether a configuration has code for this one. */
+  #hasRewrite({ name, config }: Row): boolean {
+    const installed = this.#installed.get(name as string)
+    return installed?.plugin.rewritesFirst?.(config as JsonObject) ?? installed?.phases.rewrite !== undefined
   }
 
   #makeStep(row: Row, vaults: VaultValues | undefined): PluginStep | RowUnusable {

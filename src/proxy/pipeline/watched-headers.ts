@@ -9,26 +9,28 @@ export class WatchedHeaders extends Headers {
 
   override set(name: string, value: string): void {
     super.set(name, value)
-    this.#changed.add(name)
+    this.#changed.add(name.toLowerCase())
   }
 
   override append(name: string, value: string): void {
     super.append(name, value)
-    this.#changed.add(name)
+    this.#changed.add(name.toLowerCase())
   }
 
   override remove(name: string): void {
     super.remove(name)
-    this.#changed.add(name)
+    this.#changed.add(name.toLowerCase())
   }
 
-  /** Returns a copy of `received` with the same changes. */
+  /**
+   * Returns a copy of `received` with the same changes. Routes take `X_Role` for `X-Role`, so a change of `X-Role` also hides the
+   * client's `X_Role`.
+   */
   appliedTo(received: Headers): Headers {
-    const headers = received.copy()
-    for (const name of this.#changed) {
-      headers.remove(name)
-      for (const value of this.all(name)) headers.append(name, value)
-    }
+    const changed = this.#changed
+    const isChanged = (name: string) => changed.has(name) || changed.has(name.replaceAll('_', '-'))
+    const headers = new Headers(received.fields.filter(({ header }) => !isChanged(header.lower)))
+    for (const name of changed) for (const value of this.all(name)) headers.append(name, value)
     return headers
   }
 }

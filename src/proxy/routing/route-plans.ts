@@ -101,7 +101,8 @@ export class RoutePlans {
     const upstream = service ? serviceUpstream(service, certificate, authorities) : undefined
     const plugins = [...shared, ...(ofService ?? []), ...(ofRoute ?? [])]
     const chain = this.#chainOf(plugins, route, service)
-    const unusable = candidate && findUnusable(candidate)
+    // A route's own configuration does not replace the global one in the phase `rewrite`, which may be a guard.
+    const unusable = candidate && (findUnusable(candidate) ?? this.planOf(undefined).chain.unusableRewrite)
     const { rewrites, earlyRewrites } = candidate ? this.planOf(undefined) : rewritesOf(chain)
     return {
       maker: this,
