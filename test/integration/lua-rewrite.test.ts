@@ -92,10 +92,11 @@ describe("Lua's phase rewrite", () => {
     expect((await lua.send('/?fail=1', ['X-Internal', 'yes'])).status).to.equal(500)
   })
 
-  for (const guard of ['key-auth', 'jwt'])
+  const bearer = { issuer: 'http://127.0.0.1:1', auth_methods: ['bearer'] }
+  for (const [guard, config] of Object.entries({ 'key-auth': {}, jwt: {}, 'openid-connect': bearer }))
     it(`gets no request past ${guard} that was a preflight only before it changed the method`, async () => {
       await rewrite('if ngx.var.arg_method then kong.service.request.set_method(ngx.var.arg_method) end')
-      await lua.add(guard, { run_on_preflight: false })
+      await lua.add(guard, { ...config, run_on_preflight: false })
       expect((await lua.send('/', [], { method: 'OPTIONS' })).status).to.equal(200)
       expect((await lua.send('/?method=DELETE', [], { method: 'OPTIONS' })).status).to.equal(401)
     })

@@ -1,6 +1,7 @@
 // The form in which both plugins of this folder hand their configurations to the code that they share.
 import type { JsonObject } from '../../base/json.ts'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { staysPreflight } from '../../plugin-kit/auth/authenticator.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import type { OpenidConfig } from './openid-fields.ts'
 import { hasAudience, isIdToken } from './token-kinds.ts'
@@ -40,7 +41,7 @@ export function settingsOf(config: OpenidConfig): Settings {
     search_user_info: config.search_user_info || config.upstream_user_info_header !== null,
     realm: null,
     headers: headersOf(config),
-    skips: ({ incoming }) => !config.run_on_preflight && incoming.method === 'OPTIONS',
+    skips: (request) => !config.run_on_preflight && staysPreflight(request),
     misfitOf: (token) =>
       isIdToken(token) && !hasAudience(token.claims, config.id_token_audiences)
         ? 'it is an ID token'
