@@ -18,7 +18,8 @@ const events = { 'http://schemas.openid.net/event/backchannel-logout': {} }
 const accessTokens: Record<string, Shape> = {
   Keycloak: [{ ...session, typ: 'Bearer', scope }],
   'Keycloak, by RFC 9068': [{ ...session, typ: 'Bearer', scope }, 'at+jwt'],
-  'Keycloak, without the scope basic': [{ ...session, typ: 'Bearer', scope, sub: null }],
+  'Keycloak, of a service account': [{ azp: 'gateway', client_id: 'gateway', typ: 'Bearer', scope }],
+  'Keycloak, lightweight': [{ ...session, typ: 'Bearer', scope, sub: null }],
   Cognito: [{ token_use: 'access', client_id: 'app', scope }],
   'a client alone': [{ sub: null, client_id: 'app' }],
   'at+jwt with a nonce': [{ nonce: 'n' }, 'application/at+JWT'],
@@ -26,23 +27,27 @@ const accessTokens: Record<string, Shape> = {
 }
 
 const idTokens: Record<string, Shape> = {
-  Keycloak: [{ ...session, typ: 'ID', at_hash: 'h' }],
-  'Keycloak, after a refresh': [{ ...session, typ: 'ID' }],
+  Keycloak: [{ ...session, typ: 'ID', nonce: 'n', at_hash: 'h' }],
+  'Keycloak, after a refresh': [{ ...session, typ: 'ID', at_hash: 'h' }],
+  'typed in a claim': [{ typ: 'ID' }],
   'with c_hash': [{ c_hash: 'h' }],
   'typed in the header': [{}, 'id_token+jwt'],
 }
 
-/** Keycloak signs some of these with a secret. Here they have its public key and a fitting audience, which is the worst case. */
+/**
+ * Keycloak 26 signs its refresh, offline, action, initial and registration tokens and its cookie with a secret, and gives some no
+ * expiry. Here they have its public key, an expiry and a fitting audience, which is the worst case.
+ */
 const otherTokens: Record<string, Shape> = {
   refresh: [{ ...session, typ: 'Refresh', scope }],
   offline: [{ ...session, typ: 'Offline', scope }],
   logout: [{ typ: 'Logout', sid: 's', events }, 'logout+jwt'],
   'user info': [{ iat: null, exp: null, preferred_username: 'ann' }],
   'authorization response with an error': [{ ...nobody, error: 'login_required' }],
-  'authorization response with a code': [{ ...nobody, code: 'c', session_state: 's', scope }],
+  'authorization response with a code': [{ ...nobody, code: 'c', session_state: 's' }],
   'authorization response with a token': [{ ...nobody, access_token: 't', token_type: 'Bearer' }],
-  action: [{ typ: 'reset-credentials', azp: 'gateway', nonce: 'n', asid: 'a' }],
-  'action, without a nonce': [{ typ: 'verify-email', azp: 'gateway' }],
+  action: [{ typ: 'verify-email', azp: 'gateway', nonce: 'n', eml: 'ann@example.test' }],
+  'action, by its type alone': [{ typ: 'execute-actions', azp: 'gateway' }],
   'initial access': [{ typ: 'InitialAccessToken', sub: null }],
   'registration access': [{ typ: 'RegistrationAccessToken', sub: null, registration_auth: 'anonymous' }],
   'identity cookie': [{ typ: 'Serialized-ID', sid: 's' }],
