@@ -302,6 +302,24 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
+    it('gives up on a browser without cookies behind a proxy that changes the path of the callback', async () => {
+      await configure({ redirect_uri: 'http://test/outer/callback' })
+      const follow = (response: RawResponse) =>
+        plugin.send(issuer.approve(locationOf(response)).replace('/outer', ''))
+      const again = await follow(await plugin.send('/'))
+      expect((await follow(again)).status).equal(401)
+    })
+
+    it('shares no session with a route that takes its claims from another endpoint', async () => {
+      for (const name of ['token', 'userinfo']) {
+        await configure({ [`${name}_endpoint`]: `${issuer.url}/${name}` })
+        const cookie = await signIn()
+        expect(await statusOf(cookie)).equal(200)
+        await configure()
+        expect(await statusOf(cookie), name).equal(302)
+      }
+    })
+
     it('signs in once more for a route that asks for more, even if another route takes the callback', async () => {
       const wishes: JsonObject[] = [
         { scopes: ['admin'] },

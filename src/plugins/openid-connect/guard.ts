@@ -198,7 +198,7 @@ export class Guard {
   #withoutToken(access: Access): Outcome {
     const { request, settings } = access
     if (!uses(settings, 'authorization_code') || !canShowPage(request)) return this.#identify(access, noToken)
-    const state = settings.redirect_uri?.length ? undefined : callbackState(request)
+    const state = callbackState(request)
     return state && hasOwnForm(state) ? this.#withStaleCallback(access, state) : this.#beginSignIn(access)
   }
 

@@ -119,7 +119,7 @@ export const openidFields = {
   ),
   unauthorized_redirect_uri: described(
     list(text({ format: location }), { len_max: 1 }),
-    'Where a request is redirected to, in place of getting 401.',
+    'Where a request is redirected to, in place of getting 401. That page must be open to all, or the redirects never end.',
   ),
   search_user_info: described(
     flag(false),

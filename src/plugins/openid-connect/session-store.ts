@@ -175,9 +175,12 @@ function digestOf(settings: Settings, ...parts: readonly (string | null)[]): Buf
   return hash('sha256', JSON.stringify([settings.issuer, clientIdOf(settings), ...parts]), 'buffer')
 }
 
+/** Routes share a session only if they trust the same sources of claims. Without these endpoints, the id is that of 0.3.0. */
 function idOf(settings: Settings, secret: string): string {
-  const { session_secret, issuers_allowed } = settings
-  return `oidc-${digestOf(settings, 'id', secret, session_secret, ...(issuers_allowed ?? [])).toString('hex')}`
+  const { session_secret, issuers_allowed, token_endpoint, userinfo_endpoint } = settings
+  const endpoints = token_endpoint || userinfo_endpoint ? [token_endpoint, userinfo_endpoint] : []
+  const digest = digestOf(settings, 'id', secret, session_secret, ...(issuers_allowed ?? []), ...endpoints)
+  return `oidc-${digest.toString('hex')}`
 }
 
 function keyOf(settings: Settings, secret: string): Buffer {

@@ -155,7 +155,10 @@ export function isAtRedirectUri(request: PluginRequest, settings: Settings): boo
   )
 }
 
-/** Without `redirect_uri`, each page takes callbacks, and only its form tells the gateway's state from `state=CA`. */
+/**
+ * A callback can arrive at any path: without `redirect_uri`, or behind a proxy that changes paths. Only its form then tells the
+ * gateway's state from `state=CA`.
+ */
 export function hasOwnForm(state: string): boolean {
   return /^[\w-]{43}$/.test(isRepeated(state) ? state.slice(0, -repeatMark.length) : state)
 }
