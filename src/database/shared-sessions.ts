@@ -3,8 +3,11 @@ import { type Kysely, sql } from 'kysely'
 import type { Session } from './session.ts'
 import type { Tables } from './tables.ts'
 
-/** Other clients of the pooler can hide the sharing in one round, by taking and returning sessions. */
-const rounds = 3
+/**
+ * Other clients of the pooler can hide the sharing in one round, by taking and returning sessions. A node that
+ * starts does that several times in a row. Only a pooler in session mode costs all rounds, once for each listener.
+ */
+const rounds = 10
 
 /**
  * Returns true if a connection does not keep its session of the server between transactions. A pooler that prefers

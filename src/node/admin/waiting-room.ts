@@ -30,6 +30,9 @@ export interface WaitingRoomOptions {
 /** A person waits for a start in the background. This is enough for a Postgres that was started at the same time. */
 const backgroundLimitMs = 10_000
 
+/** Like a wrong password, these do not heal by themselves. So a start that cannot use its copy fails, and says why. */
+const finalConditions: ReadonlySet<string> = new Set(['denied', 'read-only', 'full'])
+
 export class WaitingRoom {
   readonly #options: WaitingRoomOptions
   readonly #servers = new CleanupStack()
@@ -58,9 +61,8 @@ export class WaitingRoom {
     const { config, foreground, services } = this.#options
     const isLimited = !foreground || config.strict_start
     const isOver = isLimited && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
-    // A wrong password or a missing right does not heal by itself.
-    const isDenied = error instanceof DatastoreUnusable && error.condition === 'denied'
-    const isFinal = error instanceof LoginRefused || isDenied || config.strict_start
+    const needsPerson = error instanceof DatastoreUnusable && finalConditions.has(error.condition)
+    const isFinal = error instanceof LoginRefused || needsPerson || config.strict_start
     if (isOver || (isFinal && !isCatchingUp)) throw withObstacle(error, obstacle)
     await this.#announce(error, obstacle)
   }

@@ -118,7 +118,8 @@ export class Resumption {
   async #inspect(): Promise<Receipt | string> {
     const { receipts, copy, self, circumstances, mode, refusesStale, clock } = this.#deps
     // This run has begun to register, which may have ended the last run's life.
-    if (!this.receipts.isUntouched) return 'Postgres failed while this node registered'
+    if (!this.receipts.isUntouched)
+      return (await this.receipts.former()) ? 'Postgres failed while this node registered' : noReceipt
     const receipt = await receipts.read()
     if (!receipt) return noReceipt
     const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }
