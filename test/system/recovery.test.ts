@@ -86,7 +86,7 @@ describe('a lost database', () => {
       ca_certificate: { id: authority },
     })
     await add(gateway, '/consumers/mira/acls', { group: 'on', tags: ['1:30'] })
-    await add(gateway, '/consumers/mira/plugins', { name: 'rate-limiting', config: { day: 1000 } })
+    await add(gateway, '/consumers/mira/plugins', { name: 'rate-limiting', config: { day: 1_000_000 } })
     await add(gateway, '/vaults', { name: 'env', prefix: 'mine' })
     await add(apis, '/apis', { name: 'v1', request_path: '/v1', upstream_url: upstream.url })
     await add(apis, '/apis/v1/plugins', { name: 'basic-auth' })
