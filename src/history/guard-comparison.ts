@@ -7,7 +7,7 @@ import type { GatewayModel } from '../model/model.ts'
 import { type Guards, overrides } from './guards.ts'
 import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
 
-/** How the guards of one route fall short of those of another. */
+/** How the guards of one route fall short of another route's guards. */
 export interface Weakness {
   /** True if the guards do not run. Otherwise they run, beside a plugin that can get a request past them. */
   readonly isLost: boolean

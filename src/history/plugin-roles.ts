@@ -2,7 +2,7 @@
 import type { Json, JsonObject, Row } from '../base/json.ts'
 
 const namesByRole = {
-  /** They decide about no request. */
+  /** These plugins decide about no request. */
   harmless: [
     'correlation-id',
     'cors',
@@ -22,9 +22,9 @@ const namesByRole = {
     'udp-log',
     'zipkin',
   ],
-  /** They refuse nothing, but they edit or answer a request before the guards with a lower priority see it. */
+  /** These plugins refuse nothing, but edit or answer a request before the guards with a lower priority see it. */
   intercepts: ['proxy-cache', 'request-transformer'],
-  /** They can only refuse, so one more of them lets nobody in. */
+  /** These guards can only refuse, so adding one admits no further request. */
   refuses: [
     'acl',
     'acme',
@@ -36,11 +36,11 @@ const namesByRole = {
     'response-ratelimiting',
     'standard-webhooks',
   ],
-  /** They tell later guards who calls. They read no rows but credentials and the rows that their settings name. */
+  /** These guards identify the caller for later guards. They read only credentials and the rows that their settings name. */
   identifies: ['basic-auth', 'forward-auth', 'hmac-auth', 'jwt', 'key-auth', 'ldap-auth', 'oauth2', 'oidc'],
-  /** They identify callers too, and can take a caller for a consumer that has no credential. */
+  /** These guards identify callers too, and can take a caller for a consumer that has no credential. */
   'finds-consumers': ['mtls-auth', 'openid-connect', 'session'],
-  /** They run the code of users. */
+  /** These plugins run the code of users. */
   unknown: ['post-function', 'pre-function'],
 } as const
 
