@@ -372,7 +372,8 @@ describe('Postgres database', () => {
     expect(database.pools()).to.deep.equal({ primary: { inUse: 2, idle: 0, waiting: 1 } })
     done.resolve()
     await Promise.all(work)
-    await ping(database)
+    // The first connection can do all the work while the second still opens, and counts as used.
+    await until(() => database.pools().primary?.inUse === 0)
     expect(database.pools()).to.deep.equal({ primary: { inUse: 0, idle: 2, waiting: 0 } })
     const { user, password, host, port, database: name } = test
     const replicated = open({ readUrl: `postgres://${user}:${password}@${host}:${port}/${name}` })
