@@ -106,6 +106,7 @@ describe('RouteRouting', () => {
     const { router, routing } = routingOfBoth()
     router.patch(null, { id: 'api', created_at: 1, upstream_url: 'http://up', request_host: 'a.test' })
     expect(routing.match(requestOf('a.test.:8000', '/'))?.subject.id).equal('api')
+    expect(routing.match(requestOf('a.test..', '/'))?.subject.id).equal('api')
   })
 
   it('matches each reading of a path once', () => {
