@@ -31,6 +31,7 @@ import { readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported, RowsLeftOut } from './errors.ts'
 import { exportGateway } from './export.ts'
+import { describeIssuedLosses } from './issued-losses.ts'
 import { maskEntries, maskStored } from './masked-files.ts'
 import type { StoredRows } from './matching.ts'
 import { describeOmissions } from './omissions.ts'
@@ -328,6 +329,10 @@ export class GatewayConfiguration {
     const told = warnings.map((fault) => errorOf(fault.toJSON()))
     if (compared > 0 && seconds > 0) told.push(slow)
     if (masked > 0) told.push(notCompared(masked))
+    if (at === undefined) {
+      const losses = await describeIssuedLosses(this.#options.store, model.entities.values(), plan.changes)
+      told.push(...losses.map((message) => errorOf({ code: 'issued-rows-deleted', message })))
+    }
     return {
       ...plan,
       position,

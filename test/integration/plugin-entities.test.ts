@@ -194,6 +194,23 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect((await ask('GET', '/door-cards/one/visits')).body.data).to.have.length(1)
   })
 
+  it('warns that pruning a consumer deletes the rows that a plugin has issued to it', async () => {
+    await ask('POST', '/consumers/bob/visits', {})
+    await ask('POST', '/consumers/bob/visits', {})
+    await ask('POST', '/consumers', { username: 'carol' })
+    const { warnings } = await apply(fileOf('[{username: ann}]'), { prune: true })
+    expect(warnings.map(({ code, message }: JsonObject) => [code, message])).to.deep.equal([
+      ['issued-rows-deleted', 'deleting consumer bob also deletes its visits (2)'],
+    ])
+  })
+
+  it('counts the issued rows of fifty pruned consumers, and says that others can have some', async () => {
+    await ask('POST', '/consumers/bob/visits', {})
+    await apply(fileOf(JSON.stringify(Array.from({ length: 59 }, (_, n) => ({ username: `user-${n}` })))))
+    const { warnings } = await apply(fileOf('[{username: ann}]'), { prune: true })
+    expect(warnings.at(-1)?.message).to.equal('deleting 10 more consumers also deletes any visits of theirs')
+  })
+
   it('refuses a vault reference in a sealed field, whose hash would make its text the secret', async () => {
     const { status, body } = await ask('POST', '/consumers/bob/card', { pin: '{vault://env/pin}' })
     expect([status, Object.keys(body.fields ?? {})]).to.deep.equal([400, ['pin']])
