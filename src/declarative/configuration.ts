@@ -161,7 +161,8 @@ export class GatewayConfiguration {
 
   async plan(request: ConfigurationRequest, isMasked = false): Promise<ConfigurationReport> {
     const made = await this.#plan(request, { isMasked, at: request.at })
-    return Array.isArray(made) ? refusal(made) : this.#report(made)
+    if (Array.isArray(made)) return refusal(made)
+    return request.at === undefined ? this.#preview(made) : this.#report(made)
   }
 
   /** @param files  only for `start --apply`, which keeps a record of what it created */
@@ -215,7 +216,7 @@ export class GatewayConfiguration {
     if (Array.isArray(plan)) return { report: undoRefusal(plan) }
     const { undoes, openings } = plan
     const made = { ...plan, position: snapshot.position, describe: reportMaskedChange }
-    if (actor === undefined) return { report: { ...this.#report(made), undoes, openings } }
+    if (actor === undefined) return { report: { ...(await this.#preview(made)), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
       return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
     const message = request.message ?? `undo of ${nameOfRange(request)}`
@@ -329,10 +330,6 @@ export class GatewayConfiguration {
     const told = warnings.map((fault) => errorOf(fault.toJSON()))
     if (compared > 0 && seconds > 0) told.push(slow)
     if (masked > 0) told.push(notCompared(masked))
-    if (at === undefined) {
-      const losses = await describeIssuedLosses(this.#options.store, model.entities.values(), plan.changes)
-      told.push(...losses.map((message) => errorOf({ code: 'issued-rows-deleted', message })))
-    }
     return {
       ...plan,
       position,
@@ -363,6 +360,14 @@ export class GatewayConfiguration {
 
   #tableOf(kind: string): Table {
     return tableOf(this.#options.model.entities.get(kind) as Entity)
+  }
+
+  /** Reports a plan that someone reviews. It takes more queries, which a write should not wait for. */
+  async #preview(plan: ReportedPlan): Promise<ConfigurationReport> {
+    const { store, model } = this.#options
+    const losses = await describeIssuedLosses(store, model.entities.values(), plan.changes)
+    const warnings = losses.map((message) => errorOf({ code: 'issued-rows-deleted', message }))
+    return this.#report({ ...plan, warnings: [...plan.warnings, ...warnings] })
   }
 
   #report(plan: ReportedPlan): ConfigurationReport {

@@ -89,6 +89,8 @@ describe('entities of a custom plugin for the consumers of routes', () => {
 
   const apply = async (text: string, options: JsonObject = {}) =>
     (await ask('POST', '/config/apply', { files: [{ name: 'kong.yml', text }], ...options })).body
+  const planPruning = async (text: string) =>
+    (await ask('POST', '/config/plan', { files: [{ name: 'kong.yml', text }], prune: true })).body
   const fileOf = (consumers: string) => `_format_version: "3.0"\nconsumers: ${consumers}`
   const cards = async () => (await ask('GET', '/door-cards')).body.data
 
@@ -197,8 +199,8 @@ describe('entities of a custom plugin for the consumers of routes', () => {
   it('warns that pruning a consumer deletes the rows that a plugin has issued to it', async () => {
     await ask('POST', '/consumers/bob/visits', {})
     await ask('POST', '/consumers/bob/visits', {})
-    await ask('POST', '/consumers', { username: 'carol' })
-    const { warnings } = await apply(fileOf('[{username: ann}]'), { prune: true })
+    await ask('POST', '/consumers', { username: 'ann' })
+    const { warnings } = await planPruning(fileOf('[{username: carol}]'))
     expect(warnings.map(({ code, message }: JsonObject) => [code, message])).to.deep.equal([
       ['issued-rows-deleted', 'deleting consumer bob also deletes its visits (2)'],
     ])
@@ -207,8 +209,9 @@ describe('entities of a custom plugin for the consumers of routes', () => {
   it('counts the issued rows of fifty pruned consumers, and says that others can have some', async () => {
     await ask('POST', '/consumers/bob/visits', {})
     await apply(fileOf(JSON.stringify(Array.from({ length: 59 }, (_, n) => ({ username: `user-${n}` })))))
-    const { warnings } = await apply(fileOf('[{username: ann}]'), { prune: true })
+    const { warnings } = await planPruning(fileOf('[{username: ann}]'))
     expect(warnings.at(-1)?.message).to.equal('deleting 10 more consumers also deletes any visits of theirs')
+    await apply(fileOf('[{username: ann}]'), { prune: true })
   })
 
   it('refuses a vault reference in a sealed field, whose hash would make its text the secret', async () => {
