@@ -13,6 +13,7 @@ import { restyJwtModules } from './resty-jwt.ts'
 import { keyModules } from './resty-keys.ts'
 import { restyLrucache } from './resty-lrucache.ts'
 import { restyRedis } from './resty-redis.ts'
+import { restyTemplate } from './resty-template.ts'
 import { socketUrl } from './socket-url.ts'
 
 export const luaModules: readonly LuaLibrary<ModuleContext>[] = [
@@ -25,6 +26,7 @@ export const luaModules: readonly LuaLibrary<ModuleContext>[] = [
   socketUrl,
   restyRedis,
   restyCookie,
+  restyTemplate,
   ...restyJwtModules,
   ...digestModules,
   ...cipherModules,
