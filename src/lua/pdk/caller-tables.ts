@@ -11,7 +11,7 @@ import { fromData, type HostValue, type LuaRef, LuaTable, toData, toText } from 
 /** `groups` stands in `ngx.ctx`, and `sharedGroups` in `kong.ctx.shared`. */
 export type CallerPart = 'consumer' | 'credential' | 'groups' | 'sharedGroups'
 
-export type TableRuntime = Pick<LuaRuntime<never>, 'hold' | 'copy' | 'broken'>
+export type TableRuntime = Pick<LuaRuntime<never>, 'hold' | 'copy' | 'broken' | 'tenants'>
 
 interface Kept {
   readonly table: LuaRef | undefined

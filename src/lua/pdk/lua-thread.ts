@@ -10,11 +10,16 @@ import { stateOf } from './request-state.ts'
 
 export type LuaHost = ThreadServices['host']
 
+/** Each replaced runtime holds up to `lua.memory_max` until its last request ends, which a WebSocket can delay for days. */
+const retiredMax = 3
+
 export class LuaThread implements ThreadServices {
   readonly host: LuaHost
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
   #runtime: LuaRuntime<PdkContext> | undefined
+  /** The oldest comes first. */
+  #retired: WeakRef<LuaRuntime<PdkContext>>[] = []
 
   constructor(host: LuaHost) {
     this.host = host
@@ -25,8 +30,7 @@ export class LuaThread implements ThreadServices {
   /** The runtime is replaced if its memory stays full, so references must be kept by their runtime. */
   get runtime(): LuaRuntime<PdkContext> {
     if (this.#runtime && !this.#runtime.exhausted) return this.#runtime
-    if (this.#runtime)
-      this.host.logger.warn('the memory of Lua stayed full, so its variables and caches start empty')
+    if (this.#runtime) this.#retire(this.#runtime)
     this.#runtime = new LuaRuntime<PdkContext>({
       libraries: luaLibraries,
       clock: this.host.clock,
@@ -49,6 +53,19 @@ export class LuaThread implements ThreadServices {
   requireEnabled({ modules }: LuaOwner): void {
     if (!modules && !this.options.isEnabled)
       throw new Error('the setting lua.enabled turns Lua off on this node')
+  }
+
+  #retire(runtime: LuaRuntime<PdkContext>): void {
+    const { logger } = this.host
+    logger.warn('the memory of Lua stayed full, so its variables and caches start empty')
+    this.#retired = [...this.#retired.filter((old) => old.deref()), new WeakRef(runtime)]
+    const inUse = this.#retired.flatMap((old) => old.deref() ?? []).filter(({ tenants }) => tenants.size > 0)
+    for (const { tenants } of inUse.slice(0, -retiredMax)) {
+      logger.warn('too many old Lua runtimes are in use, so the requests in the oldest lose their tables', {
+        requests: tenants.size,
+      })
+      for (const tenant of tenants) tenant.evict()
+    }
   }
 
   #refusalOf(name: string): string | undefined {

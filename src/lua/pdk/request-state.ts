@@ -15,6 +15,8 @@ interface Tables {
   readonly caller: CallerTables
 }
 
+const tablesLost = "Lua has started again during the request, so the request's tables are lost"
+
 const states = new PerRequest<RequestState>()
 
 export function stateOf(request: PluginRequest): RequestState {
@@ -40,6 +42,7 @@ export class RequestState {
   #response: ResponseState | undefined
   #calls: OutgoingCalls | undefined
   #tables: Tables | undefined
+  #isEvicted = false
   #isKeeping = false
 
   constructor(request: PluginRequest) {
@@ -107,22 +110,32 @@ export class RequestState {
    */
   tablesIn(runtime: TableRuntime): Tables {
     if (this.#tables?.runtime === runtime) return this.#tables
-    if (this.#tables)
-      throw new Error("Lua has started again during the request, so the request's tables are lost")
-    const byName = new Map<string, LuaRef>()
-    const caller = new CallerTables(this.request, runtime)
-    this.#tables = { runtime, byName, caller }
-    const release = () => {
-      for (const table of byName.values()) table.release()
-      byName.clear()
-      caller.release()
-    }
-    this.request.cleanups = [...(this.request.cleanups ?? []), release]
+    if (this.#tables || this.#isEvicted) throw new Error(tablesLost)
+    this.#tables = { runtime, byName: new Map(), caller: new CallerTables(this.request, runtime) }
+    runtime.tenants.add(this)
+    this.request.cleanups = [...(this.request.cleanups ?? []), () => this.#release()]
     return this.#tables
+  }
+
+  #release(): void {
+    if (!this.#tables) return
+    const { runtime, byName, caller } = this.#tables
+    runtime.tenants.delete(this)
+    for (const table of byName.values()) table.release()
+    byName.clear()
+    caller.release()
+  }
+
+  /** Gives the tables up, so that the memory of their runtime can be freed. The request's further Lua fails. */
+  evict(): void {
+    this.#tables?.runtime.tenants.delete(this)
+    this.#tables = undefined
+    this.#isEvicted = true
   }
 
   /** Shows later plugins the caller as Lua has left it. */
   settleCaller(): void {
+    if (this.#isEvicted) throw new Error(tablesLost)
     this.#tables?.caller.settle()
   }
 }

@@ -27,6 +27,11 @@ export interface LuaRuntimeOptions<Context> {
   hasModules?(context: Context): boolean
 }
 
+export interface Tenant {
+  /** Drops all references to the runtime. */
+  evict(): void
+}
+
 /** The results of the prelude. */
 type Prelude = [
   openGlobal: LuaRef,
@@ -46,6 +51,8 @@ const liveShareMax = 0.5
 export class LuaRuntime<Context> {
   /** The `require` of users. */
   readonly require: LuaRef
+  /** The open requests that have values here, and so keep this runtime's memory alive. */
+  readonly tenants = new Set<Tenant>()
   readonly #options: LuaRuntimeOptions<Context>
   readonly #bounds: LuaBounds
   readonly #machine: Machine<Context>
