@@ -130,6 +130,8 @@ export interface LuaOptions {
   readonly heldBytesMax: number
   /** See base/shared-dictionary.ts. */
   readonly sharedMemory: SharedArrayBuffer
+  /** This thread's number from 0, and the number of workers. Default: the only worker. */
+  readonly worker?: { readonly id: number; readonly count: number }
 }
 
 export interface SeriesWriter {

@@ -1,28 +1,29 @@
-// The functions of `ngx` that need no request: encodings, digests and the time.
+// The functions of `ngx` that need no request: encodings and digests.
 import { createHash, createHmac } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { type LuaLibrary, results } from '../runtime/library.ts'
-import { type HostValue, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
+import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
+import { type LuaValue, stringArgument } from '../runtime/values.ts'
 import type { PdkContext, PdkFunction } from './context.ts'
 import {
-  decodeArguments,
   encodeArguments,
   escapeComponent,
   percentEncode,
+  readArguments,
   unescapeComponent,
 } from './uri-coding.ts'
 
-/** nginx takes nil for an empty string here. */
+/** nginx takes nil for an empty string here, and a boolean for its name. */
 function ofString(
   name: string,
-  convert: (bytes: string, second: LuaValue) => HostValue,
+  convert: (bytes: string, second: LuaValue) => HostResult,
 ): Record<string, PdkFunction> {
-  return { [name]: (_, value, second) => convert(stringArgument(value ?? '', 1, name), second) }
+  const bytesOf = (value: LuaValue) =>
+    typeof value === 'boolean' ? String(value) : stringArgument(value ?? '', 1, name)
+  return { [name]: (_, value, second) => convert(bytesOf(value), second) }
 }
 
 const bufferOf = (bytes: string) => Buffer.from(bytes, 'latin1')
 const digestOf = (algorithm: string, bytes: string) => createHash(algorithm).update(bytes, 'latin1').digest()
-const httpTime = (seconds: LuaValue) => new Date(numberArgument(seconds, 1, 'http_time') * 1000).toUTCString()
 
 export const ngxCoding: LuaLibrary<PdkContext> = {
   name: 'ngx',
@@ -38,7 +39,7 @@ export const ngxCoding: LuaLibrary<PdkContext> = {
     ),
     ...ofString('unescape_uri', unescapeComponent),
     encode_args: (_, table) => encodeArguments(table),
-    ...ofString('decode_args', (query) => decodeArguments(query)),
+    ...ofString('decode_args', readArguments),
     ...ofString('md5', (bytes) => digestOf('md5', bytes).toString('hex')),
     ...ofString('md5_bin', (bytes) => digestOf('md5', bytes)),
     ...ofString('sha1_bin', (bytes) => digestOf('sha1', bytes)),
@@ -49,20 +50,6 @@ export const ngxCoding: LuaLibrary<PdkContext> = {
     ),
     ...ofString('crc32_short', (bytes) => crc32(bufferOf(bytes))),
     ...ofString('crc32_long', (bytes) => crc32(bufferOf(bytes))),
-    time: ({ clock }) => Math.floor(clock.now() / 1000),
-    now: ({ clock }) => Math.floor(clock.now()) / 1000,
-    update_time() {},
-    utctime: ({ clock }) => new Date(clock.now()).toISOString().slice(0, 19).replace('T', ' '),
-    localtime: ({ clock }) => localTime(clock.now()),
-    today: ({ clock }) => localTime(clock.now()).slice(0, 10),
-    // nginx writes the year with two digits up to 2037.
-    cookie_time: (_, seconds) =>
-      httpTime(seconds).replace(
-        / (\w{3}) (\d{4})/,
-        (_, month, year) => `-${month}-${year > 2037 ? year : year.slice(2)}`,
-      ),
-    http_time: (_, seconds) => httpTime(seconds),
-    ...ofString('parse_http_time', (text) => (text.endsWith(' GMT') && Date.parse(text) / 1000) || undefined),
   },
 }
 
@@ -75,11 +62,6 @@ export const ngxBase64: LuaLibrary<PdkContext> = {
       decodeBase64(stringArgument(text, 1, 'decode_base64url'), /^[\w-]*$/) ??
       results(undefined, 'invalid input'),
   },
-}
-
-function localTime(ms: number): string {
-  const wall = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000)
-  return wall.toISOString().slice(0, 19).replace('T', ' ')
 }
 
 /** nginx reads up to the first `=`, and needs no padding. Node alone would skip invalid characters. */

@@ -1,5 +1,6 @@
 // `ngx.re` on RE2, which matches in linear time. A pattern that RE2 cannot run raises an error. nginx would return
 // nil and a message, which a guard takes for "no match".
+import { isUtf8 } from 'node:buffer'
 import type { RE2JS } from 're2js'
 import { describeError } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
@@ -21,6 +22,17 @@ const programsMax = 1024
 const instructionsPerMatch = 50
 const programsOf = memoize((_thread: object) => new Map<string, RE2JS>())
 
+/** A character of UTF-8 beyond ASCII (RFC 3629 §4), or else one such byte. */
+const multibyte =
+  /(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]/g
+
+/** RE2's `\s` lacks the vertical tab, which a client could send to pass a filter, and its `\v` is only that character. */
+const classesOfPcre: Readonly<Record<string, string>> = {
+  '\\s': '[:space:]',
+  '\\S': '[:^space:]',
+  '\\v': '\\x85\\n-\\r',
+}
+
 /** Offsets count bytes from 0. A group that took no part is undefined. */
 interface Match {
   readonly groups: readonly (readonly [start: number, end: number] | undefined)[]
@@ -33,8 +45,12 @@ export const ngxRe: LuaLibrary<PdkContext> = {
   internals: {
     /** Returns the captures, the start and the end of the n-th group, and the position after the match. */
     first(context, subject, pattern, options, position, nth) {
-      const [match] = search(context, subject, pattern, options, 1, Number(position ?? 1) - 1)
+      // nginx searches a missing header as the text "nil". A match of that text could open a guard, so it is an error.
+      const text = subject === undefined || typeof subject === 'boolean' ? String(subject ?? 'nil') : subject
+      const [match] = search(context, text, pattern, options, 1, Number(position ?? 1) - 1)
       if (!match) return undefined
+      if (subject === undefined)
+        throw new LuaFault('the subject of ngx.re is nil, and the pattern matches the text "nil"')
       const group = match.groups[Number(nth ?? 0)]
       return results(match.captures, group && group[0] + 1, group?.[1], (match.groups[0]?.[1] ?? 0) + 1)
     },
@@ -65,7 +81,8 @@ function M.match(subject, pattern, options, state, given)
 end
 
 function M.find(subject, pattern, options, state, nth)
-  local _, from, to = first(subject, pattern, options, state, nth)
+  local captures, from, to = first(subject, pattern, options, state, nth)
+  if captures and nth and tonumber(nth) > #captures then return nil, nil, 'nth out of bound' end
   return from, to
 end
 
@@ -78,10 +95,10 @@ function M.gmatch(subject, pattern, options)
 end
 
 local function expand(template, captures)
-  return (template:gsub('%$(%$?){?(%d*)(}?)', function(dollar, number, brace)
-    if dollar == '$' then return '$' .. number .. brace end
+  return (template:gsub('%$(%$?)({?)(%d*)(}?)', function(dollar, open, number, close)
+    if dollar == '$' then return '$' .. open .. number .. close end
     if number == '' then error('failed to compile the replacement template', 2) end
-    return captures[tonumber(number)] or ''
+    return (captures[tonumber(number)] or '') .. (open == '' and close or '')
   end))
 end
 
@@ -105,7 +122,7 @@ function M.gsub(subject, pattern, replacement, options) return replace(subject, 
 export const ngxReModule: LuaLibrary<PdkContext> = {
   name: 'ngx.re',
   kind: 'module',
-  functions: {
+  internals: {
     /** The first group of a separator is a part too. Without a limit, empty parts at the end are dropped. */
     split(context, subject, pattern, options, state, limit) {
       const bytes = stringArgument(subject, 1, 'split')
@@ -126,6 +143,14 @@ export const ngxReModule: LuaLibrary<PdkContext> = {
       return parts
     },
   },
+  source: `local M, host = ...
+function M.split(subject, pattern, options, state, limit, given)
+  local parts = host.split(subject, pattern, options, state, limit)
+  if not given then return parts end
+  for index = 1, #parts + 1 do given[index] = parts[index] end
+  return given
+end`,
+  names: ['split'],
 }
 
 function search(
@@ -139,11 +164,11 @@ function search(
   const options = stringArgument(flags ?? '', 3, 'ngx.re')
   const program = programOf(context, stringArgument(pattern, 2, 'ngx.re'), options)
   const bytes = stringArgument(subject, 1, 'ngx.re')
-  const text = options.includes('u') ? toText(bytes) : bytes
+  const text = options.includes('u') ? toText(withoutInvalidBytes(bytes)) : bytes
   const toOffset = (index: number) => (text === bytes ? index : toBytes(text.slice(0, index)).length)
   const matcher = program.matcher(text)
   const matches: Match[] = []
-  let at = text === bytes ? Math.max(from, 0) : toText(bytes.slice(0, from)).length
+  let at = text === bytes ? Math.max(from, 0) : toText(withoutInvalidBytes(bytes.slice(0, from))).length
   while (matches.length < most && at <= text.length && matcher.find(at)) {
     if (options.includes('a') && matcher.start() !== at) break
     // Each search is linear, but many of them on one subject need not be.
@@ -152,9 +177,16 @@ function search(
       matcher.start(n) < 0 ? undefined : ([toOffset(matcher.start(n)), toOffset(matcher.end(n))] as const),
     )
     matches.push({ groups, captures: capturesOf(program, bytes, groups) })
-    at = matcher.end() + (matcher.end() === matcher.start() ? 1 : 0)
+    at = matcher.end()
+    if (at === matcher.start()) at += (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1
   }
   return matches
+}
+
+/** Replaces each byte that is not UTF-8 by one control character, so that the offsets of a match stay right. */
+function withoutInvalidBytes(bytes: string): string {
+  if (isUtf8(Buffer.from(bytes, 'latin1'))) return bytes
+  return bytes.replace(multibyte, (found) => (found.length > 1 ? found : '\x1a'))
 }
 
 function capturesOf(program: RE2JS, bytes: string, groups: Match['groups']): Match['captures'] {
@@ -187,10 +219,23 @@ function compile(pattern: string, options: string): RE2JS {
   if (unknown) throw new LuaFault(`ngx.re has no option "${unknown}" in Troop`)
   const inline = options.replace(/[^ims]/g, '')
   try {
-    return compileProgram(options.includes('u') ? toText(pattern) : pattern, (source) =>
-      inline === '' ? source : `(?${inline})${source}`,
+    return compileProgram(
+      options.includes('u') ? toText(pattern) : pattern,
+      (source) => (inline && `(?${inline})`) + withClassesOfPcre(source),
     )
   } catch (error) {
     throw new LuaFault(`ngx.re cannot run "${pattern}": ${toBytes(describeError(error))}`)
   }
+}
+
+function withClassesOfPcre(pattern: string): string {
+  let isInClass = false
+  return pattern.replace(/\\Q.*?(?:\\E|$)|\\.|\[:\^?\w+:\]|\[\^?\]?|\]/gs, (token) => {
+    const members = classesOfPcre[token]
+    if (members) return isInClass ? members : `[${members}]`
+    // A bracket at the start of a class is a member of it.
+    if (/^\[\^?\]?$/.test(token)) isInClass = !(isInClass && token.endsWith(']'))
+    else if (token === ']') isInClass = false
+    return token
+  })
 }

@@ -2,12 +2,31 @@
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import { LuaTable, stringArgument } from '../runtime/values.ts'
-import { beforeUpstream, during, type PdkContext, withBody, withRequest } from './context.ts'
-import { assignField, getHeadersSource, tableOfFields } from './fields.ts'
+import {
+  beforeUpstream,
+  during,
+  type PdkContext,
+  type PdkFunction,
+  withBody,
+  withRequest,
+} from './context.ts'
+import { assignField, type Fields, getHeadersSource, tableOfFields } from './fields.ts'
 import { ofRequest } from './kong-request.ts'
 import { responseFieldsOf } from './kong-response.ts'
 import { methods, setMethod, setQuery } from './kong-service.ts'
-import { decodeArguments, encodeArguments } from './uri-coding.ts'
+import { knownBodyOf, warnOfDifference } from './ngx-differences.ts'
+import type { RequestState } from './request-state.ts'
+import { encodeArguments, readArguments } from './uri-coding.ts'
+
+/** As with arguments, the table has all headers even if they are more than the code's own limit. */
+const headersSource = `${getHeadersSource}
+local all_headers = M.get_headers
+function M.get_headers(most, is_raw)
+  if is_raw then host.warn_of_raw() end
+  most = tonumber(most) or 0
+  if most > 0 and host.count_headers() > most then return all_headers(), 'truncated' end
+  return (all_headers())
+end`
 
 export const ngxReq: LuaLibrary<PdkContext> = {
   name: 'ngx.req',
@@ -21,7 +40,8 @@ export const ngxReq: LuaLibrary<PdkContext> = {
     start_time: ofRequest(({ incoming }) => Math.floor(incoming.receivedAt) / 1000),
     set_header: during(withRequest, ({ fields }, name, value) => assignField(fields, name, value)),
     clear_header: during(withRequest, ({ fields }, name) => assignField(fields, name, undefined)),
-    get_uri_args: ofRequest(({ query }) => decodeArguments(query)),
+    // Troop has neither subrequests nor internal redirects.
+    is_internal: () => false,
     set_uri_args: during(beforeUpstream, (state, query) =>
       setQuery(
         state,
@@ -39,26 +59,60 @@ export const ngxReq: LuaLibrary<PdkContext> = {
     discard_body: during(beforeUpstream, (state) => {
       if (!state.body && state.request.incoming.body) state.setBody('')
     }),
-    get_body_data: during(withRequest, ({ body }) => (body?.length ? body : undefined)),
+    get_body_data(context, most) {
+      context.stateIn(withRequest)
+      const body = knownBodyOf(context, 'ngx.req.get_body_data')
+      return body?.length ? body.subarray(0, Number(most) || undefined) : undefined
+    },
     // A body is never kept in a file.
     get_body_file: () => undefined,
     set_body_data: during(beforeUpstream, (state, body) =>
       state.setBody(stringArgument(body, 1, 'set_body_data')),
     ),
-    get_post_args: during(withRequest, ({ body }) => {
+    get_post_args: during(withRequest, ({ body }, most) => {
       if (!body) throw new LuaFault('no request body found; maybe you should turn on lua_need_request_body?')
-      return decodeArguments(body.toString('latin1'))
+      return readArguments(body.toString('latin1'), most)
     }),
   },
-  internals: { headers: during(withRequest, ({ fields }) => tableOfFields(fields)) },
-  source: getHeadersSource,
-  names: ['get_headers'],
+  internals: {
+    ...headerInternals('ngx.req', ({ fields }) => fields),
+    uri_args: during(withRequest, ({ request }, most) => readArguments(request.query, most)),
+  },
+  source: `${headersSource}
+function M.get_uri_args(most, given)
+  local arguments, truncated = host.uri_args(most)
+  if given then
+    for name in pairs(given) do given[name] = nil end
+    for name, value in pairs(arguments) do given[name] = value end
+  end
+  if truncated then return given or arguments, truncated end
+  return given or arguments
+end`,
+  names: ['get_headers', 'get_uri_args'],
 }
 
 export const ngxResp: LuaLibrary<PdkContext> = {
   name: 'ngx.resp',
   kind: 'global',
-  internals: { headers: during(withRequest, (state) => tableOfFields(responseFieldsOf(state))) },
-  source: getHeadersSource,
+  internals: headerInternals('ngx.resp', responseFieldsOf),
+  source: headersSource,
   names: ['get_headers'],
+}
+
+function headerInternals(
+  table: string,
+  fieldsOf: (state: RequestState) => Fields,
+): Record<string, PdkFunction> {
+  return {
+    headers: during(withRequest, (state) => tableOfFields(fieldsOf(state))),
+    count_headers: during(withRequest, (state) => {
+      const fields = fieldsOf(state)
+      return fields.names().flatMap((name) => fields.all(name)).length
+    }),
+    warn_of_raw: (context) =>
+      warnOfDifference(
+        context,
+        `${table}.get_headers gives the names in lower case, also with the argument raw`,
+      ),
+  }
 }

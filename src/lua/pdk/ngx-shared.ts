@@ -21,7 +21,7 @@ function withKey(method: Method): PdkFunction {
 }
 
 /** @param refusalOf  says why the value is not stored */
-function storing(refusalOf: (exists: boolean) => string | false): PdkFunction {
+function storing(refusalOf: (exists: boolean, value: LuaValue) => string | false): PdkFunction {
   return withKey((context, key, value, seconds, flags) => {
     if (typeof value === 'object') return results(undefined, 'bad value type')
     const { dictionary } = context.thread
@@ -31,7 +31,7 @@ function storing(refusalOf: (exists: boolean) => string | false): PdkFunction {
       return results(false, 'no memory', false)
     let refusal: string | false = false
     dictionary.update(key, (before) => {
-      refusal = refusalOf(before !== undefined)
+      refusal = refusalOf(before !== undefined, value)
       return refusal ? before : entry
     })
     return results(!refusal, refusal || undefined, false)
@@ -48,11 +48,13 @@ const increment: Method = (context, key, step, first, seconds) => {
   })
   if (!after) return results(undefined, 'not found')
   const [value] = contentOf(after)
-  return typeof value === 'number' ? value : results(undefined, 'not a number')
+  if (typeof value !== 'number') return results(undefined, 'not a number')
+  return start ? results(value, undefined, false) : value
 }
 
 const set = storing(() => false)
-const add = storing((exists) => exists && 'exists')
+const nilRefusal = 'attempt to add or replace nil values'
+const add = storing((exists, value) => (value === undefined ? nilRefusal : exists && 'exists'))
 
 const methods: Readonly<Record<string, PdkFunction>> = {
   get: withKey(({ thread }, key) => {
@@ -64,7 +66,7 @@ const methods: Readonly<Record<string, PdkFunction>> = {
   safe_set: set,
   add,
   safe_add: add,
-  replace: storing((exists) => !exists && 'not found'),
+  replace: storing((exists, value) => (value === undefined ? nilRefusal : !exists && 'not found')),
   delete: (context, dictionary, key) => set(context, dictionary, key),
   incr: withKey(increment),
   ttl: withKey(({ thread, clock }, key) => {
@@ -73,7 +75,8 @@ const methods: Readonly<Record<string, PdkFunction>> = {
     return Number.isFinite(expiresAt) ? Math.round(expiresAt - clock.monotonic()) / 1000 : 0
   }),
   expire: withKey((context, key, seconds) => {
-    const expiresAt = expiryOf(context, seconds)
+    // Only here does nginx take a negative time, as "never".
+    const expiresAt = expiryOf(context, Number(seconds) < 0 ? 0 : seconds)
     const entry = context.thread.dictionary.update(key, (before) => before && { ...before, expiresAt })
     return entry ? true : results(undefined, 'not found')
   }),
@@ -95,9 +98,13 @@ local methods = {}
 for _, name in ipairs({ ${Object.keys(methods).map((name) => `'${name}'`)} }) do
   methods[name] = function(self, ...) return host[name](self.name, ...) end
 end
-local dictionary = { __index = methods }
+local dictionary, made = { __index = methods }, setmetatable({}, { __mode = 'v' })
 rawset(M, 'shared', setmetatable({}, {
-  __index = function(_, name) return setmetatable({ name = name }, dictionary) end,
+  __index = function(_, name)
+    local found = made[name] or setmetatable({ name = name }, dictionary)
+    if name ~= nil then made[name] = found end
+    return found
+  end,
 }))`,
   names: ['shared'],
 }
@@ -106,9 +113,10 @@ function keysOf({ thread }: PdkContext, dictionary: LuaValue): string[] {
   return thread.dictionary.keys().filter((key) => key.startsWith(prefixOf(dictionary)))
 }
 
+/** nginx refuses to store with a negative time, such as the rest of an expired token. Here the entry expires at once. */
 function expiryOf({ clock }: PdkContext, seconds: LuaValue): number {
   const ms = numberArgument(seconds ?? 0, 3, 'exptime') * 1000
-  return ms > 0 ? clock.monotonic() + ms : Number.POSITIVE_INFINITY
+  return ms === 0 || Number.isNaN(ms) ? Number.POSITIVE_INFINITY : clock.monotonic() + ms
 }
 
 /** The text has the first letter of the type, the flags, a space and the value. */

@@ -1,43 +1,56 @@
 // `ngx.var`. A variable that Troop lacks raises an error, since a guard could take nil for permission.
+import { hostname } from 'node:os'
 import { posix } from 'node:path'
-import type { Clock } from '../../base/clock.ts'
+import { memoize } from '../../base/memoize.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
-import { hostOf, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
+import { hostOf, nameIn, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
 import { type PdkContext, withRequest } from './context.ts'
-import { inAllSpellings } from './fields.ts'
+import { type Fields, inAllSpellings } from './fields.ts'
 import { responseFieldsOf, statusOf } from './kong-response.ts'
 import { serviceFieldsOf, serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
+import { knownBodyOf } from './ngx-differences.ts'
+import { isoTime, logTime } from './ngx-time.ts'
+import { workerOf } from './ngx-worker.ts'
 import type { RequestState } from './request-state.ts'
 import { unescapeComponent } from './uri-coding.ts'
 
-type Variable = (state: RequestState, clock: Clock) => string | number | undefined
+type Variable = (state: RequestState, context: PdkContext) => string | number | undefined
 
-const queryOf: Variable = ({ request }) => request.query || undefined
+/** A query that has been emptied is not nil. */
+const queryOf: Variable = ({ request }) =>
+  request.query || (/\?./.test(request.incoming.target) ? '' : undefined)
+const uriOf: Variable = ({ request, uri }) => uri ?? decodedPath(rawPathOf(request))
 const requestIdOf: Variable = ({ request }) => request.id
 
 const variables: Readonly<Record<string, Variable>> = {
   args: queryOf,
   binary_remote_addr: ({ request }) => addressBytes(request.clientAddress),
+  connection: (state, context) => serialsOf(state, context).connection,
+  connection_requests: (state, context) => serialsOf(state, context).request,
   content_length: ({ fields }) => fields.all('content-length')[0],
   content_type: ({ fields }) => fields.all('content-type')[0],
-  host: ({ request }) => hostOf(request),
+  document_uri: uriOf,
+  host: currentHostOf,
+  hostname: () => hostname().toLowerCase(),
   https: ({ request }) => (request.incoming.encrypted ? 'on' : ''),
   is_args: ({ request }) => (request.query ? '?' : ''),
   kong_request_id: requestIdOf,
-  msec: (_, clock) => (clock.now() / 1000).toFixed(3),
+  msec: (_, { clock }) => (clock.now() / 1000).toFixed(3),
+  pid: () => process.pid,
   query_string: queryOf,
   realip_remote_addr: ({ request }) => peerAddressOf(request),
+  realip_remote_port: ({ request }) => peerPortOf(request),
   remote_addr: ({ request }) => request.clientAddress,
   remote_port: ({ request }) => peerPortOf(request),
   remote_user: ({ fields }) => basicUserOf(fields.all('authorization')[0]),
   request: ({ request: { incoming } }) =>
     `${incoming.method} ${incoming.target} HTTP/${incoming.httpVersion}`,
-  request_body: ({ body }) => body?.toString('latin1') || undefined,
+  request_body: (_, context) => knownBodyOf(context, 'ngx.var.request_body')?.toString('latin1') || undefined,
   request_id: requestIdOf,
   request_method: ({ request }) => request.method,
-  request_time: ({ request }, clock) =>
+  request_time: ({ request }, { clock }) =>
     (Math.max(clock.now() - request.incoming.receivedAt, 0) / 1000).toFixed(3),
   request_uri: ({ request }) => pathAndQuery(request.incoming.target),
   scheme: ({ request }) => schemeOf(request),
@@ -46,17 +59,19 @@ const variables: Readonly<Record<string, Variable>> = {
   server_protocol: ({ request }) => `HTTP/${request.incoming.httpVersion}`,
   ssl_server_name: ({ request }) => socketOf(request).servername || undefined,
   status: (state) => statusOf(state) ?? '000',
+  time_iso8601: (_, { clock }) => isoTime(clock.now()),
+  time_local: (_, { clock }) => logTime(clock.now()),
   upstream_host: ({ request }) => request.host,
   upstream_scheme: ({ service }) => String(service.protocol ?? ''),
   upstream_status: serviceStatusOf,
   upstream_uri: ({ request }) => request.path,
-  uri: ({ request, uri }) => uri ?? decodedPath(rawPathOf(request)),
+  uri: uriOf,
 }
 
 /** By the beginning of their names. */
 const families: Readonly<Record<string, (state: RequestState, name: string) => string | undefined>> = {
   arg_: ({ request }, name) => findPair(request.query?.split('&') ?? [], name),
-  cookie_: ({ fields }, name) => findPair(fields.all('cookie').join(';').split(/; */), name),
+  cookie_: ({ fields }, name) => findPair(cookiesOf(fields), name),
   http_: ({ fields }, name) => joined(inAllSpellings(fields, name), name === 'cookie' ? '; ' : ', '),
   sent_http_: (state, name) => joined(inAllSpellings(responseFieldsOf(state), name), ', '),
   upstream_http_: (state, name) => joined(inAllSpellings(serviceFieldsOf(state), name), ', '),
@@ -76,7 +91,7 @@ export const variableNames = [...Object.keys(variables), ...Object.keys(families
 export function readVariable(context: PdkContext, key: LuaValue): string | undefined {
   const state = context.stateIn(withRequest)
   const name = String(key).toLowerCase()
-  if (Object.hasOwn(variables, name)) return variables[name]?.(state, context.clock)?.toString()
+  if (Object.hasOwn(variables, name)) return variables[name]?.(state, context)?.toString()
   const family = Object.keys(families).find((start) => name.startsWith(start))
   if (family === undefined) throw new LuaFault(`ngx.var.${name} does not exist in Troop`)
   return families[family]?.(state, name.slice(family.length))
@@ -86,6 +101,40 @@ export function writeVariable(state: RequestState, key: LuaValue, value: LuaValu
   const name = String(key).toLowerCase()
   if (!Object.hasOwn(setters, name)) throw new LuaFault(`ngx.var.${name} cannot be set in Troop`)
   setters[name]?.(state, stringArgument(value ?? '', 3, 'ngx.var'))
+}
+
+/** The variable follows a `Host` that Lua has set. */
+function currentHostOf({ request, fields }: RequestState): string {
+  const [host] = fields.all('host')
+  return host === undefined || host === request.incoming.headers.all('host')[0]
+    ? hostOf(request)
+    : nameIn(host)
+}
+
+interface Serials {
+  readonly connection: number
+  readonly request: number
+}
+
+const serialTables = memoize((_thread: object) => ({ count: 0, latest: new WeakMap<object, Serials>() }))
+
+/** Numbers a connection and its requests when Lua first asks, so that other requests pay nothing. No two workers give the same number. */
+function serialsOf({ request: { incoming } }: RequestState, context: PdkContext): Serials {
+  const table = serialTables(context.thread)
+  const known = table.latest.get(incoming)
+  if (known) return known
+  const { id, count } = workerOf(context)
+  const socket = incoming.connection ?? incoming
+  const before = table.latest.get(socket) ?? { connection: table.count++ * count + id + 1, request: 0 }
+  const serials = { connection: before.connection, request: before.request + 1 }
+  table.latest.set(socket, serials).set(incoming, serials)
+  return serials
+}
+
+/** nginx skips spaces before a name, and on both sides of `=`. */
+function cookiesOf(fields: Fields): string[] {
+  const cookies = fields.all('cookie').join(';').split(/; */)
+  return cookies.map((cookie) => cookie.replace(/^([^ =]+) *= */, '$1='))
 }
 
 /** Returns the value as it is written. nginx compares the name without its case. */

@@ -1,7 +1,14 @@
 // The table `ngx` itself: constants, the ways to answer, and the members that stand for parts of the request.
 import { LuaFault } from '../runtime/errors.ts'
 import { endCall, type LuaLibrary } from '../runtime/library.ts'
-import { formatNumber, LuaTable, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
+import {
+  checkDecodedValues,
+  formatNumber,
+  LuaTable,
+  type LuaValue,
+  numberArgument,
+  stringArgument,
+} from '../runtime/values.ts'
 import { statusCode } from './arguments.ts'
 import { beforeHead, beforeUpstream, during, type PdkContext, withRequest } from './context.ts'
 import { assignField, fieldArgument, nameArgument, oneOrList, valuesOf } from './fields.ts'
@@ -11,6 +18,7 @@ import { methods } from './kong-service.ts'
 import { readVariable, writeVariable } from './ngx-variables.ts'
 import type { RequestState } from './request-state.ts'
 import { requestTableInternals, requestTableSource } from './request-tables.ts'
+import type { ResponseState } from './response-state.ts'
 
 const statuses = {
   CONTINUE: 100,
@@ -54,6 +62,11 @@ const statuses = {
 /** nginx closes the connection for this status, and sends nothing. */
 const closeStatus = 444
 
+const declined = -5
+
+/** An error page in place of the service's response keeps these fields, which the gateway sets or a browser needs to read it. */
+const keptForErrors = /^(?:x-kong-|x-troop-|access-control-|(?:via|server|date|vary)$)/
+
 /** Waiting takes no instructions, so a loop that sleeps needs a bound of its own. */
 const sleepMsMax = 60_000
 
@@ -63,7 +76,11 @@ export const ngx: LuaLibrary<PdkContext> = {
   constants: {
     OK: 0,
     ERROR: -1,
+    AGAIN: -2,
+    DONE: -4,
+    DECLINED: declined,
     null: null,
+    is_subrequest: false,
     ...Object.fromEntries(Object.keys(logLevels).map((name, level) => [name.toUpperCase(), level])),
     ...Object.fromEntries(methods.map((name, index) => [`HTTP_${name}`, 2 << index])),
     ...Object.fromEntries(Object.entries(statuses).map(([name, status]) => [`HTTP_${name}`, status])),
@@ -87,11 +104,12 @@ export const ngx: LuaLibrary<PdkContext> = {
     print: (context, ...parts) => print(context, parts),
     say: (context, ...parts) => print(context, [...parts, '\n']),
     exit: during(beforeHead, exit),
-    redirect: during(beforeUpstream, ({ response }, location, status = 302) => {
-      if (![301, 302, 303, 307, 308].includes(status as number))
+    redirect: during(beforeUpstream, ({ response }, location, code = 302) => {
+      const status = Number(code)
+      if (![301, 302, 303, 307, 308].includes(status))
         throw new LuaFault('the status of a redirect must be 301, 302, 303, 307 or 308')
       response.put(...fieldArgument('Location', location))
-      response.exit(status as number, '')
+      response.exit(status, '')
       return endCall
     }),
   },
@@ -104,13 +122,19 @@ export const ngx: LuaLibrary<PdkContext> = {
     ),
     set_header(context, name, value) {
       const { response } = context.stateIn(withRequest)
-      if (beforeHead.includes(context.phase)) assignField(response, name, value)
+      if (beforeHead.includes(context.phase)) assignField(response, name, withoutUnsent(name, value))
       else writeLog(context, 'error', ['attempt to set ngx.header.', name, ' after the head has gone'])
     },
-    get_status: during(withRequest, (state) => statusOf(state) ?? 0),
-    set_status: during(beforeHead, ({ response }, status) => {
-      response.status = statusCode(numberArgument(status, 3, 'ngx.status'))
-    }),
+    get_status: during(
+      withRequest,
+      (state) => statusOf(state) ?? (state.response.printed === undefined ? 0 : 200),
+    ),
+    set_status(context, status) {
+      const { response } = context.stateIn(withRequest)
+      if (beforeHead.includes(context.phase))
+        response.status = statusCode(numberArgument(status, 3, 'ngx.status'))
+      else writeLog(context, 'error', ['attempt to set ngx.status after the head has gone'])
+    },
     is_sent: (context) =>
       !beforeHead.includes(context.phase) || context.state?.response.printed !== undefined,
     get_piece: (context, index) => [pieceOf(context).bytes, pieceOf(context).isLast][Number(index) - 1],
@@ -131,7 +155,7 @@ end
 M.var = accessor(host.get_variable, host.set_variable)
 M.header = accessor(host.get_header, host.set_header)
 M.arg = accessor(host.get_piece, host.set_piece)
-M.config = { subsystem = 'http' }
+M.config = { subsystem = 'http', debug = false }
 
 local lacking = { socket = true, thread = true, timer = true, location = true }
 setmetatable(M, {
@@ -147,7 +171,7 @@ setmetatable(M, {
     rawset(M, name, value)
   end,
 })`,
-  names: ['var', 'header', 'arg', 'config', 'ctx', 'status', 'headers_sent'],
+  names: ['var', 'header', 'arg', 'config.debug', 'config.subsystem', 'ctx', 'status', 'headers_sent'],
 }
 
 /** nginx's `print` writes to the log. */
@@ -167,19 +191,44 @@ function print(context: PdkContext, parts: readonly LuaValue[]): number {
 }
 
 function outputOf(value: LuaValue): string {
-  if (value instanceof LuaTable) return value.list().map(outputOf).join('')
+  if (value instanceof LuaTable) return elementsOf(value).map(outputOf).join('')
   if (typeof value === 'number') return formatNumber(value)
   if (value === undefined) return 'nil'
   return value === null || typeof value === 'boolean' ? String(value) : stringArgument(value, 1, 'print')
 }
 
-/** `ngx.OK` only ends the code that is running. */
+/** nginx prints a gap in a list as `nil`, and goes on. */
+function elementsOf(list: LuaTable): LuaValue[] {
+  const length = [...list.keys()].reduce<number>(
+    (last, key) => (typeof key === 'number' && key > last ? key : last),
+    0,
+  )
+  if (length > list.size) checkDecodedValues(length)
+  return Array.from({ length }, (_, index) => list.get(index + 1))
+}
+
+/** Of a list, nginx sends no empty value, and only the last `Content-Type`. */
+function withoutUnsent(name: LuaValue, value: LuaValue): LuaValue {
+  if (!(value instanceof LuaTable)) return value
+  const values = value.list().filter((one) => one !== '')
+  if (/^content[-_]type$/i.test(String(name))) return values.at(-1)
+  return new LuaTable(values.map((one, index) => [index + 1, one]))
+}
+
+/** `ngx.OK` and `ngx.DECLINED` only end the code that is running. */
 function exit({ response }: RequestState, code: LuaValue): typeof endCall {
-  if (code === 0) return endCall
+  if (code === 0 || code === declined) return endCall
   const status = code === -1 ? 500 : statusCode(code)
+  if (status >= 400 && response.head?.source === 'service') dropServiceFields(response)
   if (response.printed !== undefined) response.exit(response.status ?? 200, response.printed)
   else if (status === closeStatus && !response.head) response.hangUp(status)
   else if (status >= 400) response.fail(status, usualMessage(status))
   else response.exit(status === 200 ? (response.status ?? 200) : status, '')
   return endCall
+}
+
+/** As in nginx, a refused response must not deliver its cookies, nor its permission to be cached. Fields that Lua has set stay. */
+function dropServiceFields(response: ResponseState): void {
+  for (const name of response.names())
+    if (!keptForErrors.test(name) && !response.replaced.has(name)) response.head?.headers.remove(name)
 }

@@ -14,6 +14,8 @@ import { ngxBase64, ngxCoding } from './ngx-coding.ts'
 import { ngxRe, ngxReModule } from './ngx-re.ts'
 import { ngxReq, ngxResp } from './ngx-request.ts'
 import { ngxShared } from './ngx-shared.ts'
+import { ngxTime } from './ngx-time.ts'
+import { ngxWorker } from './ngx-worker.ts'
 
 /** `kong` and `ngx` get their metatables last, when all their members exist. */
 export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
@@ -33,6 +35,8 @@ export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
   ngxResp,
   ngxRe,
   ngxCoding,
+  ngxTime,
+  ngxWorker,
   ngxShared,
   ngx,
   ngxBase64,

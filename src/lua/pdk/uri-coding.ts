@@ -1,5 +1,6 @@
 // Percent-encoding and query strings as nginx has them. Each character is one byte.
 import { LuaFault } from '../runtime/errors.ts'
+import { type Results, results } from '../runtime/library.ts'
 import {
   checkDecodedValues,
   decodedValuesMax,
@@ -43,6 +44,13 @@ export function decodeArguments(query = ''): Arguments {
   return groupArguments(pairs.filter(([name]) => name !== ''))
 }
 
+/** Returns all arguments, and nginx's `truncated` if they are more than the code's own limit, since a guard may refuse them then. */
+export function readArguments(query: string | undefined, most: LuaValue): Results {
+  const decoded = decodeArguments(query)
+  const isOver = Number(most) > 0 && [...decoded.values()].flat().length > Number(most)
+  return isOver ? results(decoded, 'truncated') : results(decoded)
+}
+
 export function groupArguments(pairs: Iterable<readonly [string, Argument]>): Arguments {
   const grouped: Arguments = new Map()
   for (const [name, value] of pairs) {
@@ -58,13 +66,19 @@ export function encodeArguments(table: LuaValue): string {
   if (!(table instanceof LuaTable)) throw new LuaFault('args must be a table')
   const encoded = [...table].map(([name, value]) => {
     if (typeof name !== 'string') throw new LuaFault('arg keys must be strings')
-    const values = value instanceof LuaTable ? value.list() : [value]
+    const values = value instanceof LuaTable ? valuesIn(value) : [value]
     return values.flatMap((one) => encodeArgument(escapeComponent(name), one)).join('&')
   })
   return encoded
     .filter((text) => text !== '')
     .sort()
     .join('&')
+}
+
+/** nginx takes every value of the table, also after a gap and under a name. */
+function valuesIn(table: LuaTable): LuaValue[] {
+  const positionOf = (key: LuaValue) => (typeof key === 'number' ? key : Number.MAX_VALUE)
+  return [...table].sort(([a], [b]) => positionOf(a) - positionOf(b)).map(([, value]) => value)
 }
 
 function encodeArgument(name: string, value: LuaValue): string[] {

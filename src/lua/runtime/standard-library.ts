@@ -44,6 +44,13 @@ function M.ipairs(list)
   return next_raw, list, 0
 end
 
+-- Code recognises JSON's null by this text.
+local null = host.null
+function M.tostring(...)
+  if ... == null then return "userdata: NULL" end
+  return tostring(...)
+end
+
 function M.tonumber(value, base)
   local number
   if base == nil or base == 10 then number = tonumber(value) else number = tonumber(tostring(value), base) end

@@ -256,6 +256,7 @@ class ProxyWorker implements WorkerMethods {
           },
           heldBytesMax,
           sharedMemory: this.#setup.luaMemory,
+          worker: { id: this.#setup.number - 1, count: config.workers },
         },
       },
       outbound: new HttpOutbound({

@@ -12,6 +12,7 @@ describe('the check of a snippet', () => {
     ['local find = ngx.re.find; find("a", "(?=a)")', 'ngx.re cannot run "(?=a)"'],
     ['ngx.re.gsub("a", [[(a)\\1]], "b")', 'ngx.re cannot run "(a)\\1"'],
     ['ngx.re.sub("a", "a", "b", "x")', 'ngx.re has no option "x"'],
+    ['return ngx.config.nginx_version', 'Troop lacks ngx.config.nginx_version'],
     ['return os.getenv("A")', 'only installed plugins'],
     ['kong.log.error("a")', 'and so does Kong 3'],
   ]

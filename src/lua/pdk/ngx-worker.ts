@@ -1,0 +1,19 @@
+// `ngx.worker`. A worker of Troop is a thread, so all workers have the same process id.
+import type { LuaLibrary } from '../runtime/library.ts'
+import type { PdkContext } from './context.ts'
+
+export const ngxWorker: LuaLibrary<PdkContext> = {
+  name: 'ngx.worker',
+  kind: 'global',
+  functions: {
+    id: (context) => workerOf(context).id,
+    count: (context) => workerOf(context).count,
+    pid: () => process.pid,
+    // Code asks this to end its timers, which Troop does not have.
+    exiting: () => false,
+  },
+}
+
+export function workerOf({ thread }: PdkContext): { readonly id: number; readonly count: number } {
+  return thread.options.worker ?? { id: 0, count: 1 }
+}
