@@ -68,10 +68,23 @@ describe('grpc-gateway', () => {
     'GET /books/a:b': 'a:b',
     'GET /v1/shelves/1/books/a%2Fb%3F': 'shelves/1/books/a%2Fb?',
     'DELETE /files/any/a/b/c.txt': 'a/b/c.txt',
+    'DELETE /files/any/a/': 'a/',
+    'GET /v2/shelves/1': 'shelves/1',
     'GET /v1/../books//dune': 'dune',
   }
   for (const [line, name] of Object.entries(variables))
     it(`reads ${name} from ${line}`, async () => expect(await received(line)).deep.equal({ name }))
+
+  it('lets ** match no segment, unless another rule matches', async () => {
+    expect(await received('DELETE /files/any')).deep.equal({})
+    expect(await received('GET /v2/shelves')).deep.equal({ main_author: { full_name: 'shelves', age: 0 } })
+  })
+
+  it('prefers a rule for the method of the request to an earlier rule for all methods', async () => {
+    expect(await received('GET /any/7')).deep.equal({ book_id: 7 })
+    expect(await received('POST /any/7')).deep.equal({ name: '7' })
+    expect(await send('HEAD /any/7')).include({ status: 200, body: '' })
+  })
 
   it('fills fields of every type from the query, and ignores other parameters', async () => {
     const query = [
@@ -121,7 +134,7 @@ describe('grpc-gateway', () => {
   })
 
   it('refuses paths that the file lacks, also for clients of gRPC', async () => {
-    for (const line of ['GET /books', 'GET /books/', 'GET /books/a/b', 'PUT /books/a', 'DELETE /files/any'])
+    for (const line of ['GET /books', 'GET /books/', 'GET /books/a/b', 'PUT /books/a', 'DELETE /files'])
       expect(await refusal(line)).equal(`the .proto file has no method for ${line}`)
     const { headers } = await send('POST /test.Echo/many', '\0\0\0\0\x011', [
       'Content-Type',

@@ -31,8 +31,12 @@ export async function readBindings(path: string): Promise<readonly Binding[]> {
     }
   })
   if (bindings.length === 0) throw new Error(`${path} has no method with the option google.api.http`)
-  // `/books/{id}` would also take `/books/7:move`.
-  return bindings.sort((a, b) => Number(b.template.hasVerb) - Number(a.template.hasVerb))
+  return bindings.sort((a, b) => rankOf(a) - rankOf(b))
+}
+
+/** `/books/{id}` would also take `/books/7:move`, and a rule for all methods would take the requests of a rule for GET. */
+function rankOf({ template, httpMethod }: Binding): number {
+  return (template.hasVerb ? 0 : 2) + (httpMethod === '*' ? 1 : 0)
 }
 
 /** Returns the first binding that matches, with the values of its variables. */
@@ -41,11 +45,13 @@ export function findBinding(
   httpMethod: string,
   path: string,
 ): { binding: Binding; variables: ReadonlyMap<string, string> } | undefined {
-  for (const binding of bindings) {
-    const takesMethod = binding.httpMethod === httpMethod || binding.httpMethod === '*'
-    const variables = takesMethod && binding.template.match(path)
-    if (variables) return { binding, variables }
-  }
+  // `/books/**` also matches `/books`, but that path often has a rule of its own, which lists the books.
+  for (const allowsEmptyRest of [false, true])
+    for (const binding of bindings) {
+      const takesMethod = binding.httpMethod === httpMethod || binding.httpMethod === '*'
+      const variables = takesMethod && binding.template.match(path, allowsEmptyRest)
+      if (variables) return { binding, variables }
+    }
   return undefined
 }
 

@@ -44,16 +44,19 @@ export class PathTemplate {
 
   /**
    * @param path  normalized, so only reserved characters are still escaped
+   * @param allowsEmptyRest  lets `**` match no segment
    * @returns  the values of the variables, or undefined if the path does not match
    */
-  match(path: string): Map<string, string> | undefined {
+  match(path: string, allowsEmptyRest: boolean): Map<string, string> | undefined {
     if (!path.endsWith(this.#suffix)) return undefined
     const given = path
       .slice(0, path.length - this.#suffix.length)
       .split('/')
       .slice(1)
     if (given.length > this.#segments.length && this.#segments.at(-1) !== '**') return undefined
-    if (!this.#segments.every((segment, i) => matches(segment, given[i]))) return undefined
+    const fits = (segment: string, i: number) =>
+      (allowsEmptyRest && segment === '**') || matches(segment, given[i])
+    if (!this.#segments.every(fits)) return undefined
     return new Map(this.#variables.map((variable) => [variable.name, textOf(variable, given)]))
   }
 }
