@@ -224,6 +224,31 @@ describe('traces', () => {
       expect([...otlp.spansOf(unwanted), ...otlp.spansOf(high)]).deep.equal([])
     })
 
+    it("follow the caller's decision with parent_probability_fallback, and the rate without a decision", async () => {
+      await addOtel({ sampling_rate: 0.5, sampling_strategy: 'parent_probability_fallback' })
+      const [low, high] = ['1'.repeat(32), 'e'.repeat(32)]
+      await send('/orders', ['traceparent', `00-${low}-${callerId}-00`])
+      expect(passed().traceparent).match(/-00$/)
+      await send('/orders', ['b3', `${high}-${callerId}`])
+      expect(passed().b3).include('-0-')
+      await send('/orders', ['traceparent', `00-${high}-${callerId}-01`])
+      expect(passed().traceparent).match(/-01$/)
+      expect(await spansOf(high, 2)).length(2)
+    })
+
+    it('get a line in the log if the receiver rejects a part of a batch, and are not sent again', async () => {
+      await addOtel()
+      otlp.partialSuccess = { rejectedSpans: 1, errorMessage: 'too old' }
+      const first = await send('/orders')
+      const lines = () => gateway.lines.filter(({ sentence }) => sentence.startsWith('log records'))
+      await until(() => lines().length > 0)
+      expect(lines()[0]?.fields).include({ dropped: 1 })
+      expect(String(lines()[0]?.fields.error)).include('the receiver has rejected 1 of the spans: too old')
+      otlp.partialSuccess = undefined
+      await spansOf((await send('/orders')).id, 2)
+      expect(otlp.spansOf(first.id)).length(2)
+    })
+
     it('wait in the queue while the receiver fails, and requests do not', async () => {
       await addOtel({ queue: { max_batch_size: 200, max_coalescing_delay: 0, max_retry_delay: 0.05 } })
       otlp.status = 503
@@ -350,8 +375,23 @@ describe('traces', () => {
       await addZipkin({ header_type: 'b3' })
       await send('/orders', ['b3', `${traceId}-${callerId}-d`])
       expect(passed().b3).include(`-d-${callerId}`)
-      expect(passed()).include({ 'x-b3-flags': '1' })
+      expect(passed()).include({ 'x-b3-flags': '1' }).and.not.have.property('x-b3-sampled')
       expect((await spans(3)).map(({ debug }) => debug)).deep.equal([true, true, true])
+    })
+
+    it('have the same ids in both forms of B3 if the client sends both', async () => {
+      await addZipkin()
+      const multiple = ['X-B3-TraceId', traceId, 'X-B3-SpanId', callerId, 'X-B3-Sampled', '1']
+      await send('/orders', ['b3', `${traceId}-${callerId}-1`, ...multiple])
+      const [, proxy] = await spans(3)
+      expect(passed()).include({ b3: `${traceId}-${proxy.id}-1-${callerId}`, 'x-b3-spanid': proxy.id })
+    })
+
+    it("are not overruled by the client's single header of B3, which services prefer", async () => {
+      await addZipkin({ header_type: 'ignore', sample_ratio: 0 })
+      const { id } = await send('/orders', ['b3', `${traceId}-${callerId}-d`])
+      expect(passed()).include({ 'x-b3-traceid': id })
+      expect(passed().b3).match(new RegExp(`^${id}-\\w+-0-`))
     })
 
     it('mark a failed attempt', async () => {

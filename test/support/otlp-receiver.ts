@@ -5,8 +5,7 @@ import protobuf from 'protobufjs'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { until } from './log.ts'
 
-const Batch = protobuf
-  .parse(`syntax = "proto3";
+const { root: messages } = protobuf.parse(`syntax = "proto3";
     message Batch { ResourceSpans resourceSpans = 1; }
     message ResourceSpans { Resource resource = 1; ScopeSpans scopeSpans = 2; }
     message Resource { repeated Attribute attributes = 1; }
@@ -17,8 +16,19 @@ const Batch = protobuf
     }
     message Status { int32 code = 3; }
     message Attribute { string key = 1; Value value = 2; }
-    message Value { oneof value { string text = 1; int32 number = 3; } }`)
-  .root.lookupType('Batch')
+    message Value { oneof value { string text = 1; int32 number = 3; } }
+    message Response { PartialSuccess partialSuccess = 1; }
+    message PartialSuccess { int64 rejectedSpans = 1; string errorMessage = 2; }`)
+const Batch = messages.lookupType('Batch')
+
+export interface PartialSuccess {
+  readonly rejectedSpans: number
+  readonly errorMessage: string
+}
+
+export function encodeResponse(partialSuccess: PartialSuccess | undefined): Buffer {
+  return Buffer.from(messages.lookupType('Response').encode({ partialSuccess }).finish())
+}
 
 type Attributes = Record<string, string | number | undefined>
 
@@ -41,13 +51,14 @@ export class OtlpReceiver extends Upstream {
   readonly batches: { readonly headers: IncomingHttpHeaders; readonly body: Buffer }[] = []
   /** Batches are kept only while it is 200. */
   status = 200
+  partialSuccess: PartialSuccess | undefined
 
   constructor() {
     super()
     this.answer = async (request, response) => {
       const body = await buffer(request).catch(() => undefined)
       if (body && this.status === 200) this.batches.push({ headers: request.headers, body })
-      response.writeHead(this.status).end()
+      response.writeHead(this.status).end(encodeResponse(this.partialSuccess))
     }
   }
 

@@ -77,6 +77,7 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'proxy-cache: control: only-if-cached',
   ],
   'A timestamp far in the future is refused, as the standard says': ['standard-webhooks: in the future'],
+  'opentelemetry also has sampling_strategy': ['trace headers: opentelemetry on otel'],
   'A tracestate does not break the trace': [
     'trace headers: otel, w3c',
     'trace headers: zipkin, w3c with tracestate',

@@ -34,6 +34,12 @@ export const jsonList: BodyOf = (records) => Buffer.from(`[${records.join(',')}]
 
 const singleRecord: BodyOf = ([record = '']) => Buffer.from(record)
 
+/** Reads the body of a response with the status 2xx. @throws {Rejected} if the body says that records were refused */
+export type ResponseCheck = (body: Buffer) => void
+
+/** A check gets about so much of a body. A reason fits, and a wrong endpoint cannot fill the memory. */
+const checkedBytesMax = 64 * 1024
+
 export class HttpSender implements RecordSender {
   readonly receiver: { readonly receiver: string }
   readonly concurrency: number
@@ -46,17 +52,25 @@ export class HttpSender implements RecordSender {
   readonly #agent: Agent
   readonly #tls: () => ConnectionOptions
   readonly #bodyOf: BodyOf
+  readonly #check: ResponseCheck | undefined
   readonly #requests = new Set<ClientRequest>()
   #closed = false
 
   /**
    * @param tls     is only called for an encrypted endpoint
    * @param bodyOf  default: the record itself; with batches a JSON list, also of one record
+   * @param check   default: the bodies of responses are not read
    */
-  constructor(options: HttpSenderOptions, tls: () => ConnectionOptions, bodyOf?: BodyOf) {
+  constructor(
+    options: HttpSenderOptions,
+    tls: () => ConnectionOptions,
+    bodyOf?: BodyOf,
+    check?: ResponseCheck,
+  ) {
     const { endpoint, keepaliveMs, queue } = options
     this.#options = options
     this.#tls = tls
+    this.#check = check
     this.policy = queue
     this.charsKept = queue?.bytesMax
     this.concurrency = !queue || queue.isConcurrent ? requestsMax : 1
@@ -90,7 +104,7 @@ export class HttpSender implements RecordSender {
 
   /**
    * Resolves once the response has ended, or at the time limit if its head has come.
-   * @throws {Rejected} for any status but 2xx; redirects are not followed
+   * @throws {Rejected} for any status but 2xx, and as the check does; redirects are not followed
    */
   async #send(request: ClientRequest, body: Buffer): Promise<void> {
     const { clock, timeoutMs } = this.#options
@@ -98,6 +112,7 @@ export class HttpSender implements RecordSender {
     let isReached = false
     let status: number | undefined
     let retryAfter: string | undefined
+    let answer = Buffer.alloc(0)
     request.on('socket', (socket) => {
       const reached = () => {
         isReached = true
@@ -109,7 +124,9 @@ export class HttpSender implements RecordSender {
       status = response.statusCode ?? 0
       retryAfter = response.headers['retry-after']
       response.on('error', () => {})
-      response.resume()
+      response.on('data', (chunk: Buffer) => {
+        if (this.#check && answer.length < checkedBytesMax) answer = Buffer.concat([answer, chunk])
+      })
     })
     request.on('error', (error) => status ?? reject(isReached ? error : new NotSent(error)))
     request.on('close', () => (status ? resolve(status) : reject(new Error('the connection was closed'))))
@@ -119,6 +136,7 @@ export class HttpSender implements RecordSender {
     try {
       const status = await promise
       if (status < 200 || status > 299) throw this.#refusalOf(status, retryAfter)
+      this.#check?.(answer)
     } finally {
       late.cancel()
       this.#requests.delete(request)

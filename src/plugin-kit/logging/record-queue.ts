@@ -94,6 +94,16 @@ export class Throttled extends Rejected {
 /** The receiver would refuse the records again, so even a queue with a policy drops them. */
 export class RejectedForGood extends Rejected {}
 
+/** The receiver has kept all records but `count`, so the send must not be repeated. */
+export class PartlyRejected extends RejectedForGood {
+  readonly count: number
+
+  constructor(message: string, count: number) {
+    super(message)
+    this.count = count
+  }
+}
+
 export class RecordQueue {
   readonly #sender: RecordSender
   readonly #host: PluginHost
@@ -276,7 +286,8 @@ export class RecordQueue {
 
   #drop(records: readonly string[], error: unknown): void {
     this.#release(records)
-    this.#dropped.add(records.length, error)
+    const count = error instanceof PartlyRejected ? Math.min(error.count, records.length) : records.length
+    this.#dropped.add(count, error)
   }
 
   #release(records: readonly string[]): void {

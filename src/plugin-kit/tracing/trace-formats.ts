@@ -55,16 +55,14 @@ export const writers: Readonly<Record<FormatName, (headers: PluginHeaders, trace
     const own = [`Root=${awsRoot(id)}`, `Parent=${upstreamSpanId}`, `Sampled=${bit(isSampled)}`]
     headers.set('x-amzn-trace-id', [...own, ...(caller?.fields ?? [])].join(';'))
   },
-  b3(headers, { id, requestSpanId, upstreamSpanId, isSampled, isDebug }) {
-    headers.set('x-b3-traceid', id)
-    headers.set('x-b3-spanid', upstreamSpanId)
-    headers.set('x-b3-parentspanid', requestSpanId)
-    headers.set('x-b3-sampled', bit(isSampled))
-    if (isDebug) headers.set('x-b3-flags', '1')
-    else headers.remove('x-b3-flags')
+  // A service may read either form of B3, so the other form must not keep the client's ids.
+  b3(headers, trace) {
+    writeB3(headers, trace)
+    if (headers.has('b3')) writeB3Single(headers, trace)
   },
-  'b3-single'(headers, { id, requestSpanId, upstreamSpanId, isSampled, isDebug }) {
-    headers.set('b3', `${id}-${upstreamSpanId}-${isDebug ? 'd' : bit(isSampled)}-${requestSpanId}`)
+  'b3-single'(headers, trace) {
+    writeB3Single(headers, trace)
+    if (headers.has('x-b3-traceid')) writeB3(headers, trace)
   },
   datadog(headers, trace) {
     const { id, upstreamSpanId } = trace
@@ -92,6 +90,21 @@ export const writers: Readonly<Record<FormatName, (headers: PluginHeaders, trace
     const randomId = caller?.format === 'w3c' ? (caller.flags ?? 0) & 2 : 0
     headers.set('traceparent', `00-${longId(id)}-${upstreamSpanId}-${hexByte(randomId + Number(isSampled))}`)
   },
+}
+
+function writeB3(headers: PluginHeaders, trace: PassedTrace): void {
+  const { id, requestSpanId, upstreamSpanId, isSampled, isDebug } = trace
+  headers.set('x-b3-traceid', id)
+  headers.set('x-b3-spanid', upstreamSpanId)
+  headers.set('x-b3-parentspanid', requestSpanId)
+  // The debug flag implies the decision, and B3 forbids sending both.
+  headers.set(isDebug ? 'x-b3-flags' : 'x-b3-sampled', bit(isSampled))
+  headers.remove(isDebug ? 'x-b3-sampled' : 'x-b3-flags')
+}
+
+function writeB3Single(headers: PluginHeaders, trace: PassedTrace): void {
+  const { id, requestSpanId, upstreamSpanId, isSampled, isDebug } = trace
+  headers.set('b3', `${id}-${upstreamSpanId}-${isDebug ? 'd' : bit(isSampled)}-${requestSpanId}`)
 }
 
 /** Returns the caller's flags while the gateway keeps its format and its decision. */

@@ -21,6 +21,7 @@ import { timelineOf } from '../../plugin-kit/tracing/timeline.ts'
 import { Tracer } from '../../plugin-kit/tracing/tracer.ts'
 import { httpSpans } from './http-spans.ts'
 import { encodeBatch, encodeSpan } from './otlp.ts'
+import { checkResponse } from './otlp-response.ts'
 
 const endpoint = { referenceable: true, format: httpUrl } as const
 
@@ -44,6 +45,11 @@ const fields = {
   sampling_rate: described(
     number(0, 1, { required: false }),
     'The share of traces whose spans are sent. If not set, the setting `proxy.trace_sampling_rate` counts.',
+  ),
+  // The names are those of Kong Enterprise. The field has no default, since Kong 3.9 would refuse a dump that has it.
+  sampling_strategy: described(
+    text({ one_of: ['parent_drop_probability_fallback', 'parent_probability_fallback'] }),
+    'With `parent_probability_fallback`, a trace that the client samples is always sampled. Otherwise it goes through the rate.',
   ),
   http_response_header_for_traceid: traceIdHeader,
   propagation: propagationField('w3c'),
@@ -82,7 +88,7 @@ export const opentelemetry = definePlugin({
       responseHeader: config.http_response_header_for_traceid,
       traceIdBytes: 16,
       rate: config.sampling_rate ?? host.traceSamplingRate ?? 1,
-      obeysCaller: false,
+      obeysCaller: config.sampling_strategy === 'parent_probability_fallback',
       joinsB3Spans: false,
     }))
     return {
@@ -111,6 +117,7 @@ function sendSpans(host: PluginHost, tracer: Tracer<Config>): Phases<Config> {
         options,
         () => receiverTls(host),
         (spans) => encodeBatch(resource, spans),
+        checkResponse,
       )
     },
     (record, config, request, times) => {
