@@ -69,6 +69,7 @@ describe('grpc-gateway', () => {
     'GET /v1/shelves/1/books/a%2Fb%3F': 'shelves/1/books/a%2Fb?',
     'DELETE /files/any/a/b/c.txt': 'a/b/c.txt',
     'DELETE /files/any/a/': 'a/',
+    'GET /caf%C3%A9/a%3Ab/dune:d%C3%A9j%C3%A0': 'dune',
     'GET /v2/shelves/1': 'shelves/1',
     'GET /v1/../books//dune': 'dune',
   }

@@ -1,4 +1,5 @@
 // The paths of `google.api.http`, such as `/v1/{name=shelves/*}/books/{id}:move` (google/api/http.proto).
+import { normalizePath } from '../../base/request-path.ts'
 
 interface Variable {
   /** The path of a field, such as `book.id`. */
@@ -25,10 +26,10 @@ export class PathTemplate {
   constructor(text: string) {
     const { parts, suffix = '' } = templateSyntax.exec(text)?.groups ?? {}
     if (parts === undefined || !text.startsWith('/')) throw new Error(`'${text}' is no template of a path`)
-    this.#suffix = suffix
+    this.#suffix = normalized(suffix)
     for (const [, name, inner = '*', plain] of parts.matchAll(new RegExp(partSyntax, 'g'))) {
       const from = this.#segments.length
-      const to = this.#segments.push(...(plain ?? inner).split('/'))
+      const to = this.#segments.push(...(plain ?? inner).split('/').map(normalized))
       if (name !== undefined) this.#variables.push({ name, from, to: inner.endsWith('**') ? undefined : to })
     }
     if (this.#segments.slice(0, -1).includes('**')) throw new Error(`'${text}' has ** before its end`)
@@ -59,6 +60,12 @@ export class PathTemplate {
     if (!this.#segments.every(fits)) return undefined
     return new Map(this.#variables.map((variable) => [variable.name, textOf(variable, given)]))
   }
+}
+
+/** Gives the escapes of a literal the form that they have in the path of a request. */
+function normalized(literal: string): string {
+  if (!literal.includes('%')) return literal
+  return normalizePath(Buffer.from(`/${literal}`).toString('latin1'))?.slice(1) ?? literal
 }
 
 function matches(segment: string, given: string | undefined): boolean {
