@@ -65,6 +65,8 @@ export type Form =
   | 'name-server'
   | 'ciphers'
   | 'origin'
+  | 'proxy-url'
+  | 'domain-or-range'
   | 'key'
   | 'token'
   | 'postgres-url'
@@ -249,6 +251,21 @@ export const settings = {
     type: 'listeners',
     defaultText: 'none',
     help: 'Addresses for [routes of TCP and TLS connections](streams.md), with flags: `0.0.0.0:5432, 0.0.0.0:9443 ssl`. An entry with `ssl` takes `tls` and `tls_passthrough`, the others take `tcp`.',
+  },
+  outgoing_proxy: {
+    type: 'text',
+    form: 'proxy-url',
+    secret: true,
+    defaultText: 'none',
+    reload: true,
+    help: 'URL of an [HTTP proxy](proxying.md#an-outgoing-proxy-for-plugins) through which the plugins acme and openid-connect reach their issuers: `http://user:password@proxy.internal:3128`. Requests to services never use it.',
+  },
+  outgoing_proxy_exceptions: {
+    type: 'list',
+    default: [],
+    items: 'domain-or-range',
+    reload: true,
+    help: 'Domains, addresses and CIDR ranges that are reached without `outgoing_proxy`. A domain includes its subdomains.',
   },
   ssl_cert_path: {
     type: 'file',

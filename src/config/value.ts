@@ -2,13 +2,14 @@
 import { isIP, isIPv4 } from 'node:net'
 import { isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
+import { domainToASCII } from 'node:url'
 import { type Address, canonicalHost, parseAddress, parseHost } from '../base/address.ts'
 import { faultOfRange } from '../base/address-list.ts'
 import { parseDuration } from '../base/duration.ts'
 import { splitList } from '../base/list.ts'
 import { type Listener, parseFlag } from '../base/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/postgres-url.ts'
-import { parseOrigin } from '../base/url.ts'
+import { isUrl, parseOrigin } from '../base/url.ts'
 import type { Form, Setting } from './settings.ts'
 
 /** Base directories of relative paths. */
@@ -245,6 +246,15 @@ const forms: Readonly<
     parse: parseOrigin,
     reason: (text) => `${text} is not a valid origin such as "https://admin.example.com"`,
   },
+  'proxy-url': {
+    parse: (text) => (isUrl(text) && /^http:\/\/[^/?#]+\/?$/i.test(text) ? text : undefined),
+    reason: () =>
+      'must be a URL such as http://proxy.internal:3128, with special characters of a password percent-encoded',
+  },
+  'domain-or-range': {
+    parse: (text) => (faultOfRange(text) === undefined ? text : parseDomain(text)),
+    reason: (text) => `${text} is not a domain, an IP address or a CIDR range, without scheme and port`,
+  },
   key: {
     parse: (text) =>
       /^[A-Za-z0-9+/]+={0,2}$/.test(text) && [16, 32].includes(Buffer.from(text, 'base64').length)
@@ -307,6 +317,12 @@ function parseNameServer(text: string): string | undefined {
   if (isIP(alone) !== 0) return alone
   const address = parseAddress(text)
   return address && isIP(address.host) !== 0 && isPort(address.port) ? text : undefined
+}
+
+/** `NO_PROXY` of other programs has the spellings `.example.com` and `*.example.com`. */
+function parseDomain(text: string): string | undefined {
+  const host = parseHost(text.replace(/^\*?\.|\.$/g, ''))
+  return host && (isIP(host) === 0 ? domainToASCII(host) || undefined : host)
 }
 
 function namesCiphers(ciphers: string): boolean {

@@ -621,6 +621,7 @@ class Node implements RunningNode {
       plugins: () => this.#plugins,
       config: () => this.#config,
       authorities: () => this.#proxySetup.upstreamTls.authorities,
+      outgoingProxy: () => this.#proxySetup.outgoingProxy,
     })
     this.#resources.use('jobs of plugins', this.#jobs).start()
   }
@@ -907,6 +908,7 @@ class Node implements RunningNode {
         authorities: await loadUpstreamAuthorities(config),
         verify: config['proxy.upstream_verify'],
       },
+      outgoingProxy: outgoingProxyOf(config),
       pluginDir: pluginDirOf(configPath),
       pluginVersions: await pluginVersions(config.custom_plugins, configPath),
     }
@@ -930,6 +932,11 @@ function stalenessOf(config: Config): ClusterOptions['staleness'] {
 /** Workers and child processes load the custom plugins that this thread could load. */
 function withCustomPlugins(setup: ProxySetup, { custom }: LoadedPlugins): ProxySetup {
   return { ...setup, config: { ...setup.config, custom_plugins: custom } }
+}
+
+function outgoingProxyOf(config: Config): ProxySetup['outgoingProxy'] {
+  const { outgoing_proxy: url, outgoing_proxy_exceptions: exceptions } = config
+  return url === undefined ? undefined : { url, exceptions }
 }
 
 function retentionOf(config: Config): Retention {

@@ -105,6 +105,8 @@ export interface PluginHost {
   readonly nodeId?: () => string
   /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
   readonly authorities?: string | undefined
+  /** For calls to issuers; undefined without the setting `outgoing_proxy`. */
+  readonly outgoingProxy?: OutgoingProxyOptions | undefined
   /** Returns the row of `ca_certificates` with this id, from memory. It is the same object until the row changes. */
   readonly caCertificate?: (id: string) => Row | null
   /** The setting `proxy.log_receiver_verify`. */
@@ -117,6 +119,14 @@ export interface PluginHost {
   readonly hasUpstream?: (name: string) => boolean
   /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
   readonly lua?: LuaOptions
+}
+
+/** The settings `outgoing_proxy` and `outgoing_proxy_exceptions`. */
+export interface OutgoingProxyOptions {
+  /** With `http:`. It can hold a password. */
+  readonly url: string
+  /** Addresses, CIDR ranges, and domains in lower case. */
+  readonly exceptions: readonly string[]
 }
 
 /** The settings `lua.*`, and the memory that the Lua of all threads shares. */
@@ -595,6 +605,8 @@ export interface JobTools {
   readonly vaults: VaultValues
   /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
   readonly authorities: string | undefined
+  /** For calls to issuers; undefined without the setting `outgoing_proxy`. */
+  readonly outgoingProxy?: OutgoingProxyOptions | undefined
   /** Asks Postgres for its time, in milliseconds since 1970. Nodes agree on it even if their own clocks differ. */
   datastoreTime(): Promise<number>
   /** Returns the rows of a table that the node has in memory, such as routes and certificates. */

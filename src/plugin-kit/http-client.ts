@@ -3,7 +3,8 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { codeOf } from '../base/errors.ts'
 import { http } from '../base/http.ts'
-import type { PluginHost } from '../plugin-api/plugin.ts'
+import type { OutgoingProxyOptions, PluginHost } from '../plugin-api/plugin.ts'
+import { OutgoingProxy, TunnelAgent } from './outgoing-proxy.ts'
 import { trustedContext } from './trusted-context.ts'
 
 export interface HttpCall {
@@ -39,11 +40,14 @@ const idleMs = 4000
 
 export class HttpClient {
   readonly #host: ClientHost
-  /** By protocol and verification: a connection that was not verified must not serve a call that asks for that. */
+  readonly #proxy: OutgoingProxy | undefined
+  /** By protocol, proxy and verification: a connection that was not verified must not serve a call that asks for that. */
   readonly #agents = new Map<string, Agent>()
 
-  constructor(host: ClientHost) {
+  /** @param proxy  default: all calls go directly to their servers */
+  constructor(host: ClientHost, proxy?: OutgoingProxyOptions) {
     this.#host = host
+    this.#proxy = proxy && new OutgoingProxy(proxy)
   }
 
   /**
@@ -75,7 +79,11 @@ export class HttpClient {
   async #responseTo(call: HttpCall, signal: AbortSignal): Promise<IncomingMessage> {
     const { url, method = 'GET', headers, body } = call
     const { request: open } = url.protocol === 'https:' ? https : http
-    const options = { method, headers, signal, agent: this.#agentFor(call), maxHeaderSize: headBytesMax }
+    const proxy = this.#proxy?.serves(url) ? this.#proxy : undefined
+    const detour =
+      proxy && (url.protocol === 'https:' ? { tunnelSignal: signal } : proxy.forwarding(url, headers))
+    const agent = this.#agentFor(call, proxy)
+    const options = { method, headers, signal, agent, maxHeaderSize: headBytesMax, ...detour }
     for (;;) {
       const request = open(url, options).end(body)
       try {
@@ -88,20 +96,21 @@ export class HttpClient {
     }
   }
 
-  #agentFor({ url, skipsVerification = false }: HttpCall): Agent {
-    const key = `${url.protocol}${skipsVerification}`
-    const agent = this.#agents.get(key) ?? this.#newAgent(url, skipsVerification)
+  #agentFor({ url, skipsVerification = false }: HttpCall, proxy: OutgoingProxy | undefined): Agent {
+    const key = `${url.protocol}${proxy !== undefined}${skipsVerification}`
+    const agent = this.#agents.get(key) ?? this.#newAgent(url, skipsVerification, proxy)
     this.#agents.set(key, agent)
     return agent
   }
 
-  #newAgent({ protocol }: URL, skipsVerification: boolean): Agent {
+  #newAgent({ protocol }: URL, skipsVerification: boolean, proxy: OutgoingProxy | undefined): Agent {
     const pooling = { keepAlive: true, timeout: idleMs }
     if (protocol !== 'https:') return new http.Agent(pooling)
     const trust = skipsVerification
       ? { rejectUnauthorized: false }
       : { secureContext: trustedContext(this.#host) }
-    return new https.Agent({ ...pooling, ...trust })
+    const options = { ...pooling, ...trust }
+    return proxy ? new TunnelAgent(proxy, options) : new https.Agent(options)
   }
 }
 

@@ -56,8 +56,8 @@ export interface DataPlaneOptions {
   readonly counting?: Counters | undefined
   /** Writer of plugins. Default: `noWriter`. */
   readonly writer?: Writer | undefined
-  /** Decides which servers plugins trust. */
-  readonly trust?: Pick<PluginHost, 'authorities' | 'verifiesLogReceivers'> | undefined
+  /** Decides which servers plugins trust, and how plugins reach them. */
+  readonly trust?: Pick<PluginHost, 'authorities' | 'verifiesLogReceivers' | 'outgoingProxy'> | undefined
   /** The settings `lua.*`. */
   readonly lua?: PluginHost['lua'] | undefined
   /** Default: requests are not logged. */

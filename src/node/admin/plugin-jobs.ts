@@ -26,6 +26,7 @@ export interface PluginJobsDeps {
   readonly plugins: () => readonly Plugin[]
   readonly config: () => Config
   readonly authorities: () => string | undefined
+  readonly outgoingProxy: () => JobTools['outgoingProxy']
   readonly clock: Clock
   readonly random: Random
 }
@@ -139,7 +140,7 @@ export class PluginJobs {
   }
 
   #toolsOf(plugin: Plugin, job: RunningJob): JobTools {
-    const { agent, random, authorities, config } = this.#deps
+    const { agent, random, authorities, outgoingProxy, config } = this.#deps
     const { row, stopping } = job
     const vaults = new Vaults(() => ({ envPrefix: config().vault_env_prefix }))
     for (const vault of agent.catalog.rows(gatewayTables.vaults)) vaults.insert(vault)
@@ -150,6 +151,7 @@ export class PluginJobs {
       random,
       vaults,
       authorities: authorities(),
+      outgoingProxy: outgoingProxy(),
       datastoreTime: () => this.#datastoreTime(),
       rows: (table) => agent.catalog.rows(table),
       list: (table) => this.#list(table),

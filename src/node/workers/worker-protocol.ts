@@ -4,7 +4,7 @@ import type { Listener } from '../../base/listener.ts'
 import type { LogFields, LogLevel } from '../../base/logger.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
 import type { PublicConfig } from '../../config/config.ts'
-import type { KeyPair } from '../../plugin-api/plugin.ts'
+import type { KeyPair, OutgoingProxyOptions } from '../../plugin-api/plugin.ts'
 import type { PluginVersions } from '../../plugin-api/plugin-loader.ts'
 import type { UpstreamTlsContextOptions } from '../../proxy/outbound/upstream-tls-context.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
@@ -22,6 +22,8 @@ export interface ProxySetup {
   /** For the TLS listeners. */
   readonly pair: KeyPair
   readonly upstreamTls: UpstreamTlsContextOptions
+  /** `config` lacks this setting, since its URL can hold a password. */
+  readonly outgoingProxy?: OutgoingProxyOptions | undefined
   /** Where relative paths of `custom_plugins` start. */
   readonly pluginDir: string
   /** The code of the custom plugins, so that a failed reload returns to the same code. */

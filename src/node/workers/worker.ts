@@ -241,6 +241,7 @@ class ProxyWorker implements WorkerMethods {
         writeLines: this.#writeLines,
         series: this.#series,
         authorities: upstreamTls.authorities,
+        outgoingProxy: setup.outgoingProxy,
         caCertificate: (id) => this.#routes.authority(id),
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
         traceSamplingRate: config['proxy.trace_sampling_rate'],

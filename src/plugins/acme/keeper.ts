@@ -46,7 +46,7 @@ export class Keeper {
       after: (delayMs, call) => own.after(delayMs, call),
       sleep: (delayMs, signal) => own.sleep(delayMs, signal),
     }
-    const client = new HttpClient({ clock, authorities: tools.authorities })
+    const client = new HttpClient({ clock, authorities: tools.authorities }, tools.outgoingProxy)
     this.#host = host
     this.#tools = tools
     this.#deps = { clock, logger, tools, client, config: tools.config as AcmeConfig }
@@ -184,6 +184,8 @@ function idleFailure(entry: string): JobFailure {
 function failureOf({ host, error, failures, holder, due_at }: OrderRow): JobFailure {
   const time = new Date(due_at).toISOString().replace(/\.\d+/, '')
   const isWaiting = holder === null && due_at !== atOnce
-  const next = isWaiting ? `the next attempt is at ${time}` : 'the next attempt is under way'
+  const next = isWaiting
+    ? `the next attempt is at ${time}, or at once after PATCH /acme`
+    : 'the next attempt is under way'
   return { subject: host, count: failures, reason: `no new certificate for ${host}: ${error}; ${next}` }
 }

@@ -39,7 +39,7 @@ export class Issuers {
 
   constructor(host: PluginHost) {
     this.#host = host
-    this.#http = new HttpClient(host)
+    this.#http = new HttpClient(host, host.outgoingProxy)
     this.#failures = new FailureLog(host, 'calls to an OpenID issuer failed', (calls) => ({ calls }))
   }
 
