@@ -252,6 +252,12 @@ export const settings = {
     defaultText: 'none',
     help: 'Addresses for [routes of TCP and TLS connections](streams.md), with flags: `0.0.0.0:5432, 0.0.0.0:9443 ssl`. An entry with `ssl` takes `tls` and `tls_passthrough`, the others take `tcp`.',
   },
+  stream_proxy_protocol: {
+    type: 'boolean',
+    default: false,
+    reload: true,
+    help: "Sends a [PROXY header](streams.md#the-clients-address) with the client's address to the services of all stream routes. Each of these services must expect the header.",
+  },
   outgoing_proxy: {
     type: 'text',
     form: 'proxy-url',

@@ -52,6 +52,8 @@ export interface ProxyOptions {
   readonly kong08Plugins: readonly Plugin[]
   readonly host: PluginHost
   readonly outbound: Outbound
+  /** True sends a PROXY header to the services of stream routes. */
+  readonly sendsProxyHeader?: boolean | undefined
   /** Addresses and ranges of proxies whose `X-Forwarded-For` and similar headers are trusted. */
   readonly trustedIps: readonly string[]
   /** Where these proxies send the client's address. Default: `X-Forwarded-For`, recursively. */
@@ -177,6 +179,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   })
   const streamDeps: ActiveStreamDeps = {
     ...deps,
+    sendsProxyHeader: options.sendsProxyHeader ?? false,
     match(stream) {
       readConsistency.requireFresh()
       // Opening the view brings the routing up to the newest change, so it comes before the match.

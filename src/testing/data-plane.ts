@@ -38,6 +38,8 @@ export interface DataPlaneOptions {
   readonly trustedIps?: readonly string[] | undefined
   /** Both listeners expect the PROXY protocol. */
   readonly proxyProtocol?: boolean | undefined
+  /** The setting `stream_proxy_protocol`. */
+  readonly sendsProxyHeader?: boolean | undefined
   /** Default 1,000. */
   readonly minPositionWaitMs?: number | undefined
   /** Default: as the proxy. */
@@ -121,6 +123,7 @@ export class DataPlane {
         ...(options.lua && { lua: options.lua }),
       },
       outbound: this.outbound,
+      sendsProxyHeader: options.sendsProxyHeader,
       trustedIps: options.trustedIps ?? [],
       minPositionWaitMs: options.minPositionWaitMs ?? 1000,
       heldBytesMax,

@@ -1,13 +1,16 @@
-// The PROXY protocol as HAProxy, nginx and curl send it. The client has another loopback address than the load balancer.
+// The PROXY protocol as HAProxy, nginx and curl send it, and as nginx reads it.
+// The client has another loopback address than the load balancer.
 import { existsSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.ts'
+import { StreamInbound } from '../../src/proxy/inbound/stream-inbound.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { curl } from '../support/curl.ts'
-import { TestGateway } from '../support/gateway.ts'
+import { collect, TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
 import { Nginx, streamModule } from '../support/nginx.ts'
 import { requireProgram, skipWithout } from '../support/program.ts'
@@ -32,7 +35,11 @@ describe('the PROXY protocol', () => {
   beforeEach(async () => {
     balancer = undefined
     upstream = await new Upstream().start()
-    gateway = await new TestGateway({ proxyProtocol: true, trustedIps: ['127.0.0.1'] }).start()
+    gateway = await new TestGateway({
+      proxyProtocol: true,
+      trustedIps: ['127.0.0.1'],
+      sendsProxyHeader: true,
+    }).start()
     gateway.addApi({ request_path: '/', upstream_url: upstream.url })
   })
   afterEach(async () => {
@@ -86,6 +93,43 @@ describe('the PROXY protocol', () => {
       for (const version of versions[scheme]) {
         expect(await addressSeen(`${scheme}://127.0.0.1:${balancer.port}`, version), version).to.equal(client)
       }
+    })
+  }
+
+  for (const [route, service] of [
+    ['tcp', 'tcp'],
+    ['tcp', 'tls'],
+    ['tls', 'tcp'],
+    ['tls', 'tls'],
+    ['tls_passthrough', 'tcp'],
+  ] as const) {
+    it(`names the client of a route for ${route} to nginx as a service for ${service}`, async function () {
+      const [host, pair] = ['127.0.0.1', join(dir, 'pair.pem')]
+      const ssl = service === 'tls' || route === 'tls_passthrough' ? 'ssl' : ''
+      balancer = await Nginx.start(
+        requireProgram(this, 'nginx'),
+        ({ port }) => `server {
+          listen ${host}:${port} proxy_protocol ${ssl}; ssl_certificate ${pair}; ssl_certificate_key ${pair};
+          return 200 "$proxy_protocol_addr $proxy_protocol_server_port"; }`,
+      )
+      const inbound = new StreamInbound({
+        handler: gateway.gateway.handleStream,
+        clock: systemClock,
+        logger: collect(gateway.lines),
+        counters: gateway.counters,
+        ...(route !== 'tcp' && { tls: { pair: { certificate, key: certificateKey } } }),
+      })
+      const { port } = await inbound.start({ host, port: 0 })
+      const { id } = gateway.add('services', {
+        protocol: service,
+        host,
+        port: balancer.port,
+        tls_verify: false,
+      })
+      gateway.add('routes', { protocols: [route], destinations: [{ port }], service: id as string })
+      const url = `${route === 'tcp' ? 'http' : 'https'}://${host}:${port}`
+      const seen = await curl('--insecure', '--interface', client, url).finally(() => inbound.stop())
+      expect(seen).to.equal(`${client} ${port}`)
     })
   }
 

@@ -37,6 +37,14 @@ function received(socket: Socket): Promise<string> {
   return new Promise((resolve) => socket.once('close', () => resolve(text)))
 }
 
+/** Resolves with `end`, or with the code of the error that comes in its place. */
+function endOf(socket: Socket): Promise<string> {
+  return once(socket.resume(), 'end').then(
+    () => 'end',
+    ({ code }) => code,
+  )
+}
+
 /** Answers only after the client has ended its side. */
 function answerAtEnd(socket: Socket): void {
   const chunks: Buffer[] = []
@@ -142,14 +150,22 @@ describe('a stream route', () => {
       expect(await heard.promise).to.have.length(4_000_000)
     })
 
-    it('closes each side when the other is reset', async () => {
+    it('resets each side when the other is reset', async () => {
       addRoute({ port: await serve(greet) })
       const [client, service] = await openPair()
       client.resetAndDestroy()
-      await once(service.resume(), 'end')
+      expect(await endOf(service)).to.equal('ECONNRESET')
       const [next, nextService] = await openPair()
       nextService.resetAndDestroy()
-      await received(next)
+      expect(await endOf(next)).to.equal('ECONNRESET')
+    })
+
+    it('passes on a reset that arrives together with the last bytes', async () => {
+      addRoute({ port: await serve(greet) })
+      const [client, service] = await openPair()
+      service.write('half')
+      service.resetAndDestroy()
+      expect(await endOf(client)).to.equal('ECONNRESET')
     })
 
     it('closes a connection after the longer of its timeouts without a byte', async () => {
@@ -283,6 +299,20 @@ describe('a stream route', () => {
       )
       socket.resetAndDestroy()
       expect(await statusOf(1)).to.equal(200)
+    })
+
+    it('passes a reset on in both directions, although both sides have it', async () => {
+      const secured: Socket[] = []
+      const port = await serve((socket) => secured.push(socket) && greet(socket), sites)
+      addRoute({ protocol: 'tls', port, tls_verify: false })
+      for (const isByClient of [true, false]) {
+        const socket = open(tlsPort)
+        const client = tls.connect({ socket, ...trusting }).on('error', () => {})
+        await once(client, 'data')
+        const [cut, other] = isByClient ? [socket, secured.at(-1)] : [accepted.at(-1), client]
+        cut?.resetAndDestroy()
+        expect(await endOf(other as Socket)).to.equal('ECONNRESET')
+      }
     })
 
     it('speaks it to a service for tls, if the certificate of the service is trusted', async () => {
@@ -499,10 +529,22 @@ describe('a stream route', () => {
     const sayAs = (client: string) => say(Buffer.concat([textHeader(client), Buffer.from('x')]))
     const answers = await Promise.all(['203.0.113.7', '203.0.113.9', '198.51.100.1'].map(sayAs))
     expect(answers).to.deep.equal(['got x', '', ''])
+    await gateway.record(3)
+    expect(gateway.records.find(({ client_ip }) => client_ip === '203.0.113.7')?.session).to.include({
+      received: 1,
+    })
     const socket = open(tlsPort)
     socket.write(textHeader('203.0.113.7'))
     await once(socket, 'connect')
     expect(await sayOverTls('y', { socket, ...trusting })).to.equal('got y')
+  })
+
+  it('sends one PROXY header with the client of a trusted balancer, before the client has said anything', async () => {
+    await start({ sendsProxyHeader: true }, { proxyProtocol: { isTrusted: () => true } })
+    addRoute({ port: await serve((socket) => socket.once('data', (line) => socket.end(line))) })
+    const client = open()
+    client.write(textHeader('203.0.113.7'))
+    expect(await received(client)).to.equal(`PROXY TCP4 203.0.113.7 ${host} 4711 ${port}\r\n`)
   })
 
   it('matches plain connections by the public port of port_maps', async () => {

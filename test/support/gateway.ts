@@ -23,6 +23,8 @@ export interface TestGatewayOptions
   readonly trustedIps?: readonly string[]
   /** Both listeners expect the PROXY protocol. */
   readonly proxyProtocol?: boolean
+  /** The setting `stream_proxy_protocol`. */
+  readonly sendsProxyHeader?: boolean
   /** Default 1,000. */
   readonly minPositionWaitMs?: number
   /** Default: the proxy's. */

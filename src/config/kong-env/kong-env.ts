@@ -104,7 +104,7 @@ function knownAmong(variables: readonly KongVariable[]): Known[] {
 /** The rows of the table come first, and the directive of an inner block of nginx comes last. */
 function rankOf(name: string): number {
   const names = Object.keys(rows)
-  const depth = proxyBlocks.findIndex((block) => name.startsWith(`NGINX_${block}_`))
+  const depth = [...proxyBlocks, 'STREAM', 'SPROXY'].findIndex((block) => name.startsWith(`NGINX_${block}_`))
   return names.includes(name) ? names.indexOf(name) : names.length + 1 + depth
 }
 

@@ -104,10 +104,11 @@ function commonRow(directive: string): Row {
   return commonDirectives[directive] ?? (proxyDirectives[directive] ? proxyOnly : other)
 }
 
-const proxyProtocol = guard(
-  'Troop sends no PROXY header to services',
-  'make the services stop expecting it, and remove the variable',
-  oneOf('off'),
+const proxyProtocol = translated(['stream_proxy_protocol'], '', (text) =>
+  // Unlike Kong's own flags, those of nginx take any letter case, and no other words.
+  /^(on|off)$/i.test(text)
+    ? { texts: { stream_proxy_protocol: text } }
+    : { refusal: { reason: 'must be on or off', remedy: 'write on for version 1 of the PROXY header' } },
 )
 
 /** A directive can guard connections only if a port takes them. */

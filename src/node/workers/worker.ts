@@ -276,6 +276,7 @@ class ProxyWorker implements WorkerMethods {
         keptMax: Math.ceil(config['proxy.connections_max'] / 2),
         heldBytesMax,
       }),
+      sendsProxyHeader: config.stream_proxy_protocol,
       trustedIps: config.trusted_ips,
       realIp: { header: config.real_ip_header, isRecursive: config.real_ip_recursive },
       freshness,

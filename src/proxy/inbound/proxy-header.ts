@@ -1,4 +1,5 @@
-// Parses the header of the PROXY protocol, versions 1 and 2 (https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt).
+// Parses the header of the PROXY protocol in versions 1 and 2, and writes it in version 1
+// (https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt).
 import { isIPv4, isIPv6 } from 'node:net'
 import { type Address, canonicalHost } from '../../base/address.ts'
 
@@ -22,6 +23,20 @@ const binaryBytesMax = 16 * 1024
 
 /** The signature, a byte for version and command, a byte for family and transport, and the length of the rest. */
 const fixedBytes = 16
+
+/** The line allows one family only, so an IPv4 address beside an IPv6 address is mapped to IPv6. It has no zones. */
+export function formatProxyHeader(source: Address, destination: Address): string {
+  const isOfIpv4 = isIPv4(source.host) && isIPv4(destination.host)
+  const hosts = [source, destination].map(({ host }) =>
+    !isOfIpv4 && isIPv4(host) ? mappedToIpv6(host) : host.replace(/%.*/, ''),
+  )
+  return `PROXY TCP${isOfIpv4 ? 4 : 6} ${hosts.join(' ')} ${source.port} ${destination.port}\r\n`
+}
+
+/** Section 2.1 allows hexadecimal groups only, and `URL` writes these. */
+function mappedToIpv6(host: string): string {
+  return new URL(`http://[::ffff:${host}]`).hostname.slice(1, -1)
+}
 
 /** @param bytes  the first bytes of a connection */
 export function parseProxyHeader(bytes: Buffer): ProxyHeaderResult {

@@ -22,6 +22,8 @@ import { createStreamTlsServer, defaultHandshakeTimeoutMs, setCertificate } from
 /** A connection of which nothing has been consumed, except for a PROXY header. */
 export interface IncomingStream {
   readonly socket: Socket
+  /** The length of the PROXY header, which `socket.bytesRead` includes; 0 without a header. */
+  readonly headerBytes: number
   /** With the PROXY protocol, it is the client that the header names. */
   readonly source: Address
   readonly destination: Address
@@ -138,6 +140,7 @@ export class StreamInbound implements Inbound {
     if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
     this.#options.handler({
       socket,
+      headerBytes: socket.bytesRead - socket.readableLength,
       source: { host: plainAddress(remoteAddress), port: remotePort },
       destination: { host: plainAddress(localAddress), port: localPort },
       serverName,

@@ -98,7 +98,6 @@ export class HttpOutbound implements Outbound {
   readonly #srvHosts: SrvHosts
   readonly #tlsContext: UpstreamTlsContext
   readonly #context: OutboundContext
-  readonly #streamContext: AttemptsContext<StreamReceiver>
   /** By all that requests on the same connections must have in common. */
   readonly #pools = new Map<string, PoolEntry>()
   /** Pools by upstream, which saves building the key for each request. */
@@ -148,7 +147,6 @@ export class HttpOutbound implements Outbound {
       createAttempt: (owner) => this.#createExchange(owner),
       tlsFault: (service) => this.#tlsContext.forService(service).fault,
     }
-    this.#streamContext = { ...this.#context, createAttempt: (owner) => this.#createStreamAttempt(owner) }
   }
 
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange {
@@ -158,7 +156,9 @@ export class HttpOutbound implements Outbound {
   }
 
   connect(request: StreamRequest, receiver: StreamReceiver): StreamExchange {
-    const attempts = new Attempts(this.#streamContext, asConnectRequest(request), receiver)
+    const createAttempt = (owner: AttemptOwner<StreamReceiver>) =>
+      this.#createStreamAttempt(owner, request.proxyHeader)
+    const attempts = new Attempts({ ...this.#context, createAttempt }, asConnectRequest(request), receiver)
     attempts.start()
     return attempts
   }
@@ -197,11 +197,11 @@ export class HttpOutbound implements Outbound {
       : new HttpExchange(http, pool, owner)
   }
 
-  #createStreamAttempt(owner: AttemptOwner<StreamReceiver>): Attempt {
+  #createStreamAttempt(owner: AttemptOwner<StreamReceiver>, proxyHeader: string | undefined): Attempt {
     const { upstream } = owner.request
     const tlsContext = upstream.encrypted ? this.#tlsContext.forService(upstream.service) : this.#tlsContext
     const endpoint = { upstream, site: siteOf(owner.request), lookup: this.#resolver.lookup, tlsContext }
-    return new StreamAttempt(this.#context.http, avoidAddresses(endpoint, owner.failed), owner)
+    return new StreamAttempt(this.#context.http, avoidAddresses(endpoint, owner.failed), owner, proxyHeader)
   }
 
   #choosePool(request: OutboundRequest): Pool | Http2Pool {

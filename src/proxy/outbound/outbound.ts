@@ -98,6 +98,8 @@ export interface Outbound {
 export interface StreamRequest extends Pick<OutboundRequest, 'upstream' | 'tlsHost'> {
   /** For balancers that hash on it. */
   readonly clientAddress: string
+  /** The service gets this line first, before any TLS handshake. */
+  readonly proxyHeader?: string | undefined
 }
 
 /** Gets either `onConnect` or `onFailure`, and nothing before `connect` has returned. */

@@ -22,35 +22,36 @@ export class StreamAttempt implements Attempt {
   readonly #context: StreamAttemptContext
   readonly #endpoint: Endpoint
   readonly #owner: AttemptOwner<StreamReceiver>
+  readonly #proxyHeader: string | undefined
   #socket: Socket | undefined
   #timer: Timer | undefined
   #isConnecting = true
 
-  constructor(context: StreamAttemptContext, endpoint: Endpoint, owner: AttemptOwner<StreamReceiver>) {
+  constructor(
+    context: StreamAttemptContext,
+    endpoint: Endpoint,
+    owner: AttemptOwner<StreamReceiver>,
+    proxyHeader: string | undefined,
+  ) {
     this.#context = context
     this.#endpoint = endpoint
     this.#owner = owner
+    this.#proxyHeader = proxyHeader
   }
 
   start(): void {
-    const { encrypted } = this.#endpoint.upstream
     const { connectMs } = this.#owner.timeouts
     // A service that has ended its side may still read.
-    const options = { allowHalfOpen: true }
-    const socket = encrypted
-      ? tls.connect({ ...tlsOptions(this.#endpoint), ...options })
-      : net.connect({ ...tcpOptions(this.#endpoint), ...options })
-    this.#socket = socket
+    const socket = this.#use(net.connect({ ...tcpOptions(this.#endpoint), allowHalfOpen: true }))
     this.#timer = this.#context.clock.after(connectMs, () =>
       this.#fail('connect-timeout', `the upstream accepted no connection within ${connectMs} ms`, 'all'),
     )
     socket.once('lookup', (_error, address) => {
       this.address = address
     })
-    socket.once(encrypted ? 'secureConnect' : 'connect', () => this.#onConnect(socket))
-    socket.on('error', (error) => {
-      const reason = failureReason(error, true, encrypted)
-      this.#fail(reason, `${describeReason(reason)}: ${describeError(error)}`, 'all', error)
+    socket.once('connect', () => {
+      if (this.#proxyHeader === undefined) this.#encrypt(socket)
+      else socket.write(this.#proxyHeader, (error) => error || this.#encrypt(socket))
     })
   }
 
@@ -59,6 +60,23 @@ export class StreamAttempt implements Attempt {
 
   abort(): void {
     this.#giveUp()
+  }
+
+  #use(socket: Socket): Socket {
+    this.#socket = socket
+    return socket.on('error', (error) => {
+      const reason = failureReason(error, true, this.#endpoint.upstream.encrypted)
+      this.#fail(reason, `${describeReason(reason)}: ${describeError(error)}`, 'all', error)
+    })
+  }
+
+  /** Starts TLS on the open connection, if the service has that protocol. */
+  #encrypt(socket: Socket): void {
+    if (!this.#isConnecting) return
+    if (this.#endpoint.upstream.encrypted) {
+      const secure = this.#use(tls.connect({ ...tlsOptions(this.#endpoint), socket }))
+      secure.once('secureConnect', () => this.#onConnect(secure))
+    } else this.#onConnect(socket)
   }
 
   /** A target that has left meanwhile gets no byte of the client. */

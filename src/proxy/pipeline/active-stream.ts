@@ -9,6 +9,7 @@ import { type PluginConnection, Refusal } from '../../plugin-api/plugin.ts'
 import { clientClosedRequest } from '../access-log/line-formats.ts'
 import { PluginFailed, RowUnusable, resolutionFailed, statusOf } from '../http/errors.ts'
 import type { ServiceConnection, Upstream } from '../http/upstream.ts'
+import { formatProxyHeader } from '../inbound/proxy-header.ts'
 import type { IncomingStream } from '../inbound/stream-inbound.ts'
 import type { Exchange, StreamRequest } from '../outbound/outbound.ts'
 import type { ActiveRequestDeps } from './active-request.ts'
@@ -33,6 +34,7 @@ export interface ActiveStreamDeps
     ActiveRequestDeps,
     'clock' | 'logger' | 'logThrottle' | 'upstreamFailures' | 'counters' | 'outbound'
   > {
+  readonly sendsProxyHeader: boolean
   /** @throws {NotFresh}, and {LookupUnavailable} when the catalog can't look up the configuration */
   readonly match: (stream: IncomingStream) => StreamMatch
 }
@@ -119,12 +121,18 @@ export class ActiveStream {
   }
 
   async #forward(route: Row, upstream: Upstream): Promise<number> {
-    const { clock } = this.#deps
+    const { clock, sendsProxyHeader } = this.#deps
     if (this.#client.destroyed) return clientClosedRequest
     this.#sentAt = clock.monotonic()
-    const { source, serverName } = this.#stream
+    const { source, destination, serverName } = this.#stream
+    const proxyHeader = sendsProxyHeader ? formatProxyHeader(source, destination) : undefined
     const tlsHost = (route.preserve_host === true && serverName) || undefined
-    const connected = await this.#connect(route, { upstream, clientAddress: source.host, tlsHost })
+    const connected = await this.#connect(route, {
+      upstream,
+      clientAddress: source.host,
+      tlsHost,
+      proxyHeader,
+    })
     if (typeof connected === 'number') return connected
     this.#upstream = connected
     const { readMs, sendMs } = upstream.service as ServiceConnection

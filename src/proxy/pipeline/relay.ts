@@ -1,6 +1,8 @@
 // Passes the bytes of two connections on unchanged, in both directions.
 import type { Socket } from 'node:net'
+import { TLSSocket } from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { parentOf } from '../inbound/client-hello.ts'
 
 /** The bytes are compared this often within the idle time, which therefore ends up to a quarter late. */
 const checksPerIdleTime = 4
@@ -23,7 +25,15 @@ async function forward(from: Socket, to: Socket): Promise<void> {
   from.pipe(to)
   await waitForClose(from)
   if (from.readableEnded) to.destroySoon()
+  else if (from.errored) reset(to)
   else to.destroy()
+}
+
+/** After an orderly end, the peer would take a cut transfer for a whole one. */
+function reset(socket: Socket): void {
+  // libuv refuses to reset a socket whose end is under way, and node:net then never closes that socket.
+  if (socket.destroyed || socket.writableEnded) socket.destroy()
+  else (socket instanceof TLSSocket ? parentOf(socket) : socket).resetAndDestroy()
 }
 
 /** Unlike `once` of node:events, it does not reject at an error. */

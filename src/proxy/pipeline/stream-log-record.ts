@@ -29,8 +29,10 @@ export interface CompletedStream {
 export function streamLogRecord(completed: CompletedStream): JsonObject {
   const { stream, route, service, client, tls, upstream, status } = completed
   const { acceptedAtMs, startedAt, endedAt, sentAt = endedAt } = completed
+  // A TLS socket counts the decrypted bytes only.
+  const clientBytes = bytesOf(client, tls ? 0 : stream.headerBytes)
   return {
-    session: { ...(tls && { tls }), ...bytesOf(client), status, server_port: stream.destination.port },
+    session: { ...(tls && { tls }), ...clientBytes, status, server_port: stream.destination.port },
     upstream: bytesOf(upstream),
     latencies: { kong: Math.floor(sentAt - startedAt), session: Math.floor(endedAt - startedAt) },
     tries: triesOf(completed.attempts, sentAt, acceptedAtMs - startedAt),
@@ -43,6 +45,6 @@ export function streamLogRecord(completed: CompletedStream): JsonObject {
   }
 }
 
-function bytesOf(socket: Socket | undefined): JsonObject {
-  return { received: socket?.bytesRead ?? 0, sent: socket?.bytesWritten ?? 0 }
+function bytesOf(socket: Socket | undefined, headerBytes = 0): JsonObject {
+  return { received: (socket?.bytesRead ?? 0) - headerBytes, sent: socket?.bytesWritten ?? 0 }
 }

@@ -421,9 +421,37 @@ describe("Kong's variables", () => {
       expect(await faultsOf({ ...directive, [name]: '0.0.0.0:9000' })).to.match(/^KONG_NGINX_SPROXY_DENY/)
   })
 
-  it('say that Troop sends no PROXY header to services', async () => {
-    const variables = { KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'on', KONG_STREAM_LISTEN: '0.0.0.0:9000' }
-    expect(await faultsOf(variables)).to.match(/sends no PROXY header/)
+  it('send the PROXY header to services, and the inner block of nginx decides', async () => {
+    const open = { KONG_STREAM_LISTEN: '0.0.0.0:9000' }
+    const sends = async (env: Variables) => (await configOf({ ...open, ...env })).stream_proxy_protocol
+    expect(await sends({})).to.equal(false)
+    expect(await sends({ KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'on' })).to.equal(true)
+    expect(await sends({ KONG_NGINX_STREAM_PROXY_PROTOCOL: 'ON' })).to.equal(true)
+    expect(
+      await sends({ KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'off', KONG_NGINX_STREAM_PROXY_PROTOCOL: 'on' }),
+    ).to.equal(false)
+    expect(await faultsOf({ ...open, KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'v2' })).to.match(/must be on or off/)
+  })
+
+  it('stand beside an outgoing proxy, whose password is never shown', async () => {
+    const env = {
+      TROOP_OUTGOING_PROXY: 'http://me:secret@proxy.test:3128',
+      TROOP_OUTGOING_PROXY_EXCEPTIONS: '.Corp.test, *.bücher.test., [::1], 10.0.0.0/8',
+    }
+    expect(await writtenOf(env)).to.deep.include({
+      outgoing_proxy: '******',
+      outgoing_proxy_exceptions: ['corp.test', 'xn--bcher-kva.test', '::1', '10.0.0.0/8'],
+    })
+    for (const url of [
+      'socks5://me:secret@proxy.test',
+      'me:secret@proxy.test:3128',
+      'http://me:secret/@proxy.test',
+    ])
+      expect(String(await faultsOf({ TROOP_OUTGOING_PROXY: url })))
+        .to.include('must be a URL')
+        .and.not.include('secret')
+    expect(await faultsOf({ TROOP_OUTGOING_PROXY_EXCEPTIONS: 'corp.test:443' })).to.match(/is not a domain/)
+    expect((await configOf({ HTTPS_PROXY: env.TROOP_OUTGOING_PROXY })).outgoing_proxy).to.equal(undefined)
   })
 
   describe('that guard something', () => {

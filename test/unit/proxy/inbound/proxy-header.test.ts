@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { parseProxyHeader } from '../../../../src/proxy/inbound/proxy-header.ts'
+import { formatProxyHeader, parseProxyHeader } from '../../../../src/proxy/inbound/proxy-header.ts'
 import { binaryHeader, extensions, ipv4Block, ipv6Block, textHeader } from '../../../support/proxy-headers.ts'
 
 describe('a PROXY header', () => {
@@ -27,6 +27,14 @@ describe('a PROXY header', () => {
       }
     })
   }
+
+  it('is written with addresses of one family, and without zones', () => {
+    const lineOf = (source: string, destination: string) =>
+      formatProxyHeader({ host: source, port: 1 }, { host: destination, port: 2 })
+    expect(lineOf('192.0.2.1', '192.0.2.9')).to.equal('PROXY TCP4 192.0.2.1 192.0.2.9 1 2\r\n')
+    expect(lineOf('2001:db8::1', '127.0.0.1')).to.equal('PROXY TCP6 2001:db8::1 ::ffff:7f00:1 1 2\r\n')
+    expect(lineOf('192.0.2.1', 'fe80::1%eth0')).to.equal('PROXY TCP6 ::ffff:c000:201 fe80::1 1 2\r\n')
+  })
 
   const invalid: [name: string, bytes: string | Buffer][] = [
     ['a request', 'G'],
