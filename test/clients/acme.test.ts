@@ -1,5 +1,5 @@
 // The plugin acme on three nodes, against pebble. The tests build on each other.
-import { generateKeyPairSync, X509Certificate } from 'node:crypto'
+import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,8 +9,12 @@ import { expect } from 'chai'
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
+import type { AcmeConfig } from '../../src/plugins/acme/acme-fields.ts'
+import { Issuer, jsonOf } from '../../src/plugins/acme/issuer.ts'
+import { makeKey } from '../../src/plugins/acme/signing.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
+import { ForwardProxy } from '../support/forward-proxy.ts'
 import { buildGoProgram } from '../support/go-program.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
@@ -18,7 +22,8 @@ import { Pebble, writePebbleFiles } from '../support/pebble.ts'
 import { requireProgram } from '../support/program.ts'
 import { root } from '../support/sources.ts'
 
-const binding = ['kid-1', 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W'] as const
+const eab_hmac_key = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W'
+const bindings = ['kid-1', 'kid-2'].map((kid) => [kid, eab_hmac_key] as const)
 
 describe('acme with pebble', function () {
   this.timeout(300_000)
@@ -28,6 +33,7 @@ describe('acme with pebble', function () {
   let pebble: Pebble
   /** Needs an external binding, and issues certificates for six days. */
   let other: Pebble
+  let proxy: ForwardProxy
   /** The responses of all nodes to each request of an issuer. */
   const answers: string[][] = []
   /** Runs before a request of an issuer goes to the nodes. */
@@ -41,13 +47,17 @@ describe('acme with pebble', function () {
     const program = await buildGoProgram(go, 'pebble', dir)
     const { port: challengePort } = await startBalancer()
     pebble = resources.use('pebble', new Pebble({ program, files, challengePort, lifeSeconds: 90 * 86_400 }))
-    const short = { program, files, challengePort, lifeSeconds: 6 * 86_400, binding }
+    const short = { program, files, challengePort, lifeSeconds: 6 * 86_400, bindings }
     other = resources.use('other pebble', new Pebble(short))
     await Promise.all([pebble.start(), other.start()])
+    proxy = resources.use('outgoing proxy', await new ForwardProxy().start())
     group = await NodeGroup.make()
     resources.defer('nodes', () => group.remove())
     for (let i = 0; i < 3; i++)
-      await group.start({ proxy: { upstream_certificate_authority: files.certificate } })
+      await group.start({
+        outgoing_proxy: proxy.url,
+        proxy: { upstream_certificate_authority: files.certificate },
+      })
     nodes = group.nodes
   })
   after(() => resources.release())
@@ -123,6 +133,7 @@ describe('acme with pebble', function () {
     const { publicKey } = await served('shop.example.com', await pebble.root(0))
     expect(publicKey.asymmetricKeyDetails?.modulusLength).to.equal(2048)
     expect(pebble.orders).to.equal(1)
+    expect([...new Set(proxy.lines)]).to.deep.equal([`CONNECT ${new URL(pebble.directory).host}`])
     expect(answers[0]).to.have.length(3)
     for (const text of answers.flat()) expect(text).to.match(/^[\w-]{43}\.[\w-]{43}$/)
     expect((await admin('GET', '/acme_challenges')).body.data).to.deep.equal([])
@@ -171,6 +182,7 @@ describe('acme with pebble', function () {
     expect((await problems())[0]?.reason).to.match(/elsewhere\.test: .*404.*; the next attempt is/)
     const { text } = await admin('GET', '/metrics')
     expect(text).to.include('troop_plugin_job_failures{plugin="acme",subject="elsewhere.test"} 1')
+    await problem(/the next attempt is at .*PATCH \/acme/)
     await poll(() => nodes.some(({ output }) => output.includes('a certificate could not be ordered')))
     expect(pebble.orders).to.equal(5)
     await configure({ domains: [] })
@@ -187,10 +199,86 @@ describe('acme with pebble', function () {
     const keys = [
       { name: 'k', kid: 'k', jwk: JSON.stringify({ ...privateKey.export({ format: 'jwk' }), kid: 'k' }) },
     ]
-    const account = { eab_kid: binding[0], eab_hmac_key: binding[1], account_key: { key_id: 'k' } }
+    const account = { eab_kid: 'kid-1', eab_hmac_key, account_key: { key_id: 'k' } }
     await configure({ ...config, ...account }, { keys })
     await served('shop.example.com', await other.root(0))
     expect(other.orders).to.equal(1)
+  })
+
+  /** Orders a certificate, and returns the key in the one row that a node of 0.3.0 reads. */
+  async function orderWith(config: JsonObject): Promise<string> {
+    const host = 'shop.example.com'
+    await configure({ domains: [host], api_uri: other.directory, eab_hmac_key, ...config })
+    await poll(async () => {
+      const { status, text } = await admin('POST', '/acme', { host })
+      expect(status, text).to.be.oneOf([201, 202])
+      return status === 201
+    })
+    const [row] = await group.database.query('select key from gateway_acme_accounts where api_uri = $1', [
+      other.directory,
+    ])
+    return String(row?.key)
+  }
+
+  /** Registers the key if it has no account yet. */
+  async function signedIn(key: string) {
+    const config = {
+      api_uri: other.directory,
+      account_email: 'ops@example.com',
+      tos_accepted: true,
+      eab_kid: 'kid-1',
+      eab_hmac_key,
+    } as AcmeConfig
+    const issuer = new Issuer({
+      config,
+      client: other.client,
+      clock: systemClock,
+      signal: new AbortController().signal,
+    })
+    return { issuer, account: await issuer.signIn(createPrivateKey(key)) }
+  }
+
+  /** Leaves the table as 0.3.0 does after an order with `kid-1`. */
+  async function storeAsReleased(): Promise<string> {
+    const key = await makeKey()
+    await signedIn(key)
+    await group.database.query('delete from gateway_acme_accounts where api_uri ^@ $1', [other.directory])
+    await group.database.query('insert into gateway_acme_accounts (api_uri, key) values ($1, $2)', [
+      other.directory,
+      key,
+    ])
+    return key
+  }
+
+  it('keeps the account that 0.3.0 has stored, and sends it a new address', async () => {
+    const key = await storeAsReleased()
+    // With this HMAC key, no account could be created.
+    expect(
+      await orderWith({ eab_kid: 'kid-1', eab_hmac_key: 'used', account_email: 'new@example.com' }),
+    ).to.equal(key)
+    expect((await signedIn(key)).account.contacts).to.deep.equal(['mailto:new@example.com'])
+  })
+
+  it('takes a new account for another binding, and keeps it without credentials or with a refused address', async () => {
+    const first = await orderWith({ eab_kid: 'kid-1' })
+    const second = await orderWith({ eab_kid: 'kid-2' })
+    expect((await signedIn(second)).account.bindingKid).to.equal('kid-2')
+    expect(await orderWith({ account_email: 'no address@example.com' })).to.equal(second)
+    expect(await orderWith({ eab_kid: 'kid-1' })).to.equal(first)
+  })
+
+  it('notices a binding that has changed since 0.3.0 has stored the account', async () => {
+    await storeAsReleased()
+    expect((await signedIn(await orderWith({ eab_kid: 'kid-2' }))).account.bindingKid).to.equal('kid-2')
+  })
+
+  it('replaces a deactivated account, once', async () => {
+    const dead = await orderWith({ eab_kid: 'kid-2' })
+    const { issuer, account } = await signedIn(dead)
+    expect(jsonOf(await issuer.post(account.url, { status: 'deactivated' })).status).to.equal('deactivated')
+    const next = await orderWith({ eab_kid: 'kid-2' })
+    expect(next).to.not.equal(dead)
+    expect(await orderWith({ eab_kid: 'kid-2' })).to.equal(next)
   })
 
   it('resumes the same order on another node if the ordering one is killed halfway', async () => {

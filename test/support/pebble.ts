@@ -15,8 +15,8 @@ export interface PebbleOptions {
   /** The port of 127.0.0.1 at which it checks the challenges of all names. */
   readonly challengePort: number
   readonly lifeSeconds: number
-  /** Makes accounts need this external binding. */
-  readonly binding?: readonly [kid: string, key: string]
+  /** Makes accounts need one of these external bindings. */
+  readonly bindings?: readonly (readonly [kid: string, key: string])[]
 }
 
 const dayMs = 24 * 60 * 60 * 1000
@@ -43,7 +43,8 @@ export class Pebble {
   directory = ''
   readonly #options: PebbleOptions
   #management = ''
-  #client!: HttpClient
+  /** Trusts pebble. */
+  client!: HttpClient
   #child!: ChildProcess
   #closed: Promise<unknown> | undefined
   #log = ''
@@ -57,12 +58,18 @@ export class Pebble {
   }
 
   async start(): Promise<this> {
-    const { program, files, challengePort, lifeSeconds, binding = [] } = this.#options
-    this.#client = new HttpClient({
+    const { program, files, challengePort, lifeSeconds, bindings = [] } = this.#options
+    this.client = new HttpClient({
       clock: systemClock,
       authorities: await readFile(files.certificate, 'utf8'),
     })
-    const args = [String(challengePort), files.certificate, files.key, String(lifeSeconds), ...binding]
+    const args = [
+      String(challengePort),
+      files.certificate,
+      files.key,
+      String(lifeSeconds),
+      ...bindings.flat(),
+    ]
     // It still refuses a tenth of the nonces, as a client has to cope with that.
     const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0', PEBBLE_WFE_NONCEREJECT: '10' }
     const child = spawn(program, args, { env })
@@ -77,7 +84,7 @@ export class Pebble {
   }
 
   async stop(): Promise<void> {
-    this.#client?.close()
+    this.client?.close()
     this.#child?.kill()
     await this.#closed
   }
@@ -97,7 +104,7 @@ export class Pebble {
   async #manage(path: string, body?: string): Promise<string> {
     const url = new URL(path, this.#management)
     const call = { url, method: body ? 'POST' : 'GET', headers: { 'user-agent': 'test' }, body }
-    const result = await this.#client.send({ ...call, timeoutMs: 60_000 })
+    const result = await this.client.send({ ...call, timeoutMs: 60_000 })
     if (result.status !== 200) throw new Error(`pebble answers ${result.status}: ${result.body}`)
     return result.body.toString()
   }

@@ -12,7 +12,10 @@ export const acmeAccounts: Entity = {
   secrets: ['key'],
   fields: {
     ...issued,
-    api_uri: described(text({ ...required, unique: true }), 'The directory of the issuer.'),
+    api_uri: described(
+      text({ ...required, unique: true }),
+      'The directory of the issuer. A digest after `#` tells several accounts apart.',
+    ),
     key: described(text(required), 'The private key of the account, in PEM.'),
   },
 }

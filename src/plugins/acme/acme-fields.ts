@@ -75,7 +75,7 @@ const storages = record({
 export const acmeFields = {
   account_email: described(
     text({ ...required, ...secret, match: new LuaPattern('%w*%p*@+%w*%.?%w*') }),
-    'The address that the issuer gets when the account is created.',
+    'The address of the account. The issuer gets a changed address with the next order.',
   ),
   tos_accepted: described(off, "Says that you accept the issuer's terms of service."),
   domains: described(
@@ -87,7 +87,10 @@ export const acmeFields = {
     text({ default: 'https://acme-v02.api.letsencrypt.org/directory', format: httpUrl }),
     "The URL of the issuer's directory.",
   ),
-  eab_kid: described(text(secret), 'The key id of an external account binding, which some issuers require.'),
+  eab_kid: described(
+    text(secret),
+    'The key id of an external account binding, which some issuers require. Another id means another account.',
+  ),
   eab_hmac_key: described(text(secret), 'The key of the external account binding, in base64url.'),
   account_key: record(
     {

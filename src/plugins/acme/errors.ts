@@ -2,6 +2,7 @@
 export class IssuerRefusal extends Error {
   /** Such as `badNonce`; empty if the issuer names no type. */
   readonly type: string
+  readonly detail: string
   /** True if the same order can succeed later. */
   readonly isPassing: boolean
   /** The wait that the issuer asks for. */
@@ -14,8 +15,17 @@ export class IssuerRefusal extends Error {
     super(`the issuer says: ${said.replaceAll(/\p{Cc}+/gu, ' ').toWellFormed()} (${name || status})`)
     this.name = 'IssuerRefusal'
     this.type = name
+    this.detail = said
     this.isPassing = status !== undefined && (status >= 500 || status === 429 || name === 'badNonce')
     this.retryAfterMs = retryAfterMs
+  }
+}
+
+/** The account of a key is deactivated or revoked, which is final (RFC 8555, 7.3.6). */
+export class AccountClosed extends IssuerRefusal {
+  constructor(detail: string) {
+    super({ type: 'unauthorized', detail })
+    this.name = 'AccountClosed'
   }
 }
 

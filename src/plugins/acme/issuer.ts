@@ -6,15 +6,24 @@ import { isObject, type JsonObject } from '../../base/json.ts'
 import type { HttpCall, HttpClient, HttpResult } from '../../plugin-kit/http-client.ts'
 import { retryAfterMs } from '../../plugin-kit/retry-after.ts'
 import type { AcmeConfig } from './acme-fields.ts'
-import { IssuerRefusal } from './errors.ts'
+import { AccountClosed, IssuerRefusal } from './errors.ts'
 import type { Advice } from './schedule.ts'
-import { accountBinding, publicJwk, signedMessage, thumbprint } from './signing.ts'
+import { accountBinding, kidOfBinding, publicJwk, signedMessage, thumbprint } from './signing.ts'
 
 export interface IssuerDeps {
   readonly config: AcmeConfig
   readonly client: Pick<HttpClient, 'send'>
   readonly clock: Clock
   readonly signal: AbortSignal
+}
+
+/** An account as the issuer describes it (RFC 8555, 7.1.2). */
+export interface Account {
+  readonly url: string
+  /** Empty if the issuer keeps no addresses, as Let's Encrypt. */
+  readonly contacts: readonly unknown[]
+  /** The key id of its external binding, if the issuer shows that. */
+  readonly bindingKid: string | undefined
 }
 
 interface Directory {
@@ -54,16 +63,30 @@ export class Issuer {
     }
   }
 
-  /** Finds the account of a key, or creates it. The methods below need it. */
-  async signIn(key: KeyObject): Promise<void> {
+  /** Finds the account of a key, or creates it. The methods below need it. @throws {AccountClosed} */
+  async signIn(key: KeyObject): Promise<Account> {
     const { newAccount } = await this.#readDirectory()
     this.#account = { key }
     // An external binding may work only once.
     const result = await this.post(newAccount, { onlyReturnExisting: true }).catch((error) => {
-      if (error instanceof IssuerRefusal && error.type === 'accountDoesNotExist') return this.#register()
-      throw error
+      if (!(error instanceof IssuerRefusal)) throw error
+      if (error.type === 'accountDoesNotExist') return this.#register()
+      throw error.type === 'unauthorized' && !error.isPassing ? new AccountClosed(error.detail) : error
     })
-    this.#account = { key, url: locationOf(result) }
+    const { status, contact, externalAccountBinding } = jsonOf(result)
+    if (status === 'deactivated' || status === 'revoked') throw new AccountClosed(`the account is ${status}`)
+    const url = locationOf(result)
+    this.#account = { key, url }
+    return {
+      url,
+      contacts: Array.isArray(contact) ? contact : [],
+      bindingKid: kidOfBinding(externalAccountBinding),
+    }
+  }
+
+  /** Replaces the addresses of the account (RFC 8555, 7.3.2). */
+  async updateContact({ url }: Account, contact: string): Promise<void> {
+    await this.post(url, { contact: [contact] })
   }
 
   /** Returns the URL of a new order. @param replaces  the id of a certificate, which exempts the order from limits */

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { describeError } from '../../base/errors.ts'
 import type { AdminHost, JobTools } from '../../plugin-api/plugin.ts'
 import type { HttpClient } from '../../plugin-kit/http-client.ts'
-import { accountKey } from './account-key.ts'
+import { signIn } from './account.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { IssuerRefusal } from './errors.ts'
 import { Issuer } from './issuer.ts'
@@ -76,7 +76,7 @@ export class Renewal {
     const { tools, config, clock, logger } = this.#deps
     const [issuer, turn] = [this.#issuer, this.#turn]
     const { host } = turn.order
-    await issuer.signIn(await accountKey(tools, config))
+    await signIn(issuer, this.#deps)
     const pair = await new Ordering({ ...this.#deps, issuer, turn, signal: tools.signal }).run(replaces)
     const leaf = new X509Certificate(pair.certificate)
     const basis = basisOf(tools.plugin, pair.certificate)

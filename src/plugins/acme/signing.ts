@@ -52,6 +52,15 @@ export function accountBinding(key: KeyObject, url: string, kid: string, secret:
   )
 }
 
+/** Returns the key id in a result of `accountBinding`, and undefined for any other value. */
+export function kidOfBinding(binding: unknown): string | undefined {
+  try {
+    return JSON.parse(Buffer.from(String((binding as JsonObject).protected), 'base64url').toString()).kid
+  } catch {
+    return undefined
+  }
+}
+
 function message(
   header: JsonObject,
   payload: JsonObject | undefined,

@@ -1,7 +1,7 @@
 // Runs pebble, the ACME server that Let's Encrypt makes for tests, with a name server that resolves all names to
 // 127.0.0.1. Both listen on free ports of loopback.
 //
-//	pebble <port of challenges> <certificate file> <key file> <seconds that certificates last> [<key id> <HMAC key>]
+//	pebble <port of challenges> <certificate file> <key file> <seconds that certificates last> [<key id> <HMAC key>]...
 //
 // It prints one line of JSON with its URLs. With a key id, accounts need an external binding.
 package main
@@ -27,8 +27,8 @@ func main() {
 	logger := log.New(os.Stderr, "", 0)
 	store := db.NewMemoryStore()
 	needsBinding := len(os.Args) > 5
-	if needsBinding {
-		check(store.AddExternalAccountKeyByID(os.Args[5], os.Args[6]))
+	for i := 5; i < len(os.Args); i += 2 {
+		check(store.AddExternalAccountKeyByID(os.Args[i], os.Args[i+1]))
 	}
 	profiles := map[string]ca.Profile{"default": {ValidityPeriod: uint64(must(strconv.Atoi(os.Args[4])))}}
 	authority := ca.New(logger, store, "", "ecdsa", alternateRoots, 1, profiles)
