@@ -237,9 +237,10 @@ describe('mtls-auth', () => {
         'demands a policy',
         () => below(middle(isAuthority, 'certificatePolicies=1.2.3', demandsPolicy)),
       ],
-      'below name constraints': [
+      'below name constraints that it does not meet': [
         'name constraints',
-        () => below(middle(isAuthority, 'nameConstraints=permitted;DNS:a.test')),
+        () =>
+          issuing.issue('/CN=b.test', { by: middle(isAuthority, 'nameConstraints=permitted;DNS:a.test') }),
       ],
     }
     for (const [title, [reason, make]] of Object.entries(refused))
@@ -307,6 +308,58 @@ describe('mtls-auth', () => {
         issuing.issue('/CN=alice', { by, extensions: [`certificatePolicies=${policy}`] })
       expect([await send(under('1.2.4')), await send(under('1.2.5'))]).deep.equal(['alice', failed])
     })
+
+    it('enforces limits on policies at their distance, also if they are not critical', async () => {
+      const any = 'certificatePolicies=2.5.29.32.0'
+      const own = ['certificatePolicies=1.2.3']
+      const cases: [ofIssuer: string[], ofClient: string[], outcome: string][] = [
+        [['policyConstraints=requireExplicitPolicy:1'], [], failed],
+        [['policyConstraints=requireExplicitPolicy:2'], [], 'alice'],
+        [[demandsPolicy, any], own, 'alice'],
+        [[demandsPolicy, ...own, 'inhibitAnyPolicy=1'], [any], 'alice'],
+        [[demandsPolicy, ...own, 'inhibitAnyPolicy=0'], [any], failed],
+      ]
+      for (const [ofIssuer, extensions, outcome] of cases) {
+        const client = issuing.issue('/CN=alice', { by: middle(isAuthority, ...ofIssuer), extensions })
+        expect(await send(client), String(ofIssuer)).equal(outcome)
+      }
+    })
+
+    // The subtree O=Shop, which `openssl req -addext` can only take as DER.
+    const shop = '153013a411300f310d300b060355040a130453686f70'
+    const constrained: [constraints: string, inside: string[], outside: string[]][] = [
+      [
+        'permitted;DNS:a.test',
+        ['DNS:a.test', 'DNS:x.A.test', '/CN=alice'],
+        ['DNS:xa.test', 'DNS:a.test,DNS:b.test'],
+      ],
+      [
+        'excluded;DNS:x.a.test',
+        ['DNS:a.test'],
+        ['DNS:X.a.test', 'DNS:x.a.test.', 'DNS:*.a.test', '/CN=x.a.test'],
+      ],
+      [
+        'permitted;email:a.test',
+        ['email:b@a.test'],
+        ['email:b@x.a.test', '/CN=b@b.test', '/emailAddress=b@b.test'],
+      ],
+      ['permitted;URI:.a.test', ['URI:spiffe://x.a.test/b'], ['URI:spiffe://a.test/b', 'URI:urn:x.a.test']],
+      ['permitted;IP:10.0.0.0/255.0.0.0', ['IP:10.1.2.3'], ['IP:11.1.2.3', 'IP:::1']],
+      ['excluded;RID:1.2.3', ['DNS:a.test'], ['RID:1.2.4']],
+      [`DER:3017a0${shop}`, ['/O=shop/CN=alice'], ['/O=Other/CN=alice', '/CN=alice']],
+      [`DER:3017a1${shop}`, ['/O=Other/CN=alice'], ['/O=SHOP/CN=alice']],
+    ]
+    for (const [constraints, inside, outside] of constrained)
+      it(`enforces the name constraints ${constraints}`, async () => {
+        await configure({ skip_consumer_lookup: true })
+        const by = middle(isAuthority, `nameConstraints=critical,${constraints}`)
+        for (const name of [...inside, ...outside]) {
+          const client = name.startsWith('/')
+            ? issuing.issue(name, { by })
+            : issuing.issue('/CN=alice', { by, extensions: [`subjectAltName=${name}`] })
+          expect(await send(client), name).equal(inside.includes(name) ? 'passed' : failed)
+        }
+      })
 
     it('announces authorities that have signed each other, and still answers', async () => {
       const other = issuing.authority('other', { by: root })

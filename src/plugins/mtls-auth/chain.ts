@@ -1,7 +1,8 @@
 // Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the route, and can
 // change while a connection is open.
 import type { X509Certificate } from 'node:crypto'
-import { hexOf, partAt, partsOf, tags } from './der.ts'
+import { type Element, hexOf, partAt, partsOf, tags } from './der.ts'
+import { meetsConstraints } from './name-constraints.ts'
 import { extensionIds, extensionOf, fieldsOf, hasStrongSignature, isIssuedBy, isValidAt } from './x509.ts'
 
 export interface Trust {
@@ -91,11 +92,15 @@ function faultOf(certificate: X509Certificate, depth: number, chain: Chain): str
   if (depth === 0 && (type & netscapeClient) === 0) return 'is not meant for clients'
   const usage = extensionOf(certificate, 'keyUsage')?.content[1] ?? digitalSignature
   if (depth === 0 && (usage & digitalSignature) === 0) return 'is not meant for signatures'
-  // An authority that has signed its own new key does not count twice (RFC 5280, 6.1.4).
-  const below = chain.slice(1, depth).filter(({ subject, issuer }) => subject !== issuer)
+  const below = countedIn(chain.slice(1, depth))
   if (below.length > authoritiesBelowMax(certificate)) return 'allows fewer authorities below it'
-  if (extensionOf(certificate, 'nameConstraints')) return 'has name constraints, which Troop cannot check'
-  if (demandsPolicy(certificate) && !sharesPolicy(chain))
+  const constraints = depth > 0 && extensionOf(certificate, 'nameConstraints')
+  if (
+    constraints &&
+    ![chain[0], ...below].every((one) => meetsConstraints(one, constraints, one === chain[0]))
+  )
+    return 'has name constraints that the chain does not meet'
+  if (certificatesUntilPolicy(certificate) <= below.length + Math.min(depth, 1) && !sharesPolicy(chain))
     return 'demands a policy that the chain does not have'
   const { extensions } = fieldsOf(certificate)
   const isUnknown = [...extensions].some(
@@ -104,9 +109,19 @@ function faultOf(certificate: X509Certificate, depth: number, chain: Chain): str
   return isUnknown ? 'has an unknown critical extension' : undefined
 }
 
-function authoritiesBelowMax(certificate: X509Certificate): number {
-  const limit = partsOf(extensionOf(certificate, 'basicConstraints')).find(({ tag }) => tag === tags.integer)
+/** An authority that has signed its own new key does not count twice (RFC 5280, 6.1.4). */
+function countedIn(authorities: readonly X509Certificate[]): X509Certificate[] {
+  return authorities.filter(({ subject, issuer }) => subject !== issuer)
+}
+
+function limitOf(limit: Element | undefined): number {
   return limit ? limit.content.readUIntBE(0, limit.content.length) : Number.POSITIVE_INFINITY
+}
+
+function authoritiesBelowMax(certificate: X509Certificate): number {
+  return limitOf(
+    partsOf(extensionOf(certificate, 'basicConstraints')).find(({ tag }) => tag === tags.integer),
+  )
 }
 
 const requireExplicitPolicy = 0x80
@@ -114,20 +129,32 @@ const anyPolicy = '551d2000'
 /** Not among the known extensions, since Troop does not follow mappings. */
 const policyMappings = '551d21'
 
-/** Troop accepts every policy, so the other limits on policies only count together with this one (RFC 5280, 6.1.5). */
-function demandsPolicy(certificate: X509Certificate): boolean {
-  if (!fieldsOf(certificate).extensions.get(extensionIds.policyConstraints)?.isCritical) return false
-  return partsOf(extensionOf(certificate, 'policyConstraints')).some(
-    ({ tag }) => tag === requireExplicitPolicy,
-  )
+/**
+ * Returns after how many further certificates the chain needs a policy. Troop accepts every policy, so the other limits on
+ * policies only count together with this one (RFC 5280, 6.1.5).
+ */
+function certificatesUntilPolicy(certificate: X509Certificate): number {
+  const limits = partsOf(extensionOf(certificate, 'policyConstraints'))
+  return limitOf(limits.find(({ tag }) => tag === requireExplicitPolicy))
 }
 
-/** Stricter than RFC 5280, which also follows mappings and `anyPolicy`: all certificates below the trusted one name one policy. */
+/** Stricter than RFC 5280, which also follows mappings: all certificates below the trusted one have one policy. */
 function sharesPolicy(chain: Chain): boolean {
   const below = chain.slice(0, -1)
   if (below.some((certificate) => fieldsOf(certificate).extensions.has(policyMappings))) return false
-  const [own = [], ...others] = below.map((certificate) =>
-    partsOf(extensionOf(certificate, 'policies')).map((policy) => hexOf(partAt(policy, 0))),
+  const lists = below.map((certificate, depth) =>
+    partsOf(extensionOf(certificate, 'policies'))
+      .map((policy) => hexOf(partAt(policy, 0)))
+      .filter((policy) => policy !== anyPolicy || allowsAnyPolicy(chain.slice(depth + 1))),
   )
-  return own.some((policy) => policy !== anyPolicy && others.every((policies) => policies.includes(policy)))
+  return lists
+    .flat()
+    .some((policy) => lists.every((list) => list.includes(policy) || list.includes(anyPolicy)))
+}
+
+/** @param issuers  of a certificate, the nearest first */
+function allowsAnyPolicy(issuers: readonly X509Certificate[]): boolean {
+  return issuers.every(
+    (issuer, i) => countedIn(issuers.slice(0, i)).length < limitOf(extensionOf(issuer, 'inhibitAnyPolicy')),
+  )
 }

@@ -35,6 +35,7 @@ export const fieldsOf = memoize((certificate: X509Certificate) => {
     serial: partAt(body, start),
     algorithm: hexOf(partAt(body, start + 1, 0)),
     issuer: partAt(body, start + 2),
+    subject: partAt(body, start + 4),
     key: partAt(body, start + 5, 1).content.subarray(1),
     extensions: extensionsIn(body, 0xa3),
   }
