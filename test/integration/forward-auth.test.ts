@@ -78,6 +78,24 @@ describe('forward-auth', () => {
     expect(plugin.upstream.seen[0]).include({ method: 'POST', body: 'text' })
   })
 
+  it('asks about the method that an earlier plugin has set', async () => {
+    await configure({ preserve_method: true })
+    const access = ['kong.service.request.set_method("DELETE")']
+    const override = await plugin.setup.add('pre-function', { access })
+    await plugin.send('/').finally(() => plugin.setup.remove('plugins', override))
+    expect([questions[0]?.method, questions[0]?.headers['x-forwarded-method']]).deep.equal([
+      'DELETE',
+      'DELETE',
+    ])
+  })
+
+  it('answers a gRPC call with 401 in place of a redirect', async () => {
+    decide(302, { location: '/sign-in' })
+    expect((await plugin.send('/', ['Content-Type', 'application/grpc'], { method: 'POST' })).status).equal(
+      401,
+    )
+  })
+
   it('describes the request as its route sees it, whatever the client claims', async () => {
     const claimed = ['X-Forwarded-Method', 'X-Forwarded-Uri', 'X-Forwarded-Host', 'X-Forwarded-For']
     await configure({ request_headers: claimed })

@@ -15,6 +15,7 @@ import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '..
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
 import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { isGrpcCall } from '../../plugin-kit/grpc-call.ts'
 import { type HttpCall, HttpClient, type HttpResult } from '../../plugin-kit/http-client.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { fieldName, forHttp, httpUrl } from '../../plugin-kit/schema-fields.ts'
@@ -42,7 +43,7 @@ export const forwardAuth = definePlugin({
         ),
         preserve_method: described(
           flag(false),
-          "Asks with the client's method in place of `GET`, still without a body. oauth2-proxy needs this for rules about methods.",
+          "Asks with the request's method in place of `GET`, still without a body. oauth2-proxy needs this for rules about methods.",
         ),
         request_headers: described(
           names(['Authorization', 'Cookie', 'Accept', 'X-Requested-With']),
@@ -86,13 +87,13 @@ export const forwardAuth = definePlugin({
     return {
       async access(request, config) {
         const headers = questionOf(request, config.request_headers)
-        const method = config.preserve_method ? request.incoming.method : 'GET'
+        const method = config.preserve_method ? request.method : 'GET'
         const call = { url: new URL(config.uri), method, headers, timeoutMs: config.timeout }
         const decision = await askOnce(request, call, ask)
         const isApproved = decision.status < 300
         const forClient = isApproved ? ['Set-Cookie'] : [...alwaysForClient, ...config.client_headers]
         clientFields.set(request, fieldsOf(decision, forClient))
-        if (!isApproved) return refusal(decision)
+        if (!isApproved) return refusal(request, decision)
         approve(request, decision, config.upstream_headers)
         // A cache must not give the response to a caller that the service could judge differently.
         request.callerToken = JSON.stringify([
@@ -140,7 +141,7 @@ function questionOf(request: PluginRequest, copied: readonly string[]): Record<s
   const own = copied.map((name) => [name.toLowerCase(), request.headers.all(name)] as const)
   return {
     ...Object.fromEntries(own.filter(([, values]) => values.length > 0)),
-    'x-forwarded-method': request.incoming.method,
+    'x-forwarded-method': request.method,
     'x-forwarded-proto': scheme,
     'x-forwarded-host': host,
     'x-forwarded-uri': path + search,
@@ -153,8 +154,9 @@ function approve({ headers }: PluginRequest, decision: HttpResult, copied: reado
   for (const [name, value] of fieldsOf(decision, copied)) headers.append(name, value)
 }
 
-function refusal(decision: HttpResult): PluginAnswer {
+function refusal(request: PluginRequest, decision: HttpResult): PluginAnswer {
   const { status, body } = decision
+  if (status < 400 && isGrpcCall(request)) return { status: 401, body: { message: 'Unauthorized' } }
   const headers = Object.fromEntries(fieldsOf(decision, ['Content-Type', 'Content-Encoding']))
   return { status, headers, body: body.length > 0 ? body : undefined }
 }
