@@ -8,6 +8,7 @@ import { tableOf } from '../../src/model/stored.ts'
 import { sessionEntity } from '../../src/plugin-kit/auth/session-entity.ts'
 import { openidFields } from '../../src/plugins/openid-connect/openid-fields.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
+import { connectHttp2 } from '../support/http2-client.ts'
 import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import type { RawResponse } from '../support/raw-http.ts'
@@ -131,6 +132,13 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf([], `/?${parameter}`)).equal(200)
       expect((await plugin.send('/', form, { method: 'POST', body: parameter })).status).equal(200)
       expect(await statusOf(bearer(issuer.sign({ sub: 'bob' })), `/?${parameter}`)).equal(401)
+      const post = async (sub: string, body: string) =>
+        (await plugin.send('/', [...form, ...bearer(issuer.sign({ sub }))], { method: 'POST', body })).status
+      expect(await post('bob', parameter)).equal(401)
+      for (const body of ['a=1', `a=${'1'.repeat(100_000)}`]) {
+        expect(await post('bob', body)).equal(200)
+        expect(plugin.upstream.seen.at(-1)?.body).equal(body)
+      }
     })
 
     it('demands the required audience, scopes, roles and groups', async () => {
@@ -347,6 +355,167 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
+    describe('with routes that ask for different scopes', () => {
+      const open = (scope: string) =>
+        configure({ scopes: [scope], logout_uri_suffix: '/logout', session_idling_timeout: 100 })
+      const tokenAt = async (scope: string, cookie: string[]) => {
+        await open(scope)
+        const response = await plugin.send('/', cookie)
+        return response.status === 200 ? seenBy(response).authorization : response.status
+      }
+      async function signInAt(scope: string, cookie: string[] = [], claims: JsonObject = {}) {
+        await open(scope)
+        const begun = await plugin.send('/', cookie)
+        const callback = issuer.approve(locationOf(begun), claims)
+        return cookieOf(await plugin.send(callback, [...cookie, ...cookieOf(begun)]))
+      }
+
+      it('keeps a session for each, while the user stays on one of them', async () => {
+        const cookie = await signInAt('c', await signInAt('b', await signInAt('a')))
+        expect([await tokenAt('c', cookie), await tokenAt('b', cookie)]).deep.equal([
+          'Bearer access-6',
+          'Bearer access-4',
+        ])
+        for (const _ of [1, 2]) {
+          clock.advance(90_000)
+          expect(await tokenAt('a', cookie)).equal('Bearer access-2')
+        }
+      })
+
+      it('ends all of these sessions at a logout', async () => {
+        const cookie = await signInAt('b', await signInAt('a'))
+        expect(rows()).length(2)
+        await plugin.send('/logout', cookie, { method: 'POST' })
+        expect(rows()).deep.equal([])
+      })
+
+      it("ends another user's sessions at a sign-in", async () => {
+        const cookie = await signInAt('b', await signInAt('a'), { sub: 'bob' })
+        expect(await tokenAt('a', cookie)).equal(302)
+        await until(() => rows().length === 1)
+      })
+    })
+
+    it('ends a session at a 403 for a page, unless forbidden_destroy_session is off', async () => {
+      await configure({ roles_required: ['staff'], forbidden_destroy_session: false })
+      const cookie = await signIn()
+      const page = [...cookie, 'Accept', 'text/html']
+      expect(await statusOf(page)).equal(403)
+      await configure({ roles_required: ['staff'] })
+      for (const headers of [[...page, 'Sec-Fetch-Dest', 'empty'], cookie, page])
+        expect(await statusOf(headers)).equal(403)
+      await until(() => rows().length === 0)
+      expect([await statusOf(cookie), await statusOf(await signIn({ roles: ['staff'] }))]).deep.equal([
+        302, 200,
+      ])
+    })
+
+    it('takes each name of issuers_allowed in a callback, and in the ID tokens of a sign-in and a refresh', async () => {
+      const iss = 'https://second.test'
+      await configure({ issuers_allowed: [issuer.url, iss] })
+      const wrong: JsonObject[] = [
+        { iss: 'https://third.test' },
+        { iss, nonce: 'other' },
+        { iss, aud: 'other' },
+      ]
+      for (const claims of wrong) expect((await callBack(claims)).status).equal(401)
+      for (const [name, status] of [
+        [iss, 302],
+        [issuer.url, 302],
+        ['https://third.test', 401],
+      ] as const) {
+        const begun = await plugin.send('/')
+        const callback = `${issuer.approve(locationOf(begun), { iss })}&iss=${name}`
+        expect(await statusOf(cookieOf(begun), callback), name).equal(status)
+      }
+      const cookie = await signIn({ iss })
+      issuer.granted = { id_token: issuer.sign({ iss }), access_token: 'renewed' }
+      clock.advance(300_000)
+      expect(seenBy(await plugin.send('/', cookie)).authorization).equal('Bearer renewed')
+    })
+
+    it('keeps the cookies of parallel sign-ins small, and returns to long URLs', async () => {
+      await configure()
+      const jar = new Map<string, string>()
+      const cookies = () => ['Cookie', [...jar.values()].join('; ')]
+      const keep = (response: RawResponse) => {
+        for (const line of setCookies(response))
+          jar.set(String(line.split('=')[0]), String(line.split(';')[0]))
+        return response
+      }
+      const pageOf = (tab: number) => `/page?${tab}=${'x'.repeat(1400)}`
+      const landing = async (begun: RawResponse) =>
+        locationOf(await plugin.send(issuer.approve(locationOf(begun)), cookies()))
+      const tabs = await Promise.all(Array.from({ length: 12 }, (_, tab) => plugin.send(pageOf(tab))))
+      const [first, last] = [tabs.map(keep)[0], tabs[11]] as [RawResponse, RawResponse]
+      expect(cookies()[1]?.length).below(4000)
+      expect(await landing(first)).equal('/page')
+      const later = keep(await plugin.send(pageOf(12), cookies()))
+      expect([await landing(last), await landing(later)]).deep.equal([pageOf(11), pageOf(12)])
+    })
+
+    it('gives a gRPC call without a token the status 16, and no redirect', async () => {
+      const session = await connectHttp2(plugin.gateway.tlsPort)
+      const call = { ':method': 'POST', ':authority': 'test', 'content-type': 'application/grpc' }
+      try {
+        for (const unauthorized_redirect_uri of [null, ['/sorry']]) {
+          await configure({ unauthorized_redirect_uri })
+          const [headers] = await once(session.request(call).end(), 'response')
+          expect(headers).include({ 'grpc-status': '16' })
+        }
+      } finally {
+        session.destroy()
+      }
+    })
+
+    it('sends the Back button to the page of the session without redirect_uri, too', async () => {
+      await configure()
+      const begun = await plugin.send('/page?a=1')
+      const callback = issuer.approve(locationOf(begun))
+      const cookie = cookieOf(await plugin.send(callback, cookieOf(begun)))
+      expect(locationOf(await plugin.send(callback, cookie))).equal('/page?a=1')
+      expect(await statusOf(cookie, `/page?code=c&state=${'s'.repeat(43)}`)).equal(200)
+    })
+
+    it('sends redirect_uri as it is written', async () => {
+      for (const redirect_uri of ['http://test', 'https://test:443/callback']) {
+        await configure({ redirect_uri })
+        expect(new URL(locationOf(await plugin.send('/'))).searchParams.get('redirect_uri')).equal(
+          redirect_uri,
+        )
+        expect(await statusOf(await signIn())).equal(200)
+      }
+    })
+
+    it('lets no session past a deny list that lacks the user info with its groups', async () => {
+      issuer.answers.userinfo = [200, { sub: 'ann', groups: ['banned'] }]
+      await configure()
+      const script = [...(await signIn()), 'Sec-Fetch-Dest', 'empty']
+      await configure({ search_user_info: true, authenticated_groups_claim: ['groups'] })
+      await plugin.setup.add('acl', { deny: ['banned'] })
+      expect(await statusOf(script)).equal(403)
+      issuer.answers.userinfo = [200, { sub: 'ann' }]
+      expect(await statusOf(await signIn())).equal(200)
+    })
+
+    it('takes the life of a session from its tokens if expires_in is 0', async () => {
+      await configure()
+      issuer.granted = { expires_in: 0, access_token: issuer.sign({ exp: 1100 }) }
+      const cookie = await signIn()
+      issuer.refreshTokens.clear()
+      expect(await statusOf(cookie)).equal(200)
+      clock.advance(100_000)
+      expect(await statusOf(cookie)).equal(302)
+    })
+
+    it('renews an ID token that the service gets, if it expires before the access token', async () => {
+      await configure({ upstream_id_token_header: 'X-Id' })
+      const cookie = await signIn({ iat: 3_999_999_900 })
+      issuer.granted = { id_token: issuer.sign() }
+      clock.advance(100_000)
+      expect(seenBy(await plugin.send('/', cookie))['x-id']).equal(issuer.granted.id_token)
+    })
+
     it('splits only scopes at spaces', async () => {
       await configure({ audience_required: ['api'], groups_required: ['Admins'] })
       const all = { aud: 'api', groups: 'Admins' }
@@ -372,6 +541,7 @@ describe('sign-in by OpenID Connect', () => {
         await plugin.send('/', bearer(token)),
         await plugin.send(`/?${parameters}`),
         await plugin.send('/', form, { method: 'POST', body: parameters }),
+        await plugin.send('/', [...form, ...bearer(token)], { method: 'POST', body: parameters }),
       ]
       for (const { status, body } of responses)
         expect([status, body.includes(token)]).deep.equal([200, false])
@@ -732,6 +902,15 @@ describe('sign-in by OpenID Connect', () => {
       await configure()
       const cookie = await signIn({ _claim_names: { groups: 'src1' } })
       expect(await statusOf(cookie)).equal(200)
+      await plugin.setup.add('acl', { deny: ['banned'] })
+      expect(await statusOf(cookie)).equal(403)
+    })
+
+    it('signs in without user info if the token is not for that endpoint, but passes no deny list', async () => {
+      await configure()
+      issuer.answers.userinfo = [401, { error: 'invalid_token' }]
+      const cookie = await signIn({ name: 'Ann' })
+      expect(decoded(seenBy(await plugin.send('/', cookie))['x-userinfo']).name).equal('Ann')
       await plugin.setup.add('acl', { deny: ['banned'] })
       expect(await statusOf(cookie)).equal(403)
     })

@@ -29,6 +29,8 @@ export class ScriptedIssuer {
   opaque: Record<string, JsonObject> = {}
   /** Replace members of the responses of the token endpoint. */
   granted: JsonObject = {}
+  /** Replace the responses to other calls, by the last part of their paths. */
+  answers: Record<string, Answer> = {}
   /** The last part of each path that was asked for. */
   readonly calls: string[] = []
   /** The header `Authorization` of the last call for tokens. */
@@ -88,6 +90,7 @@ export class ScriptedIssuer {
     const call = url.split('/').at(-1) as string
     this.calls.push(call)
     if (this.isAway) return [503, {}]
+    if (this.answers[call]) return this.answers[call]
     if (call === 'keys') return [200, { keys: this.keys.map(publicPart) }]
     if (call === 'token') this.authorization = headers.authorization
     if (call === 'token') return this.#grant(form)

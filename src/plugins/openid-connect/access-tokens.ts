@@ -131,28 +131,28 @@ export class AccessTokens {
   }
 }
 
-/** Returns the different tokens of the request. The body is read only if the head has no token. */
+/** Returns the different tokens of the request. */
 export function tokensOf(request: PluginRequest, settings: Settings): string[] | Promise<string[]> {
   if (!uses(settings, 'bearer') && !uses(settings, 'introspection')) return []
   const places = settings.bearer_token_param_type
   const inHeader = places.includes('header') ? bearerTokens(request) : []
   const tokens =
     request.query && places.includes('query') ? [...inHeader, ...tokensIn(request.query)] : inHeader
-  if (tokens.length > 1) return [...new Set(tokens)]
-  return tokens.length === 0 && places.includes('body') ? andThen(formOf(request), tokensIn) : tokens
+  const form = places.includes('body') ? formOf(request) : undefined
+  if (form) return form.then((text) => [...new Set([...tokens, ...tokensIn(text)])])
+  return tokens.length > 1 ? [...new Set(tokens)] : tokens
 }
 
 /** Removes the token from the places in which `tokensOf` has found it. */
-export function hideToken(request: PluginRequest, settings: Settings): undefined | Promise<undefined> {
+export function hideToken(request: PluginRequest, settings: Settings): undefined | Promise<void> {
   const places = settings.bearer_token_param_type
-  const inHeader = places.includes('header') && bearerTokens(request).length > 0
-  const inQuery = places.includes('query') && tokensIn(request.query).length > 0
-  if (inHeader) request.headers.remove('Authorization')
-  if (inQuery) request.query = withoutParameter(request.query, 'access_token')
-  if (inHeader || inQuery) return undefined
-  return andThen(formOf(request), (form) => {
-    request.setBody(Buffer.from(withoutParameter(form, 'access_token') ?? '', 'latin1'))
-    return undefined
+  if (places.includes('header') && bearerTokens(request).length > 0) request.headers.remove('Authorization')
+  if (places.includes('query') && tokensIn(request.query).length > 0)
+    request.query = withoutParameter(request.query, 'access_token')
+  if (!places.includes('body')) return undefined
+  return formOf(request)?.then((form) => {
+    if (tokensIn(form).length > 0)
+      request.setBody(Buffer.from(withoutParameter(form, 'access_token') ?? '', 'latin1'))
   })
 }
 

@@ -32,7 +32,9 @@ const admissionsOf = memoize((settings: Settings) =>
     const caller = settings.isCommunity ? withUserInfoFirst(given) : given
     const { claims } = caller
     const groupsPath = settings.authenticated_groups_claim ?? []
-    const areLeftOut = isLeftOut(claims, groupsPath)
+    const areLeftOut =
+      isLeftOut(claims, groupsPath) ||
+      (lacksUserInfo(caller, settings) && claimAt(claims, groupsPath) === undefined)
     const id = nameAt(claims, settings.credential_claim) ?? callerNameOf(claims)
     const headers = settings.headers.flatMap(([name, valueFor]) => {
       const value = valueFor(caller) ?? null
@@ -137,6 +139,11 @@ function isLeftOut(claims: JsonObject, [name]: readonly string[]): boolean {
   return (
     claimAt(claims, ['_claim_names', name]) !== undefined || (name === 'groups' && claims.hasgroups === true)
   )
+}
+
+/** The session may be of a route that asks for no user info, or the issuer may have refused it. */
+function lacksUserInfo({ idToken, userInfo, hasAllClaims }: Caller, settings: Settings): boolean {
+  return settings.search_user_info && idToken !== undefined && !userInfo && !hasAllClaims
 }
 
 function nameAt(claims: JsonObject, path: readonly string[]): string | undefined {

@@ -13,6 +13,7 @@ import { Authenticator, Denial } from '../../plugin-kit/auth/authenticator.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { isGrpcCall } from '../../plugin-kit/grpc-call.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { AccessTokens, hideToken, tokensOf } from './access-tokens.ts'
 import { admit } from './admission.ts'
@@ -39,6 +40,7 @@ import {
 import { covers, wishesOf } from './wishes.ts'
 
 type Outcome = undefined | PluginAnswer | Promise<undefined | PluginAnswer>
+type Found = Stored | undefined | Promise<Stored | undefined>
 
 interface Access {
   readonly request: PluginRequest
@@ -68,6 +70,8 @@ export class Guard {
   readonly #cookies = new PerRequest<readonly string[]>()
   /** Kept with the incoming request: a write makes `access` run again, and a code or a logout works once. */
   readonly #replies = new PerRequest<Promise<Reply>>()
+  /** The sessions that end with the response. After a write in `access`, its next run would redirect in place of the 403. */
+  readonly #forbidden = new PerRequest<readonly Stored[]>()
 
   constructor(host: PluginHost) {
     this.#authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'id' })
@@ -93,12 +97,14 @@ export class Guard {
     if (settings.skips(request)) return undefined
     const decide = () => (secrets ? this.#withSessions(access, secrets) : this.#withoutSession(access))
     const page = settings.unauthorized_redirect_uri?.[0]
-    const outcome = page ? redirectingUnauthorized(page, decide) : decide()
+    const outcome = page && !isGrpcCall(request) ? redirectingUnauthorized(page, decide) : decide()
     return outcome instanceof Promise ? outcome.catch(refuseIfAway) : outcome
   }
 
   headers({ headers }: PluginResponse, request: PluginRequest): void {
     for (const cookie of this.#cookies.get(request) ?? []) headers.append('Set-Cookie', cookie)
+    const forbidden = this.#forbidden.get(request)
+    if (forbidden) this.#store.inBackground(this.#store.remove(...forbidden))
   }
 
   stop(): void {
@@ -111,6 +117,7 @@ export class Guard {
     const { method } = request.incoming
     const path = request.matchedPath ?? clientUrl(request).path
     const find = () => this.#store.find(secrets, settings, tools.catalog)
+    const findAll = async () => this.#store.withEarlier(await find(), settings, tools.catalog)
     const suffix = settings.backchannel_logout_uri_suffix
     if (suffix !== null && method === 'POST' && path.endsWith(suffix))
       return this.#reply(access, 200, 'it takes a logout token of the issuer', () =>
@@ -118,30 +125,48 @@ export class Guard {
       )
     if (settings.isLogout(method, path))
       return this.#reply(access, 302, 'it ends the session', async () =>
-        this.#logout.byBrowser(request, settings, await find()),
+        this.#logout.byBrowser(request, settings, await findAll()),
       )
     const state = uses(settings, 'authorization_code') ? callbackState(request) : undefined
     const returned = state && returnedFrom(request, settings, state)
     if (returned)
       return this.#reply(access, 302, 'it finishes a sign-in', async () =>
-        this.#signIn.finish(request, settings, returned, await find()),
+        this.#signIn.finish(request, settings, returned, await findAll()),
       )
-    const found = andThen(find(), (stored) =>
-      stored && !tools.explain ? this.#use(stored, settings) : stored,
-    )
+    const found = andThen(find(), (newest) => newest && this.#choose(access, newest))
     return andThen(found, (stored) => {
-      if (state && isAtRedirectUri(request, settings)) return this.#withStaleCallback(access, state, stored)
-      return stored ? this.#withSession(access, stored) : this.#withoutSession(access)
+      if (state && (state === stored?.session.state || isAtRedirectUri(request, settings)))
+        return this.#withStaleCallback(access, state, stored)
+      return stored ? this.#withSession(access, stored, findAll) : this.#withoutSession(access)
     })
   }
 
+  /** Returns the browser's session that was made with the wishes of the route, or else its newest one. */
+  #choose({ settings, tools }: Access, newest: Stored): Found {
+    const fits = ({ session }: Stored) => covers(session.wishes, wishesOf(settings))
+    const use = (stored: Stored) => (tools.explain ? stored : this.#use(stored, settings))
+    if (fits(newest) || !newest.session.earlier?.length) return use(newest)
+    // Only the newest session leads to the others, so it must not end as idle.
+    if (!tools.explain) this.#store.extend(newest, settings)
+    return this.#store
+      .withEarlier(newest, settings, tools.catalog)
+      .then((all) => use(all.find(fits) ?? newest))
+  }
+
   /** Only a page can be fetched again after a further sign-in. The claims of the session decide about other requests. */
-  #withSession(access: Access, { session }: Stored): Outcome {
+  #withSession(access: Access, { session }: Stored, findAll: () => Promise<Stored[]>): Outcome {
     const { request, settings } = access
-    const isOutgrown = !covers(session.wishes, wishesOf(settings)) && uses(settings, 'authorization_code')
-    return isOutgrown && request.incoming.method === 'GET' && canShowPage(request)
-      ? this.#beginSignIn(access)
-      : this.#identify(access, session.grant)
+    const identify = () => this.#identify(access, session.grant)
+    if (request.incoming.method !== 'GET' || !uses(settings, 'authorization_code') || !canShowPage(request))
+      return identify()
+    if (!covers(session.wishes, wishesOf(settings))) return this.#beginSignIn(access)
+    // A program that has borrowed the cookie could not sign in again.
+    const isBrowser = request.headers.get('accept')?.includes('text/html')
+    if (!settings.forbidden_destroy_session || !isBrowser || access.tools.explain) return identify()
+    return catching(identify, async (error) => {
+      if (isRefusal(error, 403)) this.#forbidden.set(request, await findAll())
+      throw error
+    })
   }
 
   /** The Back button brings such a callback, and so does a page of the issuer that was left open. */
@@ -157,7 +182,7 @@ export class Guard {
     )
   }
 
-  #use(stored: Stored, settings: Settings): Stored | undefined | Promise<Stored | undefined> {
+  #use(stored: Stored, settings: Settings): Found {
     return andThen(this.#refresher.current(stored, settings), (current) => {
       if (current) this.#store.extend(current, settings)
       return current
@@ -245,9 +270,23 @@ async function redirectingUnauthorized(
     const answer = await decide()
     if (answer?.status !== 401) return answer
   } catch (error) {
-    if (!(error instanceof Refusal) || error.answer.status !== 401) throw error
+    if (!isRefusal(error, 401)) throw error
   }
   return redirect(page, []).answer
+}
+
+/** Stays synchronous as long as `decide` is, and succeeds. */
+function catching(decide: () => Outcome, onError: (error: unknown) => Promise<never>): Outcome {
+  try {
+    const outcome = decide()
+    return outcome instanceof Promise ? outcome.catch(onError) : outcome
+  } catch (error) {
+    return onError(error)
+  }
+}
+
+function isRefusal(error: unknown, status: number): boolean {
+  return error instanceof Refusal && error.answer.status === status
 }
 
 function refuseIfAway(error: unknown): never {

@@ -15,10 +15,11 @@ export interface Attempt {
 export interface Grant extends Caller {
   readonly idToken: string
   readonly refreshToken: string | undefined
-  /** Of the access token. */
+  /** Of the access token, or of an ID token that the service gets, if that is shorter. */
   readonly lifeSeconds: number
 }
 
+type Tokens = Library.TokenEndpointResponse
 type Call<Result> = (library: typeof Library, client: Library.Configuration) => Result | Promise<Result>
 
 /** Without any leeway, every sign-in would fail if the issuer's clock were a second ahead. */
@@ -55,20 +56,23 @@ export class IssuerClient {
   /** @param search  the query that the browser has brought */
   async redeem({ state, nonce, verifier }: Attempt, redirectUri: string, search: string): Promise<Grant> {
     const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier }
-    const tokens = await this.#call((library, client) => {
-      // The library would send the URI without its own query, and the issuer compares the whole text.
-      client[library.customFetch] = (url, options) => {
-        if (options.body instanceof URLSearchParams) options.body.set('redirect_uri', redirectUri)
-        return this.#fetch(url, options)
-      }
-      return library.authorizationCodeGrant(client, new URL(search, redirectUri), checks)
-    })
-    return this.#grantOf(tokens)
+    const { issuer } = await this.#issuers.metadata(this.#settings)
+    const names = [issuer, ...(this.#settings.issuers_allowed ?? [])]
+    const grant: Call<Tokens> = (library, client) => {
+      const callback = new URL(search, redirectUri)
+      const { searchParams } = callback
+      if (searchParams.has('iss') && searchParams.getAll('iss').every((name) => names.includes(name)))
+        searchParams.set('iss', client.serverMetadata().issuer)
+      return library.authorizationCodeGrant(client, callback, checks)
+    }
+    // The library would send the URI without its own query, and the issuer compares the whole text.
+    return this.#grantOf(await this.#askForTokens(grant, { redirect_uri: redirectUri }))
   }
 
   async refresh(old: Grant): Promise<Grant> {
     const token = old.refreshToken as string
-    return this.#grantOf(await this.#call((library, client) => library.refreshTokenGrant(client, token)), old)
+    const tokens = await this.#askForTokens((library, client) => library.refreshTokenGrant(client, token))
+    return this.#grantOf(tokens, old)
   }
 
   introspect(token: string): Promise<JsonObject> {
@@ -82,14 +86,49 @@ export class IssuerClient {
     return this.#call((library, client) => library.tokenRevocation(client, token))
   }
 
-  async #grantOf(tokens: Library.TokenEndpointResponse, old?: Grant): Promise<Grant> {
+  /**
+   * The library knows one name of the issuer. If the ID token has another allowed name, it validates the same response again
+   * under that one.
+   * @param fields  replace those of the library's form
+   */
+  async #askForTokens(grant: Call<Tokens>, fields: Record<string, string> = {}): Promise<Tokens> {
+    let response: Response | undefined
+    let text: string | undefined
+    const fetchingOnce: Call<Tokens> = (library, client) => {
+      client[library.customFetch] = async (url, options) => {
+        for (const [name, value] of Object.entries(fields)) (options.body as URLSearchParams).set(name, value)
+        response ??= await this.#fetch(url, options)
+        text ??= await response.text()
+        return new Response(text || null, response)
+      }
+      return grant(library, client)
+    }
+    try {
+      return await this.#call(fetchingOnce)
+    } catch (error) {
+      const body = (await new Response(text).json().catch(() => undefined)) as Partial<Tokens> | undefined
+      const named = this.#issuers.read(String(body?.id_token))?.claims.iss
+      const allowed = this.#settings.issuers_allowed?.find((name) => name === named)
+      if (allowed === undefined) throw error
+      return this.#call(fetchingOnce, allowed)
+    }
+  }
+
+  async #grantOf(tokens: Tokens, old?: Grant): Promise<Grant> {
     const idToken = tokens.id_token ?? (old?.idToken as string)
     // The key of an earlier ID token may have been withdrawn since it was verified.
     const identity = tokens.id_token ? await this.#verified(idToken) : this.#issuers.read(idToken)?.claims
     if (!identity) throw new GrantRefused("the ID token lacks the issuer's name or signature")
     if (old && identity.sub !== old.claims.sub) throw new GrantRefused('the ID token is of another user')
     const access = await this.#verified(tokens.access_token)
-    const userInfo = await this.#userInfo(tokens.access_token, String(identity.sub), old)
+    const hasAllClaims = !(await this.#issuers.metadata(this.#settings)).userinfo_endpoint
+    const userInfo = hasAllClaims
+      ? undefined
+      : await this.#userInfo(tokens.access_token, String(identity.sub), old)
+    const refreshToken = tokens.refresh_token ?? old?.refreshToken
+    // Some issuers write 0 for a token without an end. Such a session would be over at once, and the sign-ins would loop.
+    const accessSeconds = tokens.expires_in || lifeSecondsOf(access) || lifeSecondsOf(identity)
+    const renewsIdToken = this.#settings.upstream_id_token_header && refreshToken && tokens.id_token
     // The newer source wins.
     const claims = tokens.id_token
       ? { ...access, ...userInfo, ...identity }
@@ -102,9 +141,8 @@ export class IssuerClient {
         // The configured scopes prove nothing: the browser carries them to the issuer, and can leave some out.
         scope: tokens.scope ?? access?.scope ?? old?.claims.scope ?? 'openid',
       },
-      ...{ idToken, userInfo, accessToken: tokens.access_token },
-      refreshToken: tokens.refresh_token ?? old?.refreshToken,
-      lifeSeconds: tokens.expires_in ?? Number(identity.exp) - Number(identity.iat),
+      ...{ idToken, userInfo, hasAllClaims, refreshToken, accessToken: tokens.access_token },
+      lifeSeconds: Math.min(accessSeconds, (renewsIdToken && lifeSecondsOf(identity)) || Infinity),
     }
   }
 
@@ -115,7 +153,6 @@ export class IssuerClient {
 
   async #userInfo(token: string, subject: string, old?: Grant): Promise<JsonObject | undefined> {
     if (!this.#settings.search_user_info && !old?.userInfo) return undefined
-    if (!(await this.#issuers.metadata(this.#settings)).userinfo_endpoint) return undefined
     try {
       return (await this.#call((library, client) =>
         library.fetchUserInfo(client, token, subject),
@@ -123,6 +160,8 @@ export class IssuerClient {
     } catch (error) {
       // The old refresh token is spent, so the new one must not be lost.
       if (old && error instanceof IssuerAway) return old.userInfo
+      // Entra ID and AD FS refuse a token that is for another API, and the plugin oidc cannot be told not to ask.
+      if (this.#settings.isCommunity && error instanceof GrantRefused) return undefined
       throw error
     }
   }
@@ -131,20 +170,22 @@ export class IssuerClient {
     return [...new Set(['openid', ...(this.#settings.scopes ?? [])])].join(' ')
   }
 
-  async #call<Result>(call: Call<Result>): Promise<Result> {
+  /** @param name  of the issuer, in place of the one in its document */
+  async #call<Result>(call: Call<Result>, name?: string): Promise<Result> {
     const library = await import('openid-client')
     try {
-      return await call(library, await this.#configure(library))
+      return await call(library, await this.#configure(library, name))
     } catch (error) {
       throw ownError(error as LibraryError)
     }
   }
 
-  async #configure(library: typeof Library): Promise<Library.Configuration> {
+  async #configure(library: typeof Library, name?: string): Promise<Library.Configuration> {
     const settings = this.#settings
     const { issuer, introspection_endpoint, leeway } = settings
     const server = {
       ...(await this.#issuers.metadata(settings)),
+      ...(name && { issuer: name }),
       ...(introspection_endpoint && { introspection_endpoint }),
     }
     const client = new library.Configuration(
@@ -176,6 +217,11 @@ export class IssuerClient {
       headers: fields,
     })
   }
+}
+
+/** Returns NaN if a time is missing. */
+function lifeSecondsOf(claims: JsonObject | undefined): number {
+  return Number(claims?.exp) - Number(claims?.iat)
 }
 
 function authenticationOf(

@@ -58,7 +58,6 @@ const others: Readonly<Record<string, Json>> = {
   authorization_cookie_path: '/',
   client_arg: 'client_id',
   client_credentials_param_type: everywhere,
-  forbidden_destroy_session: true,
   forbidden_error_message: 'Forbidden',
   id_token_param_type: everywhere,
   introspection_accept: 'application/json',

@@ -26,13 +26,14 @@ export class Logout {
     this.#issuers = issuers
   }
 
-  /** The session ends even if the issuer is away. */
-  async byBrowser(request: PluginRequest, settings: Settings, stored: Stored | undefined): Promise<Reply> {
-    const grant = stored?.session.grant
-    if (stored) await this.#store.remove(stored)
-    if (grant && settings.logout_revoke) await this.#revoke(grant, settings)
+  /** The browser's sessions end even if the issuer is away. */
+  async byBrowser(request: PluginRequest, settings: Settings, sessions: readonly Stored[]): Promise<Reply> {
+    const grants = sessions.map(({ session }) => session.grant)
+    const [grant] = grants
+    await this.#store.remove(...sessions)
+    if (settings.logout_revoke) await Promise.all(grants.map((one) => this.#revoke(one, settings)))
     // A form on another site arrives without the cookie, and must not be able to delete it.
-    const cookies = stored ? [sessionCookie(request, settings, null)] : []
+    const cookies = grant ? [sessionCookie(request, settings, null)] : []
     const next = (await this.#pageOf(settings, grant)) ?? settings.logout_redirect_uri?.[0]
     return next === undefined ? { answer: done, cookies } : redirect(next, cookies)
   }

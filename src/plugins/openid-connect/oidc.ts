@@ -204,6 +204,7 @@ function openidConfigOf(config: OidcConfig): OpenidConfig {
     scopes: config.scope.split(' '),
     scopes_required: config.validate_scope === 'yes' ? [config.scope] : null,
     redirect_uri: listOf(config.redirect_uri ?? config.redirect_uri_path),
+    forbidden_destroy_session: false,
     search_user_info: true,
     authenticated_groups_claim: listOf(config.groups_claim),
     upstream_headers_claims: config.header_claims,

@@ -121,6 +121,10 @@ export const openidFields = {
     list(text({ format: location }), { len_max: 1 }),
     'Where a request is redirected to, in place of getting 401. That page must be open to all, or the redirects never end.',
   ),
+  forbidden_destroy_session: described(
+    flag(true),
+    'Ends the session of a browser that gets 403 from this plugin for a page, so that its next try has fresh claims.',
+  ),
   search_user_info: described(
     flag(false),
     "Adds the claims of the issuer's endpoint for user info to those of a session.",

@@ -18,6 +18,9 @@ export interface Origin {
   /** The path and query that the browser had asked for. */
   readonly target?: string
   readonly wishes?: readonly string[] | undefined
+  readonly state?: string
+  /** The secrets of the sessions that the browser had before, newest first. Its cookie holds only one secret. */
+  readonly earlier?: readonly string[]
 }
 
 /** Times are milliseconds since 1970, unless they say otherwise. */
@@ -37,6 +40,7 @@ export interface Session extends Origin {
 
 /** A session with the row that it was read from. */
 export interface Stored {
+  readonly secret: string
   readonly id: string
   readonly key: Buffer
   readonly row: Row
@@ -70,10 +74,17 @@ export class SessionStore {
     if (secret === undefined) return undefined
     const id = idOf(settings, secret)
     return andThen(catalog.one(sessions, bySessionId, id), (row) => {
-      const stored = row && (this.#opened.get(row) ?? this.#open(id, keyOf(settings, secret), row))
+      const stored =
+        row && (this.#opened.get(row) ?? this.#open({ secret, id, key: keyOf(settings, secret) }, row))
       const isOver = !stored || this.#hasTimedOut(stored, settings) || isLoggedOut(stored.session, catalog)
       return andThen(isOver, (over) => (over ? this.find(others, settings, catalog) : (stored as Stored)))
     })
+  }
+
+  /** Returns the session, and its earlier ones that have not ended. */
+  async withEarlier(stored: Stored | undefined, settings: Settings, catalog: View): Promise<Stored[]> {
+    const earlier = (stored?.session.earlier ?? []).map((secret) => this.find([secret], settings, catalog))
+    return [stored, ...(await Promise.all(earlier))].filter((one) => one !== undefined)
   }
 
   /** Resolves with the secret for the cookie once all nodes have the session. */
@@ -98,9 +109,9 @@ export class SessionStore {
   }
 
   /** Reads the session past the caches. */
-  async read({ id, key }: Stored): Promise<Stored | undefined> {
-    const row = await this.#host.writer.read(sessions, { session_id: id })
-    return row ? this.#open(id, key, row) : undefined
+  async read(known: Stored): Promise<Stored | undefined> {
+    const row = await this.#host.writer.read(sessions, { session_id: known.id })
+    return row ? this.#open(known, row) : undefined
   }
 
   /** Returns undefined if the session has changed or ended since `stored` was read. */
@@ -112,7 +123,7 @@ export class SessionStore {
       { session_id: id, data: String(row.data) },
       { data },
     )
-    return isDone ? { id, key, row: { ...row, data }, session } : undefined
+    return isDone ? { ...stored, row: { ...row, data }, session } : undefined
   }
 
   /** Moves the end of a session that is in use. Each write reaches all nodes, so it happens four times in a timeout. */
@@ -125,9 +136,9 @@ export class SessionStore {
     this.inBackground(write.finally(() => this.#extending.delete(id)))
   }
 
-  /** Resolves once the session has ended on all nodes. */
-  async remove({ id }: Stored): Promise<void> {
-    await this.#host.writer.remove(sessions, { session_id: id })
+  /** Resolves once the sessions have ended on all nodes. The first goes last, since a further try finds the others by it. */
+  async remove(...ended: readonly Stored[]): Promise<void> {
+    for (const { id } of ended.toReversed()) await this.#host.writer.remove(sessions, { session_id: id })
   }
 
   /**
@@ -149,9 +160,9 @@ export class SessionStore {
     write.catch((error) => this.#failures.add(1, error))
   }
 
-  #open(id: string, key: Buffer, row: Row): Stored | undefined {
+  #open({ secret, id, key }: Omit<Stored, 'row' | 'session'>, row: Row): Stored | undefined {
     const session = unsealJson<Session>(String(row.data), key, id)
-    if (session) this.#opened.set(row, { id, key, row, session })
+    if (session) this.#opened.set(row, { secret, id, key, row, session })
     return this.#opened.get(row)
   }
 

@@ -10,9 +10,11 @@ import { hasAudience, isIdToken } from './token-kinds.ts'
 export interface Caller {
   readonly claims: JsonObject
   readonly accessToken: string
-  /** Only sessions have these two. */
+  /** Only sessions have these three. */
   readonly idToken?: string
   readonly userInfo?: JsonObject | undefined
+  /** True if the issuer has no endpoint for user info, so that no claims are missing without it. */
+  readonly hasAllClaims?: boolean
 }
 
 export type UpstreamHeader = readonly [name: string, valueFor: (caller: Caller) => unknown]

@@ -1,16 +1,17 @@
 // The authorization code flow with PKCE. Until the issuer has answered, an attempt exists only in a cookie of the browser,
 // so anonymous requests write nothing.
 import { hash } from 'node:crypto'
-import { cookieOf, cookiePairs } from '../../base/cookie.ts'
 import { type PluginHost, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
+import { isGrpcCall } from '../../plugin-kit/grpc-call.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
-import { attemptCookie, type Reply, redirect, sessionCookie } from './cookies.ts'
+import { AttemptCookies } from './attempt-cookies.ts'
+import { type Reply, redirect, sessionCookie } from './cookies.ts'
 import { GrantRefused } from './errors.ts'
-import { type Attempt, IssuerClient } from './issuer-client.ts'
+import { type Attempt, type Grant, IssuerClient } from './issuer-client.ts'
 import type { Issuers } from './issuers.ts'
-import type { Origin, SessionStore, Stored } from './session-store.ts'
+import type { Origin, Session, SessionStore, Stored } from './session-store.ts'
 import { clientIdOf, type Settings } from './settings.ts'
 import { covers, userInfoWish, wishesOf } from './wishes.ts'
 
@@ -20,11 +21,8 @@ export interface Returned extends Origin {
   readonly target: string
 }
 
-/** The time that a user has at the issuer. */
-const attemptSeconds = 900
-/** Each tab has an attempt of its own. These two bounds keep their cookies within the limits for a request's head. */
-const attemptsMax = 5
-const targetCharsMax = 1500
+/** Bounds the further sessions of a browser, each of which can cost a request a lookup. */
+const earlierMax = 4
 /** Ends the secret and the state of an attempt that follows a stale one. A browser that refuses cookies gets no third. */
 const repeatMark = '-again'
 
@@ -45,14 +43,12 @@ export class SignIn {
   begin(request: PluginRequest, settings: Settings): Promise<Reply> {
     const { path, search } = clientUrl(request)
     const callbackPath = settings.isCommunity ? communityCallbackOf(path) : path
-    const target = [path + search, path].find(({ length }) => length <= targetCharsMax) ?? '/'
-    return this.#begin(request, settings, { callbackPath, target, mark: '' })
+    return this.#begin(request, settings, { callbackPath, target: path + search, mark: '' })
   }
 
   /** Sends a browser with a stale callback to the issuer again. */
   repeat(request: PluginRequest, settings: Settings): Promise<Reply> {
-    const page = pageNear(request, settings)
-    const target = page.length <= targetCharsMax ? page : '/'
+    const target = pageNear(request, settings)
     return this.#begin(request, settings, { callbackPath: clientUrl(request).path, target, mark: repeatMark })
   }
 
@@ -64,50 +60,56 @@ export class SignIn {
     const secret = this.#host.random.hex(32) + mark
     const attempt = attemptOf(secret, settings)
     const url = await new IssuerClient(this.#issuers, settings)
-      .signInUrl(attempt, redirectUriOf(request, settings, callbackPath).href)
+      .signInUrl(attempt, redirectUriOf(request, settings, callbackPath))
       .catch((error) => {
         throw error instanceof GrantRefused ? this.#issuers.away(settings.issuer, error.message) : error
       })
-    // The callback can arrive on another route, so the cookie carries the wishes of this one.
-    const parts = [secret, Buffer.from(target, 'latin1').toString('base64url'), ...wishesOf(settings)]
-    const pair = `${cookieNameOf(settings, attempt.state)}=${parts.join('.')}`
-    const dropped = attemptNames(request, settings).slice(0, 1 - attemptsMax)
-    return redirect(url, [
-      ...dropped.map((name) => attemptCookie(request, settings, `${name}=`, 0)),
-      attemptCookie(request, settings, pair, attemptSeconds),
-    ])
+    const cookies = new AttemptCookies(request, settings, attempt.state)
+    return redirect(url, cookies.write({ secret, target, wishes: wishesOf(settings) }))
   }
 
   /**
    * Makes a session of the issuer's code. The redirect takes the code out of the browser's address.
-   * @param earlier  the session that the browser has already
+   * @param earlier  the sessions that the browser has already, newest first
    */
   async finish(
     request: PluginRequest,
     settings: Settings,
     { attempt, ...origin }: Returned,
-    earlier: Stored | undefined,
+    earlier: readonly Stored[],
   ): Promise<Reply> {
     const search_user_info = settings.search_user_info || Boolean(origin.wishes?.includes(userInfoWish))
-    const spent = attemptCookie(request, settings, `${cookieNameOf(settings, attempt.state)}=`, 0)
-    const { href } = redirectUriOf(request, settings)
+    const spent = new AttemptCookies(request, settings, attempt.state).remove()
     try {
       const grant = await new IssuerClient(this.#issuers, { ...settings, search_user_info }).redeem(
         attempt,
-        href,
+        redirectUriOf(request, settings),
         clientUrl(request).search,
       )
-      const cookie = sessionCookie(request, settings, await this.#store.insert(grant, origin, settings))
-      // The browser forgets the cookie of an outgrown session, so no logout would end it.
-      if (earlier && !covers(earlier.session.wishes, origin.wishes))
-        this.#store.inBackground(this.#store.remove(earlier))
-      return redirect(landingOf(settings, origin.target), [spent, cookie])
+      const kept = earlier.filter(({ session }) => staysBeside(session, grant, origin)).slice(0, earlierMax)
+      const secret = await this.#store.insert(
+        grant,
+        { ...origin, state: attempt.state, earlier: kept.map((one) => one.secret) },
+        settings,
+      )
+      // The browser forgets the other sessions, so no logout would end them.
+      this.#store.inBackground(this.#store.remove(...earlier.filter((one) => !kept.includes(one))))
+      return redirect(landingOf(settings, origin.target), [
+        ...spent,
+        sessionCookie(request, settings, secret),
+      ])
     } catch (error) {
       if (!(error instanceof GrantRefused)) throw error
       this.#failures.add(1, error)
-      return { answer: { status: 401, body: { message: 'The sign-in has failed' } }, cookies: [spent] }
+      return { answer: { status: 401, body: { message: 'The sign-in has failed' } }, cookies: spent }
     }
   }
+}
+
+/** A session of the same user stays, unless the new one was made with all of its wishes and further ones. */
+function staysBeside(session: Session, { claims }: Grant, { wishes }: Origin): boolean {
+  const isOutgrown = covers(wishes, session.wishes) && !covers(session.wishes, wishes)
+  return session.grant.claims.sub === claims.sub && !isOutgrown
 }
 
 /** Returns the `state` of a request that looks like the issuer's answer to a sign-in. */
@@ -122,11 +124,10 @@ export function returnedFrom(
   settings: Settings,
   state: string,
 ): Returned | undefined {
-  const [secret, encoded = '', ...wishes] =
-    cookieOf(request.headers.all('Cookie'), cookieNameOf(settings, state))?.split('.') ?? []
-  const attempt = secret === undefined ? undefined : attemptOf(secret, settings)
-  if (attempt?.state !== state) return undefined
-  const target = Buffer.from(encoded, 'base64url').toString('latin1')
+  const kept = new AttemptCookies(request, settings, state).read()
+  const attempt = kept && attemptOf(kept.secret, settings)
+  if (!kept || attempt?.state !== state) return undefined
+  const { target, wishes } = kept
   return { attempt, target: onThisHost(target), wishes: wishes.length > 0 ? wishes : undefined }
 }
 
@@ -151,7 +152,7 @@ export function pageNear(request: PluginRequest, settings: Settings): string {
 export function isAtRedirectUri(request: PluginRequest, settings: Settings): boolean {
   return (
     Boolean(settings.redirect_uri?.length) &&
-    redirectUriOf(request, settings).pathname === clientUrl(request).path
+    new URL(redirectUriOf(request, settings)).pathname === clientUrl(request).path
   )
 }
 
@@ -168,7 +169,8 @@ export function isRepeated(state: string): boolean {
 }
 
 /** Scripts, images and gRPC clients cannot show the issuer's page. */
-export function canShowPage({ headers }: PluginRequest): boolean {
+export function canShowPage(request: PluginRequest): boolean {
+  const { headers } = request
   // A navigation that a service worker passes on has the destination `empty`.
   if (headers.get('sec-fetch-mode') === 'navigate') return true
   const destination = headers.get('sec-fetch-dest')
@@ -178,7 +180,7 @@ export function canShowPage({ headers }: PluginRequest): boolean {
     headers.get('x-requested-with') === 'XMLHttpRequest' ||
     (headers.get('user-agent')?.startsWith('Mozilla/') &&
       headers.get('accept')?.includes('text/html') === false)
-  return !isScript && !headers.get('content-type')?.startsWith('application/grpc')
+  return !isScript && !isGrpcCall(request)
 }
 
 /** The issuer learns the digests, from which the secret and the verifier do not follow. */
@@ -192,30 +194,18 @@ function attemptOf(secret: string, settings: Settings): Attempt {
   }
 }
 
-function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callbackPath?: string): URL {
+/** A configured URL stays as it is written, since issuers compare texts: `https://host` is not `https://host/`. */
+function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callbackPath?: string): string {
   const { scheme, host, path } = clientUrl(request)
   const own = URL.parse(`${scheme}://${host}${path}`)
   if (!own) throw new Refusal(400, 'The request has no valid host')
-  const given = (redirect_uri ?? []).map((uri) => new URL(uri, own))
-  return (
-    given.find((uri) => uri.host === own.host) ?? given[0] ?? new URL(own.origin + (callbackPath ?? path))
-  )
+  const given = (redirect_uri ?? []).map((uri) => (URL.canParse(uri) ? uri : new URL(uri, own).href))
+  const fitting = given.find((uri) => new URL(uri).host === own.host) ?? given[0]
+  return fitting ?? new URL(own.origin + (callbackPath ?? path)).href
 }
 
 /** People have registered these paths with their issuers, which compare them exactly. */
 function communityCallbackOf(path: string): string {
   if (path === '/') return '/cb'
   return path.endsWith('/') ? path.slice(0, -1) : `${path}/`
-}
-
-function cookieNameOf({ session_cookie_name }: Settings, state: string): string {
-  return `${session_cookie_name}_signin_${state.slice(0, 8)}`
-}
-
-/** Browsers send the oldest cookie first. */
-function attemptNames({ headers }: PluginRequest, settings: Settings): string[] {
-  const prefix = cookieNameOf(settings, '')
-  return cookiePairs(headers.all('Cookie'))
-    .map((pair) => pair.split('=', 1)[0] as string)
-    .filter((name) => name.startsWith(prefix) && /^[\w-]{8}$/.test(name.slice(prefix.length)))
 }
