@@ -1,31 +1,10 @@
 // Responses to gRPC clients in place of plain HTTP errors. Their libraries read a status of gRPC's own from the headers
 // (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
+import { grpcCodes } from '../../base/grpc-codes.ts'
 import { http } from '../../base/http.ts'
 import { flagsOf, headerFlags } from '../http/field-names.ts'
 import { findValue } from '../http/http2-fields.ts'
 
-/**
- * gRPC statuses by HTTP status, as in Google's APIs. 404 and 502 follow
- * https://github.com/grpc/grpc/blob/master/doc/http-grpc-status-mapping.md, on which retry policies rely.
- */
-export const grpcCodes: Readonly<Record<number, number>> = {
-  400: 3, // INVALID_ARGUMENT
-  401: 16, // UNAUTHENTICATED
-  403: 7, // PERMISSION_DENIED
-  404: 12, // UNIMPLEMENTED: NOT_FOUND would say that the service has looked for something
-  408: 4, // DEADLINE_EXCEEDED
-  409: 6, // ALREADY_EXISTS
-  413: 8, // RESOURCE_EXHAUSTED
-  429: 8, // RESOURCE_EXHAUSTED
-  431: 8, // RESOURCE_EXHAUSTED
-  499: 1, // CANCELLED
-  500: 13, // INTERNAL
-  501: 12, // UNIMPLEMENTED
-  502: 14, // UNAVAILABLE
-  503: 14, // UNAVAILABLE
-  504: 4, // DEADLINE_EXCEEDED
-  508: 13, // INTERNAL
-}
 const unknown = 2
 
 /** @param raw  as for `isGrpc` */

@@ -1,6 +1,8 @@
 // How requests to services are forwarded, answered and logged, as in Kong 3.9.
 
 import { withCharset } from '../../base/charset.ts'
+import { plainMessage } from '../../base/error-formats.ts'
+import { grpcStatus } from '../../base/grpc-codes.ts'
 import { statusPage } from '../../base/status-page.ts'
 import { failureTexts, refusalPage, statusOf, UpstreamFailed } from '../http/errors.ts'
 import { headerFlags, headerNameOf } from '../http/field-names.ts'
@@ -8,7 +10,7 @@ import { makeHeaderField, makeNamedField } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import type { Dialect, ResponseContext } from '../pipeline/match.ts'
-import { errorMessage, grpcStatus, isGrpcRequest, plainMessage } from './error-message.ts'
+import { errorMessage, isGrpcRequest } from './error-message.ts'
 import { forwardedHeaders, listsTrailers } from './forwarded-headers.ts'
 import type { GatewayHeaders } from './gateway-headers.ts'
 import type { RequestIds } from './request-ids.ts'

@@ -1,0 +1,61 @@
+// The statuses of gRPC that stand for those of HTTP.
+
+/**
+ * gRPC statuses by HTTP status, as in Google's APIs. 404 and 502 follow
+ * https://github.com/grpc/grpc/blob/master/doc/http-grpc-status-mapping.md, on which retry policies rely.
+ */
+export const grpcCodes: Readonly<Record<number, number>> = {
+  400: 3, // INVALID_ARGUMENT
+  401: 16, // UNAUTHENTICATED
+  403: 7, // PERMISSION_DENIED
+  404: 12, // UNIMPLEMENTED: NOT_FOUND would say that the service has looked for something
+  408: 4, // DEADLINE_EXCEEDED
+  409: 6, // ALREADY_EXISTS
+  413: 8, // RESOURCE_EXHAUSTED
+  429: 8, // RESOURCE_EXHAUSTED
+  431: 8, // RESOURCE_EXHAUSTED
+  499: 1, // CANCELLED
+  500: 13, // INTERNAL
+  501: 12, // UNIMPLEMENTED
+  502: 14, // UNAVAILABLE
+  503: 14, // UNAVAILABLE
+  504: 4, // DEADLINE_EXCEEDED
+  508: 13, // INTERNAL
+}
+
+/** Returns the fields of a route's error. @param message  default: the name of the status */
+export function grpcStatus(status: number, message?: string): Record<string, string> {
+  return grpcFields(grpcCodeOf(status), message)
+}
+
+export function grpcCodeOf(status: number): number {
+  return routeCodes[status] ?? (status < 500 ? 3 : 13)
+}
+
+/** @param message  default: the name of the code */
+export function grpcFields(code: number, message?: string): Record<string, string> {
+  return {
+    'Content-Type': 'application/grpc',
+    'grpc-status': String(code),
+    // Percent-encoded UTF-8 (the protocol's `Percent-Byte-Unencoded`).
+    'grpc-message': (message ?? grpcNames[code] ?? '').replace(/[^ -$&-~]+/gu, encodeURIComponent),
+  }
+}
+
+/** A plugin that answers 404 on a route speaks for the service, so the status is `NOT_FOUND`. */
+const routeCodes: typeof grpcCodes = { ...grpcCodes, 404: 5 }
+
+const grpcNames: Readonly<Record<number, string>> = {
+  0: 'OK',
+  1: 'Canceled',
+  3: 'InvalidArgument',
+  4: 'DeadlineExceeded',
+  5: 'NotFound',
+  6: 'AlreadyExists',
+  7: 'PermissionDenied',
+  8: 'ResourceExhausted',
+  12: 'Unimplemented',
+  13: 'Internal',
+  14: 'Unavailable',
+  16: 'Unauthenticated',
+}
