@@ -117,6 +117,8 @@ export interface PluginHost {
   readonly writeLines?: WriteLines
   /** True if an upstream of Kong 3's model has this name; undefined outside of a node. */
   readonly hasUpstream?: (name: string) => boolean
+  /** The port that clients use, by the port of a listener, from the setting `proxy.port_maps`. */
+  readonly publicPorts?: ReadonlyMap<number, number>
   /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
   readonly lua?: LuaOptions
 }

@@ -117,12 +117,13 @@ export function createProxy(options: ProxyOptions): Gateway {
     freshness,
     clock,
   })
-  const { host, pluginActivity } = options
+  const { pluginActivity } = options
   const product = `troop/${options.version}`
+  const headers = gatewayHeaders(product, options.headers)
+  const host = { ...options.host, publicPorts: headers.publicPorts }
   const chains = new PluginChains(options.kong08Plugins, host, pluginActivity)
   const routeChains = new PluginChains(options.routePlugins, host, pluginActivity, chains)
   const peerTrust = peerTrustRule(trustedIps)
-  const headers = gatewayHeaders(product, options.headers)
   const connect = (
     routeChains: PluginChains,
     chains: PluginChains,

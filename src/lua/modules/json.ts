@@ -84,6 +84,8 @@ function arrayLength(table: LuaTable, options: JsonOptions): number | undefined 
   if (table.size === 0) return options.emptyTableAsObject && !table.markedAsArray ? undefined : 0
   let last = 0
   for (const key of table.keys()) {
+    // The captures of a route are marked, and have the whole match at 0.
+    if (key === 0 && table.markedAsArray) continue
     if (typeof key !== 'number' || !Number.isInteger(key) || key < 1) return undefined
     last = Math.max(last, key)
   }

@@ -1,5 +1,5 @@
 // Bodies as tables: forms, JSON and multipart forms.
-import { Multipart } from '../../plugin-kit/editing/multipart.ts'
+import { Multipart, readParts } from '../../plugin-kit/editing/multipart.ts'
 import { decodeJson, encodeJson } from '../modules/json.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type Results, results } from '../runtime/library.ts'
@@ -23,6 +23,11 @@ export function parseBody(body: Buffer, contentType: string | undefined): Result
   return results(undefined, `unsupported content type '${contentType}'`, type)
 }
 
+/** Returns the media type if `parseBody` reads bodies of this type. */
+export function parsedTypeOf(contentType = ''): string | undefined {
+  return [form, json, multipart].find((type) => mediaTypeOf(contentType).startsWith(type))
+}
+
 function parseJson(body: Buffer): HostValue {
   try {
     const value = decodeJson(body.toString('latin1'), true)
@@ -34,7 +39,7 @@ function parseJson(body: Buffer): HostValue {
 }
 
 function parseMultipart(body: Buffer, contentType: string): HostValue {
-  const parts = Multipart.parse(body, contentType)?.contents()
+  const parts = readParts(body, contentType)
   return parts && groupArguments(parts.map(([name, bytes]) => [toBytes(name), bytes]))
 }
 

@@ -1,20 +1,25 @@
 // Facts about the client's request, which `kong.request`, `kong.client` and `ngx.var` report.
 import type { TLSSocket } from 'node:tls'
+import { comparedName } from '../../base/host-name.ts'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { toBytes } from '../runtime/values.ts'
+import { stateOf } from './request-state.ts'
 
 export function schemeOf({ incoming }: PluginRequest): string {
   return incoming.encrypted ? 'https' : 'http'
 }
 
-/** A target in absolute form names the host in place of the header. */
-export function hostOf({ incoming }: PluginRequest): string {
-  return nameIn(/^https?:\/\/([^/?#]+)/i.exec(incoming.target)?.[1] ?? incoming.headers.get('host') ?? '')
+/** A target in absolute form names the host in place of the header. As in nginx, a `Host` that Lua has set replaces both. */
+export function hostOf(request: PluginRequest): string {
+  const { target, headers } = request.incoming
+  const { ownHost } = stateOf(request).fields
+  return nameIn(ownHost ?? /^https?:\/\/([^/?#]+)/i.exec(target)?.[1] ?? headers.get('host') ?? '')
 }
 
+/** Returns the name as routes compare it, so that a final dot gets no request past a guard. */
 export function nameIn(authority: string): string {
-  return authority.replace(/:\d*$/, '').toLowerCase()
+  return comparedName(authority.slice(authority.indexOf('@') + 1).replace(/:\d*$/, ''))
 }
 
 export function rawPathOf({ incoming }: PluginRequest): string {

@@ -24,7 +24,7 @@ export interface LuaOwner {
 }
 
 export interface ThreadServices {
-  readonly host: ModuleHost & Pick<PluginHost, 'nodeId' | 'hasUpstream'>
+  readonly host: ModuleHost & Pick<PluginHost, 'nodeId' | 'hasUpstream' | 'publicPorts'>
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
   readonly runtime: LuaRuntime<PdkContext>

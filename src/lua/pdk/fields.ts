@@ -107,3 +107,7 @@ export function putHeader(headers: PluginHeaders, name: string, values: readonly
 export function isFraming(name: string): boolean {
   return /^(?:content-length|transfer-encoding)$/i.test(name)
 }
+
+export function isCoding(name: string): boolean {
+  return name.toLowerCase() === 'content-encoding'
+}

@@ -4,14 +4,15 @@ import { andThen } from '../../plugin-api/plugin.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { LuaFault } from '../runtime/errors.ts'
-import type { LuaLibrary } from '../runtime/library.ts'
-import { type HostValue, type LuaRef, type LuaValue, toText } from '../runtime/values.ts'
+import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
+import { type LuaRef, type LuaValue, toText } from '../runtime/values.ts'
 import { text } from './arguments.ts'
 import { tableOfRow } from './caller-tables.ts'
-import { forwardedSchemeOf, peerAddressOf, peerPortOf, schemeOf } from './client-request.ts'
+import { peerAddressOf, peerPortOf, schemeOf } from './client-request.ts'
 import { callerIn, during, type PdkContext, withRoute } from './context.ts'
 import { ofRequest } from './kong-request.ts'
 import type { RequestState } from './request-state.ts'
+import { subjectSource, tableOfSubject } from './request-tables.ts'
 
 export const kongClient: LuaLibrary<PdkContext> = {
   name: 'kong.client',
@@ -26,11 +27,7 @@ export const kongClient: LuaLibrary<PdkContext> = {
     ),
     get_consumer: (context) => callerIn(context, withRoute).get('consumer'),
     get_credential: (context) => callerIn(context, withRoute).get('credential'),
-    get_protocol: during(withRoute, ({ request }, allowsTerminated) => {
-      const protocols = (request.route?.protocols ?? []) as readonly string[]
-      if (protocols.length === 1) return protocols[0]
-      return allowsTerminated ? forwardedSchemeOf(request) : schemeOf(request)
-    }),
+    get_protocol: during(withRoute, protocolOf),
     load_consumer: during(withRoute, loadConsumer),
   },
   internals: {
@@ -53,10 +50,25 @@ end`,
 export const kongRouter: LuaLibrary<PdkContext> = {
   name: 'kong.router',
   kind: 'global',
-  functions: {
-    get_route: during(withRoute, ({ request }) => tableOfRow(request.route)),
-    get_service: during(withRoute, ({ request }) => tableOfRow(request.service)),
+  internals: {
+    route: during(withRoute, ({ request }) => tableOfSubject(request.route)),
+    service: during(withRoute, ({ request }) => tableOfSubject(request.service)),
   },
+  source: `local M, host = ...
+${subjectSource}
+function M.get_route() return with_sets(host.route()) end
+function M.get_service() return with_sets(host.service()) end`,
+  names: ['get_route', 'get_service'],
+}
+
+function protocolOf({ request }: RequestState, allowsTerminated: LuaValue): HostResult {
+  if (!request.route) return results(undefined, 'No active route found')
+  const protocols = (request.route.protocols ?? []) as readonly string[]
+  if (protocols.length === 1) return protocols[0]
+  if (request.incoming.encrypted || !allowsTerminated) return schemeOf(request)
+  const claim = request.headers.all('x-forwarded-proto').join()
+  if (claim.includes(',')) return results(undefined, 'Only one X-Forwarded-Proto header allowed')
+  return claim.toLowerCase() === 'https' ? 'https' : 'http'
 }
 
 const { consumers } = gatewayTables
@@ -65,14 +77,20 @@ function loadConsumer(
   { tools }: RequestState,
   key: LuaValue,
   byUsername: LuaValue,
-): HostValue | Promise<HostValue> {
+): HostResult | Promise<HostResult> {
   const wanted = toText(text(key, 'consumer_id'))
-  if (!isUuid(wanted) && !byUsername)
-    throw new LuaFault('cannot load a consumer with an id that is not a uuid')
-  const find = (field: string) => tools?.catalog.one(consumers, lookupBy(consumers, field), wanted) ?? null
+  const id = wanted.toLowerCase()
+  if (!isUuid(id) && !byUsername) throw new LuaFault('cannot load a consumer with an id that is not a uuid')
+  if (!tools)
+    return results(
+      undefined,
+      'Troop cannot load a consumer for a request that was answered before any Lua ran',
+    )
+  const find = (field: string, value: string) =>
+    tools.catalog.one(consumers, lookupBy(consumers, field), value)
   const found = andThen(
-    isUuid(wanted) ? find('id') : null,
-    (row) => row ?? (byUsername ? find('username') : null),
+    isUuid(id) ? find('id', id) : null,
+    (row) => row ?? (byUsername ? find('username', wanted) : null),
   )
   return andThen(found, tableOfRow)
 }

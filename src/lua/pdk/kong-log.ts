@@ -43,19 +43,48 @@ export function logAt(level: LogLevel): PdkFunction {
   return (context, ...parts) => writeLog(context, level, parts)
 }
 
-const { stderr: _, emerg: __, ...levelsOfKong } = logLevels
+const { stderr: _, ...levelsOfKong } = logLevels
 
 export const kongLog: LuaLibrary<PdkContext> = {
   name: 'kong.log',
   kind: 'global',
-  functions: {
+  internals: {
     ...Object.fromEntries(Object.entries(levelsOfKong).map(([name, level]) => [name, logAt(level)])),
-    inspect: (context, ...parts) => writeLog(context, 'debug', [parts.map(shown).join(' ')]),
+    show: (_context, value) => shown(value),
+  },
+  functions: {
     serialize: during(['log'], ({ record }) => fromData(record, null)),
     set_serialize_value: during(withRequest, setSerializeValue),
   },
-  source: `local M = ...
+  source: `local M, host = ...
+
+-- A table is written as JSON, unless it has __tostring or contains itself. A message must never fail its request.
+local function join(separator, ...)
+  local parts = table.pack(...)
+  for i = 1, parts.n do
+    local part = parts[i]
+    if type(part) ~= 'string' then
+      local metatable = getmetatable(part)
+      local is_shown, shown = false
+      if not (type(metatable) == 'table' and metatable.__tostring) then is_shown, shown = pcall(host.show, part) end
+      parts[i] = is_shown and shown or tostring(part)
+    end
+  end
+  return table.concat(parts, separator)
+end
+
+for level in ('${Object.keys(levelsOfKong).join(' ')}'):gmatch('%a+') do
+  M[level] = function(...) host[level](join('', ...)) end
+end
+
+local inspects = true
+M.inspect = setmetatable({ on = function() inspects = true end, off = function() inspects = false end }, {
+  __call = function(_, ...)
+    if inspects then host.notice(join(' ', ...)) end
+  end,
+})
 setmetatable(M, { __call = function(_, ...) return M.notice(...) end })`,
+  names: [...Object.keys(levelsOfKong), 'inspect', 'inspect.on', 'inspect.off'],
 }
 
 function setSerializeValue(

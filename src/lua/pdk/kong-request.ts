@@ -1,9 +1,9 @@
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
-import { type HostValue, toBytes } from '../runtime/values.ts'
+import { type HostValue, LuaTable, type LuaValue, toBytes } from '../runtime/values.ts'
 import { text } from './arguments.ts'
-import { parseBody } from './bodies.ts'
+import { parseBody, parsedTypeOf } from './bodies.ts'
 import {
   forwarded,
   forwardedSchemeOf,
@@ -32,7 +32,11 @@ export const kongRequest: LuaLibrary<PdkContext> = {
     get_port: ofRequest(({ incoming }) => incoming.localPort),
     get_forwarded_scheme: ofRequest(forwardedSchemeOf),
     get_forwarded_host: ofRequest((request) => nameIn(forwarded(request, 'host') ?? hostOf(request))),
-    get_forwarded_port: ofRequest(forwardedPortOf),
+    get_forwarded_port(context) {
+      const { request } = context.stateIn(withRequest)
+      const { localPort } = request.incoming
+      return forwardedPortOf(request) ?? context.host.publicPorts?.get(localPort) ?? localPort
+    },
     get_forwarded_path: ofRequest((request) => forwarded(request, 'path') ?? pathOf(request)),
     get_forwarded_prefix: ofRequest((request) => forwarded(request, 'prefix') ?? request.prefix),
     get_http_version: ofRequest(({ incoming }) => Number(incoming.httpVersion)),
@@ -46,12 +50,13 @@ export const kongRequest: LuaLibrary<PdkContext> = {
       const value = decodeArguments(request.query).get(text(name, 'query argument name'))
       return Array.isArray(value) ? value[0] : value
     }),
-    get_header: (context, name) => firstOf(context.stateIn(withRequest).fields, name),
-    get_raw_body: (context) => withRequestBody(context, (body) => body),
-    get_body: (context, type) =>
-      withRequestBody(context, (body, { fields }) =>
-        parseBody(body, typeof type === 'string' ? type : fields.all('content-type')[0]),
-      ),
+    get_header: during(withRequest, headerOf),
+    get_raw_body: (context, bytesMax) =>
+      withRequestBody(context, (body) => {
+        const failure = findExcess(body, bytesMax)
+        return failure ? results(undefined, failure) : body
+      }),
+    get_body: parsedBodyOf,
     get_start_time: ofRequest(({ incoming }) => Math.floor(incoming.receivedAt)),
     get_uri_captures: ofRequest(capturesOf),
   },
@@ -60,24 +65,55 @@ export const kongRequest: LuaLibrary<PdkContext> = {
   names: ['get_headers'],
 }
 
+/** nginx joins the lines of `Cookie`, and Kong takes the first line of any other field. */
+function headerOf({ fields }: RequestState, name: LuaValue): string | undefined {
+  const first = firstOf(fields, name)
+  return first !== undefined && /^cookie$/i.test(name as string) ? fields.all('cookie').join('; ') : first
+}
+
+function parsedBodyOf(
+  context: PdkContext,
+  givenType: LuaValue,
+  _argumentsMax: LuaValue,
+  bytesMax: LuaValue,
+): HostResult | Promise<HostResult> {
+  const { fields } = context.stateIn(withBody)
+  const contentType = typeof givenType === 'string' ? givenType : fields.all('content-type')[0]
+  const type = parsedTypeOf(contentType)
+  // An upload of another type streams through, whatever its size.
+  if (type === undefined) return parseBody(Buffer.alloc(0), contentType)
+  return withRequestBody(context, (body) => {
+    const failure = type.endsWith('urlencoded') ? undefined : findExcess(body, bytesMax)
+    return failure ? results(undefined, failure, type) : parseBody(body, contentType)
+  })
+}
+
+/** Kong applies the limit of a call only to a body that does not fit this buffer of nginx. */
+const bodyBufferBytes = 8192
+
+function findExcess({ length }: Buffer, bytesMax: LuaValue): string | undefined {
+  const isOver = typeof bytesMax === 'number' && bytesMax > 0 && length > Math.max(bytesMax, bodyBufferBytes)
+  return isOver ? `request body file too big: ${length} > ${bytesMax}` : undefined
+}
+
 function withRequestBody(
   context: PdkContext,
-  use: (body: Buffer, state: RequestState) => HostResult,
+  use: (body: Buffer) => HostResult,
 ): HostResult | Promise<HostResult> {
   const state = context.stateIn(withBody)
-  if (context.phase !== 'response') return state.readBody().then((body) => use(body, state))
-  if (state.body) return use(state.body, state)
+  if (context.phase !== 'response') return state.readBody().then(use)
+  if (state.body) return use(state.body)
   return results(undefined, 'the request body is incomplete, or larger than proxy.held_body_max')
 }
 
-function forwardedPortOf(request: PluginRequest): number {
+function forwardedPortOf(request: PluginRequest): number | undefined {
   const claims = [forwarded(request, 'port'), /:(\d+)$/.exec(forwarded(request, 'host') ?? '')?.[1]]
-  const ports = claims.map(Number).filter((port) => Number.isInteger(port) && port >= 1 && port <= 65_535)
-  return ports[0] ?? request.incoming.localPort
+  return claims.map(Number).find((port) => Number.isInteger(port) && port >= 1 && port <= 65_535)
 }
 
 function capturesOf({ captures = {} }: PluginRequest): HostValue {
-  const [unnamed, named] = [new Map<number, string>(), new Map<string, string>()]
+  const [unnamed, named] = [new LuaTable(), new LuaTable()]
+  unnamed.markedAsArray = true
   for (const [key, value] of Object.entries(captures)) {
     if (/^\d+$/.test(key)) unnamed.set(Number(key), toBytes(value))
     else named.set(key, toBytes(value))

@@ -25,7 +25,7 @@ export const kongResponse: LuaLibrary<PdkContext> = {
   functions: {
     get_status: during(withResponse, statusOf),
     get_header: during(withResponse, (state, name) => firstOf(responseFieldsOf(state), name)),
-    get_source: during(withResponse, sourceOf),
+    get_source: during(withResponse, (state) => (state.response.exits > 0 ? 'exit' : sourceOf(state))),
     set_status: during(beforeHead, ({ response }, status) => {
       response.status = statusCode(status)
     }),
@@ -112,13 +112,16 @@ function fail(
   if (given !== undefined && typeof given !== 'string')
     throw new LuaFault('message must be a nil, a string or a table')
   if (headers !== undefined) putAll(response, headers)
-  response.fail(status, given === undefined ? usualMessage(status) : toText(given))
+  const type =
+    headers instanceof LuaTable && headers.has('Content-Type') ? response.all('content-type')[0] : undefined
+  response.fail(status, given === undefined ? usualMessage(status) : toText(given), type)
   return endCall
 }
 
 /** Where Kong's message is not the name of the status in a sentence's case. */
 const messages: Readonly<Record<number, string>> = {
   414: 'URI too long',
+  494: 'Request header or cookie too large',
   500: 'An unexpected error occurred',
   502: 'An invalid response was received from the upstream server',
   503: 'The upstream server is currently unavailable',

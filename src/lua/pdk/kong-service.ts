@@ -2,24 +2,24 @@
 import type { Row } from '../../base/json.ts'
 import { withoutParameter } from '../../plugin-kit/query.ts'
 import { LuaFault } from '../runtime/errors.ts'
-import { type LuaLibrary, results } from '../runtime/library.ts'
+import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { LuaTable, type LuaValue, toText } from '../runtime/values.ts'
 import { integer, text } from './arguments.ts'
 import { encodeBody, parseBody } from './bodies.ts'
 import { beforeUpstream, during, type PdkContext, withResponse } from './context.ts'
 import {
-  addField,
   type Fields,
   fieldArgument,
   fieldsArgument,
   firstOf,
   getHeadersSource,
+  isCoding,
   nameArgument,
   tableOfFields,
 } from './fields.ts'
 import { responseFieldsOf, sourceOf, statusOf } from './kong-response.ts'
 import type { RequestState } from './request-state.ts'
-import { encodeArguments, escapeTarget } from './uri-coding.ts'
+import { encodeArguments, escapeTarget, percentEncode } from './uri-coding.ts'
 
 const timeoutMsMax = 2_147_483_646
 
@@ -82,14 +82,15 @@ export const kongServiceRequest: LuaLibrary<PdkContext> = {
     clear_query_arg: during(beforeUpstream, ({ request }, name) => {
       request.query = withoutParameter(request.query, toText(text(name, 'query argument name')))
     }),
-    set_header: (context, name, value) =>
-      context.stateIn(beforeUpstream).fields.put(...fieldArgument(name, value)),
+    set_header: during(beforeUpstream, (state, name, value) =>
+      name === ':authority' ? setAuthority(state, value) : state.fields.put(...fieldArgument(name, value)),
+    ),
     add_header: during(beforeUpstream, ({ fields }, name, value) =>
-      addField(fields, ...fieldArgument(name, value)),
+      fields.add(...fieldArgument(name, value)),
     ),
     clear_header: during(beforeUpstream, ({ fields }, name) => fields.put(nameArgument(name), [])),
     set_headers: during(beforeUpstream, ({ fields }, headers) => {
-      for (const field of fieldsArgument(headers)) fields.put(...field)
+      for (const field of fieldsArgument(headers)) fields.putCopied(...field)
     }),
     set_raw_body: during(beforeUpstream, (state, body) => state.setBody(text(body, 'body'))),
     set_body(context, table, type) {
@@ -109,6 +110,14 @@ export const kongServiceRequest: LuaLibrary<PdkContext> = {
   },
 }
 
+function setAuthority({ request, service }: RequestState, value: LuaValue): HostResult {
+  if (!String(service.protocol).startsWith('grpc'))
+    return results(undefined, 'cannot set :authority pseudo-header on non-grpc requests')
+  const [, [host = request.host]] = fieldArgument('Host', value)
+  request.host = host
+  return true
+}
+
 export function setScheme(state: RequestState, scheme: LuaValue): void {
   const protocol = text(scheme, 'scheme')
   if (protocol !== 'http' && protocol !== 'https') throw new LuaFault(`invalid scheme: ${protocol}`)
@@ -121,8 +130,9 @@ export function setPath({ request }: RequestState, path: LuaValue): void {
   request.path = escapeTarget(given)
 }
 
+/** Like nginx, it escapes as few bytes as it can, so that a signed query stays valid. */
 export function setQuery({ request }: RequestState, query: string): void {
-  request.query = query === '' ? undefined : escapeTarget(query)
+  request.query = query === '' ? undefined : query.replace(/[^!-~]|#/g, percentEncode)
 }
 
 /** In the order of their numbers in nginx, which are the powers of 2. */
@@ -164,12 +174,16 @@ export function serviceHeaderOf(state: RequestState, name: LuaValue): string | u
   return firstOf(serviceFieldsOf(state), name)
 }
 
-/** The fields of the service's response without the changes of Lua. A response of the gateway has no such fields. */
+/**
+ * The fields of the service's response without the changes of Lua. A response of the gateway has no such fields. Lua gets a buffered
+ * body decompressed, so it gets no `Content-Encoding` with it.
+ */
 export function serviceFieldsOf(state: RequestState): Fields {
   const fields = responseFieldsOf(state)
-  const { replaced } = state.response
+  const { replaced, serviceBody } = state.response
   const isOfService = sourceOf(state) === 'service'
-  const all = (name: string) => (isOfService ? (replaced.get(name.toLowerCase()) ?? fields.all(name)) : [])
+  const isShown = (name: string) => isOfService && !(serviceBody?.length && isCoding(name))
+  const all = (name: string) => (isShown(name) ? (replaced.get(name.toLowerCase()) ?? fields.all(name)) : [])
   const names = () =>
     [...new Set([...fields.names(), ...replaced.keys()])].filter((name) => all(name).length > 0)
   return { names, all, put() {} }

@@ -112,8 +112,13 @@ class PhaseRunner<Config> {
     response.serviceBody ??= body
     response.isHeld = true
     response.replacement = undefined
-    await this.run('response', request, config)
-    this.run('header_filter', request, config)
+    response.hidesCoding = body.length > 0
+    try {
+      await this.run('response', request, config)
+      this.run('header_filter', request, config)
+    } finally {
+      response.hidesCoding = false
+    }
     return response.replacement ?? body
   }
 

@@ -1,5 +1,5 @@
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
-import { type Fields, isFraming, putHeader } from './fields.ts'
+import { addField, type Fields, isFraming, putHeader } from './fields.ts'
 
 /**
  * The client's fields that Kong's plugins see, although they do not go upstream. Forged identities such as
@@ -7,6 +7,8 @@ import { type Fields, isFraming, putHeader } from './fields.ts'
  */
 const withheld =
   /^(?:connection|upgrade|keep-alive|transfer-encoding|expect|proxy-authorization|forwarded|x-real-ip|x-forwarded-.*)$/i
+
+const claim = /^(?:forwarded$|x-)/i
 
 /** The request's fields with the changes of earlier plugins. */
 export class RequestFields implements Fields {
@@ -16,6 +18,11 @@ export class RequestFields implements Fields {
 
   constructor(request: PluginRequest) {
     this.#request = request
+  }
+
+  /** The `Host` that Lua has set. */
+  get ownHost(): string | undefined {
+    return this.#host
   }
 
   names(): string[] {
@@ -36,6 +43,21 @@ export class RequestFields implements Fields {
     if (isHost(name)) this.#setHost(values.at(-1))
     else if (!isFraming(name)) putHeader(this.#request.headers, name, values)
     if (values.length === 0) this.#cleared = (this.#cleared ?? new Set<string>()).add(name.toLowerCase())
+  }
+
+  /** Adds values. A claim of an untrusted client stays withheld. */
+  add(name: string, values: readonly string[]): void {
+    if (this.#isWithheldClaim(name)) this.put(name, values)
+    else addField(this, name, values)
+  }
+
+  /** Like `put`, for a field of a table that may be a copy of all fields. A claim of an untrusted client stays withheld. */
+  putCopied(name: string, values: readonly string[]): void {
+    if (!this.#isWithheldClaim(name) || values.join() !== this.all(name).join()) this.put(name, values)
+  }
+
+  #isWithheldClaim(name: string): boolean {
+    return claim.test(name) && withheld.test(name) && !this.#request.headers.has(name)
   }
 
   #setHost(host: string | undefined): void {

@@ -1,15 +1,21 @@
 // The tables that live as long as a request: `kong.ctx.shared`, `kong.ctx.plugin` and `ngx.ctx`.
+import type { Row } from '../../base/json.ts'
+import { workspace } from '../../model/logged-row.ts'
 import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { results } from '../runtime/library.ts'
 import { type HostValue, type LuaRef, toBytes } from '../runtime/values.ts'
 import { type CallerPart, tableOfRow } from './caller-tables.ts'
+import { schemeOf } from './client-request.ts'
 import { callerIn, during, type PdkFunction, withRequest } from './context.ts'
 
 /** The members of `ngx.ctx` and `kong.ctx.shared` that Kong and its plugins set. */
 const members: Readonly<Record<string, (request: PluginRequest) => HostValue>> = {
-  'ngx.route': ({ route }) => tableOfRow(route),
+  'ngx.route': ({ route }) => tableOfSubject(route),
   'ngx.router_matches': (request) => ({ uri_captures: capturesOf(request) }),
-  'ngx.service': ({ service }) => tableOfRow(service),
+  'ngx.service': ({ service }) => tableOfSubject(service),
+  'ngx.scheme': schemeOf,
+  'ngx.request_uri': ({ incoming }) => pathAndQuery(incoming.target),
   'ngx.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
   'shared.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
 }
@@ -46,8 +52,31 @@ const tableOf = (record: object) =>
     .map(([name, value]) => `['${name}'] = ${typeof value === 'string' ? `'${value}'` : true}`)
     .join(', ')} }`
 
+/** Returns a route or a service, which name their workspace in Kong. */
+export function tableOfSubject(row: Row | null): HostValue {
+  return tableOfRow(row && { ...row, ws_id: workspace.id })
+}
+
+/** Lua that defines the local function `with_sets(subject)`. As in Kong, code can then ask a set by value: `route.protocols.https`. */
+export const subjectSource = `
+local by_value = {
+  __index = function(set, wanted)
+    for index = 1, #set do
+      if set[index] == wanted then return wanted end
+    end
+  end,
+}
+local function with_sets(subject)
+  if subject == nil then return nil end
+  for _, name in ipairs({ 'protocols', 'methods', 'snis', 'tags' }) do
+    local set = subject[name]
+    if set then setmetatable(set, #set > 0 and by_value or host.array_mt) end
+  end
+  return subject
+end`
+
 /** Lua that defines the local function `request_table(kind)`, for `ngx`, `shared` and `plugin`. */
-export const requestTableSource = `
+export const requestTableSource = `${subjectSource}
 local known, caller_parts = ${tableOf(members)}, ${tableOf(callerParts)}
 local function metatable_of(prefix)
   return {
@@ -55,6 +84,7 @@ local function metatable_of(prefix)
       if type(name) ~= 'string' then return nil end
       name = prefix .. name
       if caller_parts[name] then return host.get_caller(caller_parts[name]) end
+      if name == 'ngx.route' or name == 'ngx.service' then return with_sets(host.get_member(name)) end
       if known[name] then return host.get_member(name) end
     end,
     __newindex = function(members, name, value)

@@ -1,4 +1,6 @@
 // The response as Lua sees it. Until the real one exists, Lua's changes are kept here.
+import { formatError, preferredType } from '../../base/error-formats.ts'
+import { grpcCodeOf, grpcFields } from '../../base/grpc-codes.ts'
 import {
   type PluginAnswer,
   type PluginRequest,
@@ -6,7 +8,7 @@ import {
   Refusal,
 } from '../../plugin-api/plugin.ts'
 import { toBytes, toText } from '../runtime/values.ts'
-import { type Fields, isFraming, putHeader } from './fields.ts'
+import { type Fields, isCoding, isFraming, putHeader } from './fields.ts'
 
 /** A call of `body_filter` works on one. */
 export interface BodyPiece {
@@ -21,6 +23,10 @@ interface EarlyField {
   readonly values: readonly string[]
 }
 
+/** nginx keeps only the last value of these fields. */
+const singleValued =
+  /^(?:server|date|location|refresh|last-modified|expires|etag|accept-ranges|content-(?:type|encoding|range))$/i
+
 export class ResponseState implements Fields {
   readonly #request: PluginRequest
   /** By the name in lower case. */
@@ -29,6 +35,8 @@ export class ResponseState implements Fields {
   readonly replaced = new Map<string, string[]>()
   #earlyStatus: number | undefined
   #head: PluginResponse | undefined
+  /** Decided by the first answer to a client of gRPC, which then sets the type itself. */
+  #isGrpcMessage: boolean | undefined
   /** Set when Lua has answered in place of the upstream. */
   answer: PluginAnswer | Refusal | undefined
   /** Set when Lua has answered after the upstream did. */
@@ -42,6 +50,8 @@ export class ResponseState implements Fields {
   /** True once the head waits for Lua, and `serviceBody` is set. */
   isHeld = false
   serviceBody: Buffer | undefined
+  /** True while Lua works on the decompressed `serviceBody`. Code would inflate it again if it saw the service's coding. */
+  hidesCoding = false
   piece: BodyPiece | undefined
 
   constructor(request: PluginRequest) {
@@ -75,16 +85,19 @@ export class ResponseState implements Fields {
   }
 
   names(): string[] {
-    return this.#head ? Object.keys(this.#head.headers.toObject()) : [...this.#early.keys()]
+    if (!this.#head) return [...this.#early.keys()]
+    return Object.keys(this.#head.headers.toObject()).filter((name) => !this.#isHidden(name))
   }
 
   all(name: string): string[] {
+    if (this.#isHidden(name)) return []
     return this.#head?.headers.all(name) ?? [...(this.#early.get(name.toLowerCase())?.values ?? [])]
   }
 
   /** nginx writes `content_type` as `content-type`. */
-  put(given: string, values: readonly string[]): void {
+  put(given: string, list: readonly string[]): void {
     const name = given.replaceAll('_', '-')
+    const values = singleValued.test(name) ? list.slice(-1) : list
     if (values.length > 0 && isFraming(name)) return
     if (this.#head) this.#change(this.#head, name, values)
     else if (values.length > 0) this.#early.set(name.toLowerCase(), { name, values })
@@ -93,15 +106,10 @@ export class ResponseState implements Fields {
 
   /** Answers with the fields that are set. @param message  for a client of gRPC, which cannot read the body */
   exit(status: number, body: string, message = body): void {
-    const bytes = Buffer.from(body, 'latin1')
+    const bytes = Buffer.from(this.#speaksGrpc ? this.#toGrpc(status, body, message) : body, 'latin1')
     this.exits++
     if (this.#head) this.#replace(this.#head, status, bytes)
-    else
-      this.answer = {
-        status,
-        headers: this.#singleFields(),
-        body: this.#speaksGrpc ? toText(message) : bytes,
-      }
+    else this.answer = { status, headers: this.#singleFields(), body: bytes }
   }
 
   hangUp(status: number): void {
@@ -109,15 +117,39 @@ export class ResponseState implements Fields {
     this.answer = { status, isSilent: true }
   }
 
-  /** Answers with an error page in the format that the client accepts. Once a response exists, the format is JSON. */
-  fail(status: number, message: string): void {
-    if (this.#head) {
-      this.put('Content-Type', [jsonType])
-      this.exit(status, toBytes(JSON.stringify({ message, request_id: this.#request.id })))
-    } else {
+  /** Answers with an error page. @param type  default: the format that the client accepts */
+  fail(status: number, message: string, type?: string): void {
+    if (!this.#head && type === undefined) {
       this.exits++
       this.answer = new Refusal(status, message, this.#singleFields())
+      return
     }
+    const { id = '', incoming } = this.#request
+    const page = formatError(preferredType(type ?? incoming.headers.get('accept') ?? ''), message, id)
+    this.put('Content-Type', [page.type])
+    this.exit(status, toBytes(page.body), '')
+  }
+
+  /** Sets the fields of gRPC that Lua has left out, and returns the body. Only a body that Lua has typed as gRPC is sent. */
+  #toGrpc(status: number, body: string, message: string): string {
+    this.#isGrpcMessage ??= this.#own('content-type')?.startsWith('application/grpc') === true
+    const isMessage = this.#isGrpcMessage
+    const fields = grpcFields(
+      status < 300 ? 0 : grpcCodeOf(status),
+      (!isMessage && toText(message)) || undefined,
+    )
+    for (const [name, value] of Object.entries(fields))
+      if (name === 'Content-Type' ? !isMessage : this.#own(name) === undefined) this.put(name, [value])
+    return isMessage ? body : ''
+  }
+
+  /** Returns the value that Lua has set. @param name  in lower case */
+  #own(name: string): string | undefined {
+    return !this.#head || this.replaced.has(name) ? this.all(name)[0] : undefined
+  }
+
+  #isHidden(name: string): boolean {
+    return this.hidesCoding && isCoding(name) && !this.replaced.has('content-encoding')
   }
 
   #change(head: PluginResponse, name: string, values: readonly string[]): void {

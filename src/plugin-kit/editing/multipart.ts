@@ -41,11 +41,6 @@ export class Multipart implements Editable {
       .map(({ source }) => Buffer.from(contentOf(source), 'latin1').toString('utf8'))
   }
 
-  /** The names with their contents as bytes, one character each. */
-  contents(): [name: string, bytes: string][] {
-    return this.#parts.flatMap(({ name, source }) => (name === undefined ? [] : [[name, contentOf(source)]]))
-  }
-
   has(name: string): boolean {
     return this.#parts.some((part) => part.name === name)
   }
@@ -87,6 +82,24 @@ export class Multipart implements Editable {
     const preamble = this.#preamble === '' ? '' : `${this.#preamble}\r\n`
     return Buffer.from(`${preamble}${parts.join('')}${delimiter}--${this.#epilogue}`, 'latin1')
   }
+}
+
+/**
+ * Returns the names with their contents as bytes, one character each, or undefined without a boundary. Like many servers, it accepts
+ * bare line feeds and a body without its last boundary, so that a guard sees each part that a service may see.
+ */
+export function readParts(body: Buffer, contentType: string): [name: string, bytes: string][] | undefined {
+  const boundary = boundaryOf(contentType)
+  if (boundary === undefined) return undefined
+  const delimiter = new RegExp(`\\r?\\n--${RegExp.escape(boundary)}(?:--|(?=[ \\t]*\\r?\\n))`)
+  const [, ...pieces] = `\n${body.toString('latin1')}`.split(delimiter)
+  if (pieces.length === 0 && body.length > 0) return undefined
+  return pieces.flatMap((piece) => {
+    const gap = /\r?\n\r?\n/.exec(piece)
+    if (!gap) return []
+    const name = nameOf(`${piece.slice(0, gap.index).replace(/\r?\n/g, '\r\n')}\r\n\r\n`)
+    return name === undefined ? [] : [[name, piece.slice(gap.index + gap[0].length)]]
+  })
 }
 
 function boundaryOf(contentType: string): string | undefined {
