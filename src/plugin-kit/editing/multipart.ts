@@ -91,7 +91,8 @@ export class Multipart implements Editable {
 export function readParts(body: Buffer, contentType: string): [name: string, bytes: string][] | undefined {
   const boundary = boundaryOf(contentType)
   if (boundary === undefined) return undefined
-  const delimiter = new RegExp(`\\r?\\n--${RegExp.escape(boundary)}(?:--|(?=[ \\t]*\\r?\\n))`)
+  const literal = boundary.replace(/\W/g, '\\$&')
+  const delimiter = new RegExp(`\\r?\\n--${literal}(?:--|(?=[ \\t]*\\r?\\n))`)
   const [, ...pieces] = `\n${body.toString('latin1')}`.split(delimiter)
   if (pieces.length === 0 && body.length > 0) return undefined
   return pieces.flatMap((piece) => {
