@@ -239,6 +239,19 @@ describe("the details of Kong's PDK", () => {
       })
     }
 
+    it('fail in header_filter if the consumer is not in memory, and wait for it in access', async () => {
+      const { catalog } = lua.gateway
+      const before = catalog.onLookup
+      catalog.onLookup = async () => {}
+      try {
+        await lua.add('pre-function', { header_filter: ['kong.client.load_consumer("bob", true)'] })
+        expect((await lua.send()).status).to.equal(500)
+        expect(await resultsOf('return kong.client.load_consumer("eve", true)')).to.deep.equal([null])
+      } finally {
+        catalog.onLookup = before
+      }
+    })
+
     it('give no protocol without a route', async () => {
       await lua.add(
         'pre-function',

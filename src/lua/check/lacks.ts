@@ -32,7 +32,10 @@ const modulesOfKong =
 
 /** Kong and its plugins set these members of a request's tables. In Troop they are nil. */
 const setByKong =
-  /^(?:ngx\.ctx\.(?:KONG_\w+|balancer_data|buffered_\w+|host_port|plugin_id|workspace)|kong\.ctx\.shared\.(?:authenticated_session|proxy_cache_hit))\b/
+  /^(?:ngx\.ctx\.(?:KONG_\w+|balancer_data|buffered_\w+|delay(?:ed)?_response|host_port|plugin_id|router_matches\.(?!uri_captures)\w+|workspace)|kong\.ctx\.shared\.(?:authenticated_session|proxy_cache_hit))\b/
+
+/** Kong reads these members after a plugin has assigned them. Troop does not. */
+const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(?:route|service)\b)/
 
 /** Code for older versions of Kong has these names, and fails in Kong 3 as well. */
 const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
@@ -55,11 +58,19 @@ export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack
   const lines = new Map<string, number>()
   for (const use of uses) {
     const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
-    const fault = use.regex && faultOfRegex(use.regex.pattern, use.regex.options)
+    const fault = use.regex ? faultOfRegex(use.regex.pattern, use.regex.options) : faultOfWrite(use)
     const message = name === undefined || defined.has(name) ? fault : describeLack(name)
     if (message !== undefined && !lines.has(message)) lines.set(message, use.line)
   }
   return [...lines].map(([message, line]) => ({ line, message }))
+}
+
+function faultOfWrite({ kind, module, names }: Use): string | undefined {
+  if (kind !== 'write' || module !== undefined) return undefined
+  const path = names.join('.')
+  if (readByKong.test(path)) return `Troop ignores an assignment to ${path}`
+  const isOfPdk = /^kong\.(?!ctx\b)\w+\./.test(path) && !declared().globals.findMissing(names)
+  return isOfPdk ? `Troop's own plugins do not call a replacement of ${path}` : undefined
 }
 
 function findUnsetMember({ module, names }: Use): string | undefined {

@@ -8,6 +8,11 @@ describe('the check of a snippet', () => {
     ['pcall(require, "resty.openidc")', 'Troop lacks the module resty.openidc'],
     ['ngx.ctx.balancer_data.port = 1', 'Troop lacks ngx.ctx.balancer_data'],
     ['local ctx = ngx.ctx; return ctx.KONG_PROXY_LATENCY', 'Troop lacks ngx.ctx.KONG_PROXY_LATENCY'],
+    ['return ngx.ctx.router_matches.host', 'Troop lacks ngx.ctx.router_matches.host'],
+    ['return ngx.ctx.delayed_response', 'Troop lacks ngx.ctx.delayed_response'],
+    ['ngx.ctx.buffered_proxying = true', 'Troop ignores an assignment to ngx.ctx.buffered_proxying'],
+    ['ngx.ctx.service.host = "a"', 'Troop ignores an assignment to ngx.ctx.service.host'],
+    ['function kong.client.get_ip() end', 'do not call a replacement of kong.client.get_ip'],
     ['return kong.ctx.shared.proxy_cache_hit', 'Troop lacks kong.ctx.shared.proxy_cache_hit'],
     ['local find = ngx.re.find; find("a", "(?=a)")', 'ngx.re cannot run "(?=a)"'],
     ['ngx.re.gsub("a", [[(a)\\1]], "b")', 'ngx.re cannot run "(a)\\1"'],
@@ -23,6 +28,7 @@ describe('the check of a snippet', () => {
 
   it('accepts patterns that run, modules that Kong lacks too, and members that the code sets itself', () => {
     const source = `ngx.re.gsub("a", "\\\\d+\\\\.", "x", "jo"); pcall(require, "mine"); pcall(require, "kong.tools.gzip")
+      kong.ctx.shared.a, ngx.ctx.route_name = ngx.ctx.router_matches.uri_captures; kong.log.inspect.off()
       ngx.ctx.workspace = 1; return ngx.ctx.workspace, ngx.ctx.workspaces`
     expect(warnOfLua(source)).to.equal(undefined)
   })
