@@ -108,6 +108,17 @@ describe("nginx's functions for Lua", () => {
     expect((await lua.forwarded('/?read=1', [], posting)).body).to.equal(posting.body)
   })
 
+  it('replace the body by a template, which cannot read the environment', async () => {
+    await access(`ngx.req.read_body()
+      local view = require("resty.template").compile("{{form.p}} {{headers['X-A']}} {{groups.item}} {{type(os.getenv)}}")
+      local body = view {
+        form = ngx.req.get_post_args(), headers = ngx.req.get_headers(), groups = ngx.ctx.router_matches.uri_captures,
+      }
+      ngx.req.set_body_data(body)
+      ngx.req.set_header("Content-Length", #body)`)
+    expect((await lua.forwarded('/items/7/x', ['X-A', 'a'], posting)).body).to.equal('1 a 7 nil')
+  })
+
   it('let the request pass with ngx.DECLINED', async () => {
     await access('ngx.exit(ngx.DECLINED) error("not reached")')
     expect((await lua.forwarded()).method).to.equal('GET')
