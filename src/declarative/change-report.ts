@@ -33,20 +33,39 @@ export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameO
 /**
  * Also masks the values that may hold a secret, such as header values. The real rows tell which fields differ, and the
  * masked ones give the values.
+ * @param isReader  as for `maskRow`
  */
-export function reportMaskedChange(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {
+export function reportMaskedChange(
+  change: Change,
+  entity: Entity,
+  nameOf: Plan['nameOf'],
+  isReader = false,
+): ReportedChange {
   const { before, after } = change
   const masked = {
     ...change,
-    ...(before && { before: maskRow(entity, before) }),
-    ...(after && { after: maskRow(entity, after) }),
+    ...(before && { before: maskRow(entity, before, isReader) }),
+    ...(after && { after: maskRow(entity, after, isReader) }),
   }
   const shown = reportChange(masked, entity, nameOf)
-  const fields = Object.entries(reportChange(change, entity, nameOf).fields).map(([path, real]) => {
+  const fields = Object.entries(reportChange(change, entity, nameOf).fields).map(([realPath, real]) => {
+    const path = pathIn(masked.after, pathIn(masked.before, realPath))
     const hidden = { old: real.old === null ? null : mask, new: real.new === null ? null : mask }
     return [path, shown.fields[path] ?? hidden] as const
   })
   return { ...shown, fields: Object.fromEntries(fields) }
+}
+
+/** Ends a path with a mask where it enters a map whose names are masked in the row. */
+function pathIn(masked: Row | undefined, path: string): string {
+  const names = path.split('.')
+  let value: Json | undefined = masked
+  for (const [i, name] of names.entries()) {
+    if (!isObject(value)) break
+    if (Object.hasOwn(value, mask)) return [...names.slice(0, i), mask].join('.')
+    value = value[name]
+  }
+  return path
 }
 
 function differencesOf(

@@ -32,22 +32,26 @@ export async function reportSteps(
     const some = steps.slice(start, start + rowsAtOnce)
     const referred = await readReferred(sources, some)
     const labels = new RowLabels(sources.model.entities, (kind) => referred.get(kind) ?? [])
-    reports.push(...some.map((step) => reportStep(step, labels)))
+    reports.push(...some.map((step) => reportStep(step, labels, sources.isReader === true)))
     await nextTurn()
   }
   return reports
 }
 
-function reportStep({ entity, old, new: next }: RowStep, labels: RowLabels): ReportedChange {
+function reportStep(
+  { entity, old, new: next }: RowStep,
+  labels: RowLabels,
+  isReader: boolean,
+): ReportedChange {
   const change = {
     action: old && next ? 'update' : next ? 'create' : 'delete',
     kind: entity.name,
-    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row)),
+    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row, isReader)),
     ...(old && { before: old }),
     ...(next && { after: next }),
     fields: old && next ? differingFields(entity, old, next) : [],
   } as const
-  return reportMaskedChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id)
+  return reportMaskedChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, isReader)
 }
 
 /** Returns the masked rows that labels mention, by kind. A route without a name is called by its service. */
@@ -63,7 +67,10 @@ async function readReferred(sources: HistorySources, steps: readonly RowStep[]):
       for (const id of ids) asked.add(`${kind} ${id}`)
       const entity = sources.model.entities.get(kind) as Entity
       const found = await readLastImages(sources, entity, ids)
-      referred.set(kind, [...(referred.get(kind) ?? []), ...found.map((row) => maskRow(entity, row))])
+      referred.set(kind, [
+        ...(referred.get(kind) ?? []),
+        ...found.map((row) => maskRow(entity, row, sources.isReader === true)),
+      ])
       rows.push(...found.map((row) => ({ entity, row })))
     }
   }

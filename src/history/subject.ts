@@ -1,7 +1,7 @@
 // Finds the rows that people mean by a kind and a name, such as `route orders`, even if they were renamed or deleted.
 import type { Row } from '../base/json.ts'
 import { foreignFields } from '../declarative/entry.ts'
-import { isSecretField } from '../model/masked-row.ts'
+import { isHiddenField, isSecretField } from '../model/masked-row.ts'
 import type { GatewayModel } from '../model/model.ts'
 import type { Entity } from '../model/schema.ts'
 import { configuredKinds, tableOf } from '../model/stored.ts'
@@ -15,6 +15,8 @@ export interface HistorySources {
   readonly changeLog: ChangeLog
   readonly store: Store
   readonly model: GatewayModel
+  /** True for a token that can only read, from which custom plugins hide more fields. */
+  readonly isReader?: boolean
 }
 
 /** Limit of the present rows that one name or one owner stands for. Each is a lookup in the index of the log. */
@@ -29,7 +31,7 @@ const rowsMax = 5000
 export async function findSubject(sources: HistorySources, kind: string, name: string): Promise<string[]> {
   const entity = entityCalled(sources.model, kind)
   const ids = await findIds(sources, entity, name)
-  if (ids.length === 0) throw new SubjectUnknown(describeAbsence(entity, kind, name))
+  if (ids.length === 0) throw new SubjectUnknown(describeAbsence(sources, entity, kind, name))
   // The plugins of a route belong to its service, too. No other part has parts of its own.
   const routes = entity.name === 'services' ? await findRoutes(sources, ids) : []
   return [...new Set([...ids, ...routes])]
@@ -47,7 +49,9 @@ function entityCalled({ entities }: GatewayModel, word: string): Entity {
 async function findIds(sources: HistorySources, entity: Entity, name: string): Promise<string[]> {
   const { changeLog, store } = sources
   const table = tableOf(entity)
-  const [column, value] = isUuid(name.toLowerCase()) ? ['id', name.toLowerCase()] : [nameColumn(entity), name]
+  const [column, value] = isUuid(name.toLowerCase())
+    ? ['id', name.toLowerCase()]
+    : [nameColumn(sources, entity), name]
   if (column === undefined) return []
   const [present, deletions] = await Promise.all([
     store.listById(table, { where: { [column]: value }, after: null, size: rowsMax }),
@@ -60,8 +64,9 @@ async function findIds(sources: HistorySources, entity: Entity, name: string): P
 }
 
 /** A lookup by a secret would tell whether a guess is right. */
-function nameColumn(entity: Entity): string | undefined {
-  return entity.key !== undefined && !isSecretField(entity, entity.key) ? entity.key : undefined
+function nameColumn({ isReader }: HistorySources, entity: Entity): string | undefined {
+  const isMasked = isReader ? isHiddenField : isSecretField
+  return entity.key !== undefined && !isMasked(entity, entity.key) ? entity.key : undefined
 }
 
 async function findRoutes({ changeLog, store, model }: HistorySources, ids: readonly string[]) {
@@ -72,9 +77,9 @@ async function findRoutes({ changeLog, store, model }: HistorySources, ids: read
   return rows.map(({ id }) => id as string)
 }
 
-function describeAbsence(entity: Entity, kind: string, name: string): string {
+function describeAbsence(sources: HistorySources, entity: Entity, kind: string, name: string): string {
   const isNamed =
-    isUuid(name.toLowerCase()) || (nameColumn(entity) !== undefined && entity.name !== 'plugins')
+    isUuid(name.toLowerCase()) || (nameColumn(sources, entity) !== undefined && entity.name !== 'plugins')
   if (isNamed) return `neither the gateway nor its log has the ${kind.replace(/s$/, '')} ${name}`
   const owners = foreignFields(entity).map(([field]) => field)
   return `${entity.name} are found by their id${owners.length > 0 ? `, or in the history of their ${owners.join(' or ')}` : ''}`

@@ -1,5 +1,5 @@
-// Lists the texts in the configurations of shipped plugins that are no secrets. Every other text that users can choose is
-// masked, so a new field stays hidden until it is listed here.
+// Lists the texts of shipped plugins and entities that are no secrets. Every other text that users can choose is masked, so a
+// new field stays hidden until it is listed here. Custom plugins declare their plain texts at their fields.
 //
 // A text is plain if it names something, such as a header or a host, or if the gateway sends it to clients.
 // A text that goes only to another service can be a key for that service.
@@ -78,3 +78,89 @@ export const plainFields: ReadonlyMap<string, readonly string[]> = new Map(
     zipkin: [...ofTracing, 'local_service_name', 'default_service_name', 'static_tags.name', 'tags_header'],
   }),
 )
+
+/** These columns identify or name a row in every table, also in that of a custom plugin, unless it declares them as secret. */
+export const namingColumns: readonly string[] = ['id', 'name', 'username', 'custom_id', 'group', 'tags']
+
+/** By entity of Kong 3's model, besides `namingColumns`. */
+export const plainEntityFields = withNamingColumns({
+  acls: [],
+  acme_accounts: ['api_uri'],
+  acme_challenges: ['host', 'token', 'answer'],
+  acme_orders: ['host', 'holder', 'basis', 'url', 'issued_by', 'error'],
+  basicauth_credentials: [],
+  ca_certificates: ['cert', 'cert_digest'],
+  certificates: ['cert', 'cert_alt', 'snis'],
+  consumers: [],
+  hmacauth_credentials: [],
+  jwt_secrets: ['key', 'rsa_public_key'],
+  key_sets: [],
+  keyauth_credentials: [],
+  keys: ['kid'],
+  mtls_auth_credentials: ['subject_name'],
+  oauth2_authorization_codes: ['authenticated_userid', 'scope', 'challenge', 'redirect_uri'],
+  oauth2_credentials: ['client_id', 'redirect_uris'],
+  oauth2_tokens: ['authenticated_userid', 'scope'],
+  plugins: ['instance_name'],
+  // The manual says that the conditions of a route and the path of a service are no place for a secret. With masks in them,
+  // decK would find a difference in most rows.
+  routes: ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression'],
+  services: ['host', 'path', 'ca_certificates'],
+  sessions: [],
+  snis: [],
+  targets: ['target'],
+  upstreams: [
+    ...[
+      'hash_on_header',
+      'hash_on_cookie',
+      'hash_on_cookie_path',
+      'hash_on_query_arg',
+      'hash_on_uri_capture',
+    ],
+    ...['hash_fallback_header', 'hash_fallback_query_arg', 'hash_fallback_uri_capture'],
+    ...['host_header', 'healthchecks.active.http_path', 'healthchecks.active.https_sni'],
+  ],
+  vaults: ['prefix', 'description', 'config.prefix'],
+})
+
+/** By table of Kong 0.8, besides `namingColumns`. */
+export const plainApiColumns = withNamingColumns({
+  apis: ['request_host', 'request_path'],
+  jwt_secrets: ['key'],
+  oauth2_authorization_codes: ['authenticated_userid', 'scope', 'redirect_uri'],
+  oauth2_credentials: ['client_id', 'redirect_uri'],
+  oauth2_tokens: ['authenticated_userid', 'scope'],
+})
+
+const ofLists = ['whitelist', 'blacklist']
+
+/** By plugin of Kong 0.8. */
+export const plainApiFields: ReadonlyMap<string, readonly string[]> = new Map(
+  Object.entries({
+    acl: ofLists,
+    'bot-detection': ofLists,
+    'correlation-id': ['header_name'],
+    cors: ['origin', 'headers', 'exposed_headers'],
+    datadog: ['host', 'tags'],
+    'file-log': ['path'],
+    galileo: ['environment', 'host'],
+    'ip-restriction': ofLists,
+    jwt: ['uri_param_names', 'key_claim_name'],
+    'key-auth': ['key_names'],
+    'ldap-auth': ['ldap_host', 'base_dn', 'attribute', 'header_type'],
+    loggly: ['host', 'tags'],
+    oauth2: ['scopes'],
+    'request-transformer': ['remove'],
+    'response-ratelimiting': ['header_name', 'limits'],
+    'response-transformer': ['remove'],
+    ssl: ['cert'],
+    statsd: ['host'],
+    syslog: ['host'],
+    'tcp-log': ['host'],
+    'udp-log': ['host'],
+  }),
+)
+
+function withNamingColumns(lists: Record<string, readonly string[]>): ReadonlyMap<string, readonly string[]> {
+  return new Map(Object.entries(lists).map(([name, paths]) => [name, [...namingColumns, ...paths]]))
+}

@@ -5,7 +5,7 @@ import type { Json, Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Table, TableField } from '../tables/define.ts'
 import { entitiesWith } from './entities/entities.ts'
-import { maskField } from './masked-row.ts'
+import { asShown, maskField } from './masked-row.ts'
 import type { Entity, Field, FieldType } from './schema.ts'
 
 const columnTypes: Readonly<Record<FieldType, TableField['type']>> = {
@@ -89,7 +89,8 @@ function columnsOf({ fields }: Entity): readonly (readonly [name: string, field:
   return Object.entries(fields).filter(([, { transient }]) => !transient)
 }
 
-function columnOf({ secrets }: Entity, name: string, field: Field): TableField {
+function columnOf(entity: Entity, name: string, field: Field): TableField {
+  const shown = asShown(entity, name, field)
   const { type, uuid, unique, reference, required, on_delete, encrypted, abstract } = field
   return {
     type: uuid ? 'id' : columnTypes[type],
@@ -99,9 +100,9 @@ function columnOf({ secrets }: Entity, name: string, field: Field): TableField {
       // Rows that cannot be without the other one go with it.
       restricts: !required && on_delete !== 'cascade',
     }),
-    ...((encrypted || secrets?.includes(name)) && { secret: true }),
+    secret: Boolean(encrypted || entity.secrets?.includes(name)),
     // Its values may be secrets, so events show their names alone.
     ...(abstract && { fields: {} }),
-    ...(field.fields && { redact: (value) => maskField(field, value) }),
+    ...((shown.fields || shown.redact) && { redact: (value) => maskField(shown, value) }),
   }
 }

@@ -28,6 +28,7 @@ export function fieldOf(field: TableField): SchemaField {
     ...(help !== undefined && { description: help }),
     ...(usual !== undefined && !isComputed && { default: usual }),
     ...(required && !isComputed && { required }),
+    ...(field.secret === false && { encrypted: false }),
     ...((field.secret || field.redact) && { encrypted: true }),
   }
 }

@@ -1,12 +1,19 @@
 // The configuration of a plugin for people to read: without secrets.
 import { isObject, type JsonObject, mapObject } from '../base/json.ts'
 import { maskConfig } from '../model/masked-row.ts'
+import { readersConfig } from '../model/masked-table.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
 import { maskTable } from '../tables/masks.ts'
 
-export function maskedConfig({ name, schema, config: fields }: Plugin, config: JsonObject): JsonObject {
+/** @param isReader  as for `maskRow` */
+export function maskedConfig(
+  { name, schema, config: fields }: Plugin,
+  config: JsonObject,
+  isReader = true,
+): JsonObject {
   const own = schema?.fields.config?.fields
-  return own ? withoutNulls(maskConfig(name, own, config)) : maskTable(fields, config)
+  if (own) return withoutNulls(maskConfig(name, own, config, isReader))
+  return maskTable(isReader ? readersConfig(name, fields) : fields, config)
 }
 
 function withoutNulls(record: JsonObject): JsonObject {

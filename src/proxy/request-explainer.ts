@@ -6,6 +6,7 @@ import { formatAddress } from '../base/address.ts'
 import { http } from '../base/http.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { readersColumns } from '../model/masked-table.ts'
 import type { Phases, Plugin, PluginHost, PluginRequest } from '../plugin-api/plugin.ts'
 import { referenceTo } from '../reports/reference.ts'
 import type {
@@ -97,7 +98,7 @@ export async function explainRequest(
       name: step.plugin.name,
       on: scopeOf(step.row),
       ...forecasts.of(request as ProxyRequest, step),
-      config: maskedConfig(step.plugin, step.config),
+      config: maskedConfig(step.plugin, step.config, isReader),
     })),
     close,
     errors: [],
@@ -179,7 +180,9 @@ class Forecasts {
 
 /** The answer of such a plugin could tell whether a guess is right, and its changes of the request could show a secret. */
 function usesSecrets(plugin: Plugin, config: JsonObject): boolean {
-  const storesSecrets = plugin.entities.some(({ fields }) => Object.values(fields).some(holdsSecret))
+  const storesSecrets = plugin.entities.some((table) =>
+    Object.values(readersColumns(table)).some(holdsSecret),
+  )
   if (plugin.authenticates || storesSecrets) return true
   return JSON.stringify(maskedConfig(plugin, config)).includes(mask)
 }

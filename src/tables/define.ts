@@ -37,7 +37,10 @@ export interface TableField {
   readonly immutable?: boolean
   /** Optional at creation; once set, it can change but not be unset. */
   readonly lasting?: boolean
-  /** Redacted in logs and events. Text keeps its leading and trailing white space. */
+  /**
+   * True: redacted in logs and events, and text keeps its leading and trailing white space. False: shown to every token.
+   * Unset: a free text is masked for tokens that can only read.
+   */
   readonly secret?: boolean
   /** Masks the secret parts of a value in events. */
   readonly redact?: (value: Json) => Json

@@ -15,6 +15,13 @@ export function maskAll(value: Json): Json {
   return value === null ? null : mask
 }
 
+/** Masks as `maskAll` does, but also the names of an object, which can be the keys of clients. */
+export function maskWithNames(value: Json): Json {
+  if (Array.isArray(value)) return value.map(maskWithNames)
+  if (isObject(value)) return Object.keys(value).length > 0 ? { [mask]: mask } : {}
+  return maskAll(value)
+}
+
 /** Masks the secrets that show by their form in a field that is not meant for one: a private key, and the login of a URL. */
 export function maskStraySecrets(value: Json): Json {
   if (isObject(value)) return mapObject(value, maskStraySecrets)

@@ -97,6 +97,7 @@ export async function addMarkedRows(gateway: Ask, apis: Ask): Promise<void> {
     'http-log': { http_endpoint: `http://127.0.0.1:1/${marker}` },
     oauth2: { provision_key: marker },
     loggly: { key: marker },
+    runscope: { api_endpoint: 'http://127.0.0.1:1', bucket_key: marker, access_token: marker },
     ssl: { cert: certificate, key: certificateKey },
   }
   for (const [name, config] of Object.entries(configs)) await add(apis, '/apis/old/plugins', { name, config })

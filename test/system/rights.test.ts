@@ -7,7 +7,8 @@ import { expect } from 'chai'
 import { parse } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { troopProgram } from '../support/bundle.ts'
-import { addMarkedRows, markedFile, marker, showsSecret, uuidKey } from '../support/marked-secrets.ts'
+import { lockersConfig, markedCustomFile, markedPlugins } from '../support/marked-plugins/marked-plugins.ts'
+import { addMarkedRows, marker, showsSecret, uuidKey } from '../support/marked-secrets.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { Answer, NodeProcess } from '../support/node-process.ts'
 
@@ -35,12 +36,16 @@ describe('a token that can only read', () => {
   before(async () => {
     group = await NodeGroup.make()
     node = await group.start({
+      custom_plugins: markedPlugins,
       admin_api_tokens: [`deploy:${tokens.write}`, tokens.both],
       admin_api_read_tokens: [`oncall:${tokens.read}`, tokens.both],
     })
-    const applied = await write('POST /config/apply', filesOf(markedFile()))
+    const applied = await write('POST /config/apply', filesOf(markedCustomFile()))
     expect(applied.body.errors).to.deep.equal([])
-    await addMarkedRows(write, asking(tokens.write, 'ask'))
+    const writeApis = asking(tokens.write, 'ask')
+    await addMarkedRows(write, writeApis)
+    await writeApis('POST /apis/old/plugins', { name: 'lockers', config: lockersConfig(marker) })
+    await writeApis('POST /consumers/mira/lockers', { code: marker, floor: 'first' })
   })
   after(() => group?.remove())
 
@@ -129,6 +134,42 @@ describe('a token that can only read', () => {
     expect((await read('GET /certificates/shop.test')).body.key).to.equal('******')
   })
 
+  it('sees only the texts of custom plugins that they declare as no secrets', async () => {
+    const [token, owners] = ['******', { '******': '******' }]
+    const lockers = { token, hook: token, owners, header: 'X-Locker' }
+    expect((await read('GET /plugins/lockers')).body.config).to.deep.equal(lockers)
+    const keyring = { token, owners, logins: [{ password: token }], header: 'X-Ring' }
+    expect((await read('GET /plugins/keyring')).body.config).to.deep.equal(keyring)
+    const readApis = asking(tokens.read, 'ask')
+    expect((await readApis('GET /plugins?name=lockers')).body.data[0].config).to.deep.equal(lockers)
+    for (const ask of [read, readApis])
+      expect((await ask('GET /consumers/mira/lockers')).body.data[0]).to.include({
+        code: token,
+        floor: 'first',
+      })
+  })
+
+  it('gets no text of a custom plugin from the past or an explanation, unlike the other token', async () => {
+    const before = await head()
+    const setOwner = (key: string) =>
+      write('PATCH /plugins/keyring', { config: { owners: { [key]: 'mira' } } })
+    await setOwner(`${marker}-other`)
+    const changed = await head()
+    await setOwner(marker)
+    for (const [request, body] of [
+      [`GET /config/diff?from=${before}&to=${changed}`],
+      ['GET /history?size=100'],
+      ['GET /cluster/changes?search=keyring'],
+      ['GET /cluster/events?size=1000'],
+      [`GET /config?at=${changed}`],
+      ['POST /explain', { url: 'http://shop.test/side' }],
+    ] as const) {
+      const { status, text } = await read(request, body)
+      expect([status, showsSecret(text)], request).to.deep.equal([200, false])
+      expect((await write(request, body)).text, request).to.contain(marker)
+    }
+  })
+
   it('is told apart by a header, also if it is among the other tokens too', async () => {
     const rights = async (token: string) => (await asking(token)('GET /health')).headers.get('X-Troop-Rights')
     expect(await Promise.all(Object.values(tokens).map(rights))).to.deep.equal([null, 'read', 'read'])
@@ -142,9 +183,13 @@ describe('a token that can only read', () => {
       expect([await status(read, `${marker}-key`), await status(read, 'wrong')]).to.deep.equal([403, 403])
       expect(await status(read, uuidKey)).to.equal(404)
     }
+    expect((await read(`GET /lockers/${marker}-code`)).status).to.equal(403)
+    expect((await read(`GET /history?entity=lockers&name=${marker}-code`)).status).to.equal(404)
+    expect((await write(`GET /history?entity=lockers&name=${marker}-code`)).status).to.equal(200)
     expect((await read(`GET /oauth2_tokens/${marker}-access`)).status).to.equal(403)
     for (const path of [
       '/consumers/mira/key-auth?key=',
+      '/consumers/mira/lockers?code=',
       '/apis?upstream_url=',
       '/oauth2_tokens?access_token=',
     ])
@@ -169,12 +214,12 @@ describe('a token that can only read', () => {
   it('gets the same plan for right and wrong secrets, with all other changes', async () => {
     const plan = async (ask: typeof read, file: JsonObject) =>
       (await ask('POST /config/plan', { ...filesOf(file), prune: true })).body
-    const right = await plan(read, markedFile())
+    const right = await plan(read, markedCustomFile())
     expect(right).to.include({ outcome: 'planned', create: 0, update: 0 })
-    expect(right.delete).to.equal((await plan(write, markedFile())).delete)
+    expect(right.delete).to.equal((await plan(write, markedCustomFile())).delete)
     expect(right.warnings.map(({ code }: JsonObject) => code)).to.contain('secrets-not-compared')
-    expect(await plan(read, markedFile('wrong'))).to.deep.equal(right)
-    expect((await plan(write, markedFile('wrong'))).update).to.be.above(5)
+    expect(await plan(read, markedCustomFile('wrong'))).to.deep.equal(right)
+    expect((await plan(write, markedCustomFile('wrong'))).update).to.be.above(5)
     const emptied = await plan(read, { _format_version: '3.0', plugins: [{ name: 'request-transformer' }] })
     expect(emptied.update).to.equal(1)
     expect(showsSecret(JSON.stringify(emptied))).to.equal(false)
@@ -221,7 +266,7 @@ describe('a token that can only read', () => {
     const path = join(node.dir, 'kong.json')
     await writeFile(
       path,
-      JSON.stringify({ ...markedFile(), key_sets: [{ name: 'signing' }, { name: 'more' }] }),
+      JSON.stringify({ ...markedCustomFile(), key_sets: [{ name: 'signing' }, { name: 'more' }] }),
     )
     const troop = (...words: string[]) =>
       promisify(execFile)(

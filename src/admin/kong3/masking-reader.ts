@@ -1,6 +1,6 @@
 // Reads rows for a token that can only read: without their secrets, and never by one.
 import type { Row } from '../../base/json.ts'
-import { isSecretField, maskRow } from '../../model/masked-row.ts'
+import { isHiddenField, maskRow } from '../../model/masked-row.ts'
 import type { Entity } from '../../model/schema.ts'
 import type { Filter } from '../../store/store.ts'
 import { isUuid } from '../../tables/uuid.ts'
@@ -16,7 +16,7 @@ export class MaskingReader extends EntityReader {
   /** A secret can be a UUID, so such a key counts as an id alone. */
   protected override async whereKey(place: Place, key: string): Promise<Filter | null> {
     const field = keyField(place)
-    if (field === undefined || !isSecretField(place.entity, field)) return super.whereKey(place, key)
+    if (field === undefined || !isHiddenField(place.entity, field)) return super.whereKey(place, key)
     const id = key.toLowerCase()
     if (!isUuid(id)) throw notBySecret(field)
     return { ...scopeOf(place), id }
@@ -25,6 +25,6 @@ export class MaskingReader extends EntityReader {
 
 /** Returns the entity as a reader may search and sort it. */
 export function withoutSecretFields(entity: Entity): Entity {
-  const shown = Object.entries(entity.fields).filter(([name]) => !isSecretField(entity, name))
+  const shown = Object.entries(entity.fields).filter(([name]) => !isHiddenField(entity, name))
   return { ...entity, fields: Object.fromEntries(shown) }
 }

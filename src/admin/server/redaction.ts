@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/history.ts'
+import { readersColumns } from '../../model/masked-table.ts'
 import { commonFields, type Table, type TableFields } from '../../tables/define.ts'
 import { holdsSecret, maskTable } from '../../tables/masks.ts'
 import { isUuid } from '../../tables/uuid.ts'
@@ -11,7 +12,8 @@ import { isUuid } from '../../tables/uuid.ts'
 export interface ConfigurationFields {
   /** The name of their table. */
   readonly table: string
-  fieldsOf(row: Row): TableFields
+  /** @param isReader  true if the token can only read */
+  fieldsOf(row: Row, isReader: boolean): TableFields
 }
 
 /** Registered nodes are logged like entities, but have no field table of their own. */
@@ -38,8 +40,11 @@ export class Redaction {
     Object.freeze(this)
   }
 
-  /** Replaces secrets by `******`. Updates list the `changed` columns, so that a new secret is noticeable. */
-  show(event: LoggedChange): JsonObject {
+  /**
+   * Replaces secrets by `******`. Updates list the `changed` columns, so that a new secret is noticeable.
+   * @param isReader  true if the token can only read; it sees only the texts that are declared as no secrets
+   */
+  show(event: LoggedChange, isReader = false): JsonObject {
     const { position, first, at, entity, operation, actor = null, message, schema } = event
     const [before, after] = [imageOf(event, event.old), imageOf(event, event.new)]
     return {
@@ -52,33 +57,40 @@ export class Redaction {
       ...(message !== undefined && { message }),
       schema,
       ...(before && after && { changed: changedColumns(before, after) }),
-      old: before && this.#showRow(event, before),
-      new: after && this.#showRow(event, after),
+      old: before && this.#showRow(event, before, isReader),
+      new: after && this.#showRow(event, after, isReader),
     }
   }
 
-  /** Masks a present row of `table` as its events do. */
+  /** Masks a present row of `table` as its events do, for a token that can only read. */
   maskRow({ name, version = 1 }: Table, row: Row): JsonObject {
-    return this.#showRow({ entity: name, schema: version }, row)
+    return this.#showRow({ entity: name, schema: version }, row, true)
   }
 
-  /** Returns one of `columns` that is secret in some table. */
+  /** Returns one of `columns` that some table hides from a token that can only read. */
   findSecret(columns: readonly string[]): string | undefined {
-    return columns.find((column) => this.entities.some(({ fields }) => holdsSecret(fields[column])))
+    const tables = this.entities.map(readersColumns)
+    return columns.find((column) => tables.some((fields) => holdsSecret(fields[column])))
   }
 
-  #showRow({ entity: name, schema }: Pick<LoggedChange, 'entity' | 'schema'>, row: Row): JsonObject {
-    const fields = this.#fieldsOf(name, schema, row)
+  #showRow(
+    { entity: name, schema }: Pick<LoggedChange, 'entity' | 'schema'>,
+    row: Row,
+    isReader: boolean,
+  ): JsonObject {
+    const fields = this.#fieldsOf(name, schema, row, isReader)
     if (fields) return maskTable(fields, row)
     return maskTable(isUuid(row.id) ? unknownFields : {}, row)
   }
 
   /** Returns undefined for an unknown table, or a newer version of a known one. */
-  #fieldsOf(name: string, schema: number, row: Row): TableFields | undefined {
+  #fieldsOf(name: string, schema: number, row: Row, isReader: boolean): TableFields | undefined {
     if (name === nodesTable) return schema > 1 ? undefined : nodeFields
     const entity = this.#entities.get(name)
     if (!entity || schema > (entity.version ?? 1)) return undefined
-    return this.#configurations.find(({ table }) => table === name)?.fieldsOf(row) ?? entity.fields
+    const fields =
+      this.#configurations.find(({ table }) => table === name)?.fieldsOf(row, isReader) ?? entity.fields
+    return isReader ? readersColumns({ name, fields }) : fields
   }
 }
 

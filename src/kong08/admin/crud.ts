@@ -17,6 +17,7 @@ import { codeOf } from '../../base/errors.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { isStorable } from '../../base/text.ts'
+import { readersColumns } from '../../model/masked-table.ts'
 import { SecretHasher } from '../../model/secret-hasher.ts'
 import type { Filter, Store, WriteResult } from '../../store/store.ts'
 import type { Table, TableField, TableFields } from '../../tables/define.ts'
@@ -131,7 +132,8 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     async list(ctx, { entity, scope }) {
       const request = parseListing(entity, await parametersOf(ctx))
       const { size, page, filter } = request
-      const secret = isReader(ctx) && Object.keys(filter).find((name) => holdsSecret(entity.fields[name]))
+      const secret =
+        isReader(ctx) && Object.keys(filter).find((name) => holdsSecret(readersColumns(entity)[name]))
       if (secret) throw notBySecret(secret)
       const { rows, total } = await store.list(entity, { ...filter, ...scope }, { size, page })
       const next = nextUrl(addressOf(ctx), request, total)

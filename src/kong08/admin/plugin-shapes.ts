@@ -1,5 +1,6 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
+import { readersConfig } from '../../model/masked-table.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import { isForRoutes, refersToApis, type TableFields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'
@@ -21,8 +22,11 @@ export class PluginShapes {
   }
 
   /** Returns the fields of a stored configuration. `config` has none if this node does not have the plugin. */
-  fieldsOf({ name }: Row): TableFields {
-    return this.#shapes.get(String(name))?.fields ?? unknownPluginFields
+  fieldsOf({ name }: Row, isReader = false): TableFields {
+    const fields = this.#shapes.get(String(name))?.fields ?? unknownPluginFields
+    if (!isReader) return fields
+    const shown = readersConfig(String(name), fields.config?.fields ?? {})
+    return { ...fields, config: { type: 'table', secret: false, fields: shown } }
   }
 }
 

@@ -141,10 +141,10 @@ function configurationFields(plugins: readonly Plugin[]): ConfigurationFields {
   const { name: table, fields } = gatewayTables.plugins
   return {
     table,
-    fieldsOf({ name }) {
+    fieldsOf({ name }, isReader) {
       const plugin = plugins.find((one) => one.name === name)
       if (!plugin) return fields
-      const redact = (config: Json) => (isObject(config) ? maskedConfig(plugin, config) : mask)
+      const redact = (config: Json) => (isObject(config) ? maskedConfig(plugin, config, isReader) : mask)
       return { ...fields, config: { type: 'table', redact } }
     },
   }

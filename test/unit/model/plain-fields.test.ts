@@ -3,15 +3,16 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { integer, list, record, text } from '../../../src/model/fields.ts'
-import { maskConfig, maskRow } from '../../../src/model/masked-row.ts'
+import { isHiddenField, isSecretField, maskConfig, maskRow } from '../../../src/model/masked-row.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
-import { plainFields } from '../../../src/model/plain-fields.ts'
+import { plainEntityFields, plainFields } from '../../../src/model/plain-fields.ts'
 import type { Entity } from '../../../src/model/schema.ts'
+import { tableOf } from '../../../src/model/stored.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
 import type { Plugin } from '../../../src/plugin-api/plugin.ts'
 import { gatewayPlugins } from '../../../src/plugins/plugins.ts'
 import { maskedConfig } from '../../../src/proxy/masked-config.ts'
-import { mask } from '../../../src/tables/masks.ts'
+import { mask, maskTable } from '../../../src/tables/masks.ts'
 
 const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
 const plugins = model.entities.get('plugins') as Entity
@@ -19,6 +20,24 @@ const plugins = model.entities.get('plugins') as Entity
 describe('plain fields', () => {
   it('are listed for each shipped plugin', () => {
     expect([...plainFields.keys()]).to.have.members(gatewayPlugins.map(({ name }) => name))
+  })
+
+  it('are listed for each shipped entity, so that only its secrets are masked', () => {
+    expect([...plainEntityFields.keys()]).to.have.members([...model.entities.keys()])
+    const undeclared = [...model.entities.values()].flatMap((entity) =>
+      Object.keys(entity.fields)
+        .filter((name) => isHiddenField(entity, name) && !isSecretField(entity, name))
+        .map((name) => `${entity.name}.${name}`),
+    )
+    expect(undeclared).to.deep.equal([])
+  })
+
+  it('leave out a new field of an entity, in its rows and its events', () => {
+    const services = model.entities.get('services') as Entity
+    const entity = { ...services, fields: { ...services.fields, added: text() } }
+    const row = { name: 'shop', protocol: 'https', host: 'shop.test', path: '/v1', added: 'hush' }
+    expect(maskRow(entity, row)).to.deep.equal({ ...row, added: mask })
+    expect(maskTable(tableOf(entity).fields, row)).to.deep.equal({ ...row, added: mask })
   })
 
   const cases: readonly (readonly [plugin: string, configWith: (secret: string) => JsonObject])[] = [

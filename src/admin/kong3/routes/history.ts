@@ -9,6 +9,7 @@ import { type Moment, moment } from '../../../reports/configuration-change.ts'
 import { badRequest } from '../../server/errors.ts'
 import { parseFlag, parseInteger, parsePosition } from '../../server/event-query.ts'
 import { send } from '../../server/reply.ts'
+import { isReader } from '../../server/rights.ts'
 import {
   booleanSchema,
   count,
@@ -72,6 +73,7 @@ const page = objectOf({
 const difference = objectOf({ from: count, to: count, create: count, update: count, delete: count, changes })
 
 export function historyRoutes(sources: HistorySources): readonly Route[] {
+  const sourcesFor = (ctx: RouterContext) => ({ ...sources, isReader: isReader(ctx) })
   return [
     {
       method: 'get',
@@ -85,7 +87,7 @@ export function historyRoutes(sources: HistorySources): readonly Route[] {
         404: 'The log does not have the entity or the change',
       },
       async handle(ctx) {
-        send(ctx, 200, await readHistory(sources, parseRequest(readQuery(ctx, historyParameters))))
+        send(ctx, 200, await readHistory(sourcesFor(ctx), parseRequest(readQuery(ctx, historyParameters))))
       },
     },
     {
@@ -103,7 +105,7 @@ export function historyRoutes(sources: HistorySources): readonly Route[] {
         const query = readQuery(ctx, differenceParameters)
         const from = parseMoment('from', query.from)
         if (from === undefined) throw badRequest('from: expected a position or a time')
-        send(ctx, 200, await readDifference(sources, from, parseMoment('to', query.to)))
+        send(ctx, 200, await readDifference(sourcesFor(ctx), from, parseMoment('to', query.to)))
       },
     },
   ]

@@ -1,12 +1,13 @@
 // /schemas: documents from which clients take types and defaults, and checks that write nothing.
 
 import type { JsonObject } from '../../../base/json.ts'
-import { isSecretField } from '../../../model/masked-row.ts'
+import { isHiddenField, isSecretField } from '../../../model/masked-row.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
 import type { CredentialEntity } from '../../../reports/credential-entities.ts'
 import { send } from '../../server/reply.ts'
+import { isReader } from '../../server/rights.ts'
 import { jsonResponse, pathParameter, type Route } from '../../server/route.ts'
 import { readInput } from '../input.ts'
 import { refuse, requireValid } from '../refusal.ts'
@@ -42,14 +43,17 @@ export function schemaRoutes(model: GatewayModel): readonly Route[] {
 }
 
 function credentialsRoute({ entities }: GatewayModel): Route {
-  const data = [...entities.values()].filter(isCredential).map(describeCredential)
+  const credentials = [...entities.values()].filter(isCredential)
   return {
     method: 'get',
     path: '/schemas/consumers/credentials',
     summary: 'Lists the entities whose rows can be given to a consumer',
     isForReaders: true,
     responses: { 200: jsonResponse('Their names, paths and secret fields', { type: 'object' }) },
-    handle: (ctx) => send(ctx, 200, { data }),
+    handle(ctx) {
+      const isMasked = isReader(ctx) ? isHiddenField : isSecretField
+      send(ctx, 200, { data: credentials.map((entity) => describeCredential(entity, isMasked)) })
+    },
   }
 }
 
@@ -58,14 +62,14 @@ function isCredential({ fields: { consumer }, isIssued }: Entity): boolean {
   return consumer?.reference === 'consumers' && consumer.required === true && !isIssued
 }
 
-function describeCredential(entity: Entity): CredentialEntity {
+function describeCredential(entity: Entity, isMasked: typeof isSecretField): CredentialEntity {
   const { name, fields, paths = { all: name, owned: name }, key = null } = entity
   return {
     name,
     table: tableOf(entity).name,
     paths,
     key,
-    secrets: Object.keys(fields).filter((field) => isSecretField(entity, field)),
+    secrets: Object.keys(fields).filter((field) => isMasked(entity, field)),
   }
 }
 

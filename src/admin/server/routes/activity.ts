@@ -108,7 +108,7 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
           actor: actor === undefined ? undefined : String(actor),
         })
         const data = page.data.map(({ event, ...change }) => {
-          return { ...change, first: event.first, event: redaction.show(event) }
+          return { ...change, first: event.first, event: redaction.show(event, isReader(ctx)) }
         })
         return { ...page, data }
       },

@@ -14,6 +14,7 @@ import type { LogView } from '../log-view.ts'
 import { nodesTable, type Redaction } from '../redaction.ts'
 import { send, sendNothing } from '../reply.ts'
 import { addressOf, parametersOf } from '../request.ts'
+import { isReader } from '../rights.ts'
 import {
   booleanSchema,
   count,
@@ -45,7 +46,7 @@ export function eventRoutes(
     const isPruned = since !== undefined && since < firstKept - 1
     const hasNext = size > 0 && until < head.position
     send(ctx, 200, {
-      data: events.map((event) => redaction.show(event)),
+      data: events.map((event) => redaction.show(event, isReader(ctx))),
       head: head.position,
       first_kept: firstKept,
       ...(isPruned && { pruned: true }),
@@ -61,7 +62,7 @@ export function eventRoutes(
       // A client that reconnects repeats the URL and adds the position in this header.
       since: last === '' ? since : parsePosition('Last-Event-ID', last),
       filter,
-      show: (event) => redaction.show(event),
+      show: (event) => redaction.show(event, isReader(ctx)),
       log,
       watchMembers: members ? (onChange) => activity.watchMembers(onChange) : undefined,
     })
