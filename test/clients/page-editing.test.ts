@@ -456,6 +456,31 @@ describe('forms of the page', () => {
     await cluster.ask(`DELETE /plugins/${id}`)
   })
 
+  it('save a plugin whose optional record is unset, and set and unset that record', async () => {
+    const config = {
+      account_email: 'ops@shop.test',
+      api_uri: 'https://127.0.0.1:1/directory',
+      tos_accepted: true,
+    }
+    const { id } = (await cluster.ask('POST /plugins', { name: 'acme', enabled: false, config })).body
+    const before = (await stored(`/plugins/${id}`)).config
+    for (const [label, text, change] of [
+      ['Renew threshold days', '20', { account_key: null }],
+      ['Account key, key ID', 'one', { account_key: { key_id: 'one', key_set: null } }],
+      ['Account key, key ID', '', { account_key: null }],
+    ] as const) {
+      const page = await cluster.open(`/plugins/${id}`)
+      await field(page, label).fill(text)
+      await save(page)
+      expect((await stored(`/plugins/${id}`)).config).to.deep.equal({
+        ...before,
+        renew_threshold_days: 20,
+        ...change,
+      })
+    }
+    await cluster.ask(`DELETE /plugins/${id}`)
+  })
+
   it('exist for each plugin, and change nothing by being opened', async () => {
     const page = await cluster.open('/plugins/new')
     await reads(page, 'Which plugin should run?')

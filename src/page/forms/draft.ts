@@ -209,11 +209,14 @@ export class Draft {
   async check(isSubmitted = false): Promise<boolean> {
     this.#cancelCheck?.()
     const entries = this.entries.peek()
-    const values = this.fields.flatMap((field) => {
-      const value = this.valueOf(field)
-      if (!this.stored.peek() && !this.#parsed.value.changed.has(field.path)) return []
-      return [[field.path, field.type === 'foreign' && value ? someReference : value] as const]
-    })
+    const values = this.fields
+      .filter((field) => this.#parsed.value.changed.has(field.path) || this.#isStored(field))
+      .map((field) =>
+        this.#written(
+          field,
+          field.type === 'foreign' ? this.valueOf(field) && someReference : this.valueOf(field),
+        ),
+      )
     const fixed = {
       ...(this.plugin && { name: this.plugin }),
       ...(this.kind.owner && { [this.kind.owner]: someReference }),
@@ -235,7 +238,8 @@ export class Draft {
    */
   async save(given: Row = {}): Promise<Reply<Row> | undefined> {
     const before = this.stored.peek()
-    const body = { ...rowOf([...this.#parsed.value.changed]), ...given }
+    const changed = this.fields.filter(({ path }) => this.#parsed.value.changed.has(path))
+    const body = { ...rowOf(changed.map((field) => this.#written(field, this.valueOf(field)))), ...given }
     try {
       const reply = before
         ? await request<Row>('PATCH', this.path, { body, headers: { 'If-Match': before.tag } })
@@ -256,6 +260,20 @@ export class Draft {
   async remove(): Promise<Headers> {
     return (await request('DELETE', this.path, { headers: { 'If-Match': this.stored.peek()?.tag ?? '' } }))
       .headers
+  }
+
+  /** False in a new row, and within a record that is unset. The Admin API gives such fields their defaults. */
+  #isStored({ path }: FormField): boolean {
+    const row = this.stored.peek()?.row
+    const end = path.lastIndexOf('.')
+    return row !== undefined && (end === -1 || valueAt(row, path.slice(0, end)) !== null)
+  }
+
+  /** An optional record whose fields are all empty is written as unset, since it may require some of them. */
+  #written({ path, optionalRecords = [] }: FormField, value: Json): readonly [path: string, value: Json] {
+    const isEmpty = (record: string) =>
+      this.fields.every((field) => !field.optionalRecords?.includes(record) || this.valueOf(field) === null)
+    return [optionalRecords.find(isEmpty) ?? path, value]
   }
 
   #baseOf(field: FormField): Json {

@@ -16,7 +16,10 @@ export interface Box {
 export class TextInvalid extends Error {}
 
 /** No member of these lists can have a comma, so commas separate them, too. */
-const commaLists = /(^|\.)(hosts|snis|tags|methods|ca_certificates|scopes|\w*_names|\w*(?<!\.)_headers)$/
+const commaLists = /(^|\.)(hosts|snis|tags|methods|ca_certificates|scopes|\w*_names)$/
+
+/** These lists have the names of headers, but in a custom plugin they can have lines such as `Accept: a, b`. */
+const headerLists = /_headers$/
 
 const pemFields = /^(cert|key)_alt$|^(cert|rsa_public_key)$/
 
@@ -97,17 +100,14 @@ export function parseText(field: FormField, text: string, notation: Notation): J
   if (text.trim() === '') return emptyValueOf(field)
   switch (notation) {
     case 'list': {
-      const hasCommas = field.elements?.type !== 'string' || commaLists.test(field.path)
+      const hasNames = commaLists.test(field.path) || (headerLists.test(field.path) && !text.includes(':'))
+      const hasCommas = field.elements?.type !== 'string' || hasNames
       return splitText(text, hasCommas ? /[\n,]/ : /\n/).map((line) => parseScalar(field.elements, line))
     }
     case 'map':
       return parseMap(field.values, splitText(text, /\n/))
     case 'json':
-      try {
-        return JSON.parse(text)
-      } catch (error) {
-        throw new TextInvalid(`This is not JSON: ${(error as Error).message}`)
-      }
+      return parseJson(text)
     case 'line':
       // Blanks may be part of a secret.
       return parseScalar(field, field.encrypted ? text : text.trim())
@@ -138,7 +138,29 @@ function splitText(text: string, separator: RegExp): string[] {
 }
 
 function parseScalar(field: FieldSchema | undefined, text: string): Json {
-  return field?.type !== 'string' && Number.isFinite(Number(text)) ? Number(text) : text
+  return field?.type !== 'string' && Number.isFinite(Number(text)) ? parseNumber(text) : text
+}
+
+/** Refuses a whole number that would be stored with other digits. @throws {TextInvalid} */
+function parseNumber(text: string): number {
+  const number = Number(text)
+  const isRounded = /^[+-]?\d+$/.test(text) && !Number.isSafeInteger(number) && String(number) !== text
+  if (isRounded) throw new TextInvalid(`${text} has too many digits to be stored exactly`)
+  return number
+}
+
+/** @throws {TextInvalid} */
+function parseJson(text: string): Json {
+  // Older browsers do not pass the source of a value.
+  const exact = (_name: string, value: Json, { source }: { source?: string } = {}) =>
+    typeof value === 'number' && source ? parseNumber(source) : value
+  try {
+    return JSON.parse(text, exact)
+  } catch (error) {
+    throw error instanceof TextInvalid
+      ? error
+      : new TextInvalid(`This is not JSON: ${(error as Error).message}`)
+  }
 }
 
 function parseMap(values: FieldSchema | undefined, lines: readonly string[]): Json {

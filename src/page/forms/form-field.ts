@@ -21,6 +21,8 @@ export interface FormField extends FieldSchema {
   readonly path: string
   /** True for a list or map whose members are code. */
   readonly hasCode?: boolean
+  /** The paths of the records around the field that can be unset, the outermost first. */
+  readonly optionalRecords?: readonly string[]
 }
 
 /**
@@ -57,7 +59,7 @@ function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
   if (field.elements?.encrypted && !field.encrypted) return flatten(path, { ...field, encrypted: true }, help)
   const description = field.description ?? help
   if (field.type !== 'record') return [{ ...field, path, ...(description && { description }) }]
-  return membersOf(field).flatMap(([name, inner]) => {
+  const members = membersOf(field).flatMap(([name, inner]) => {
     const usual = inner.default ?? (isObject(field.default) ? field.default[name] : undefined)
     return flatten(
       `${path}.${name}`,
@@ -65,6 +67,8 @@ function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
       description,
     )
   })
+  if (field.required || field.default !== undefined || path === 'config') return members
+  return members.map((member) => ({ ...member, optionalRecords: [path, ...(member.optionalRecords ?? [])] }))
 }
 
 function membersOf({ fields = [] }: FieldSchema): [string, FieldSchema][] {

@@ -82,6 +82,20 @@ describe('fields of a form', () => {
     expect(maps.map((value) => notationOf(map, value))).to.deep.equal(['map', 'boxes', 'boxes'])
   })
 
+  it('split a list of headers at commas only if it has names alone', () => {
+    const parse = (typed: string) => parseText({ ...list, path: 'config.extra_headers' }, typed, 'list')
+    expect(parse('Accept, Vary')).to.deep.equal(['Accept', 'Vary'])
+    expect(parse('Cache-Control: no-cache, no-store')).to.deep.equal(['Cache-Control: no-cache, no-store'])
+  })
+
+  it('refuse a whole number that would be stored with other digits', () => {
+    const number = { path: 'config.account', type: 'integer' }
+    expect(parseText(number, '9007199254740992', 'line')).to.equal(2 ** 53)
+    const refusal = /^9007199254740993 has too many digits/
+    expect(() => parseText(number, '9007199254740993', 'line')).to.throw(refusal)
+    expect(() => parseText(map, '{"a": [9007199254740993]}', 'json')).to.throw(refusal)
+  })
+
   it('refuse boxes of a map that would lose a value', () => {
     const box = { name: 'a', text: 'b' }
     expect(() => parseBoxes(map, [box, box])).to.throw('The name “a” is used twice')
