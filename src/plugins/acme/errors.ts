@@ -9,9 +9,9 @@ export class IssuerRefusal extends Error {
   readonly retryAfterMs: number
 
   /** @param status  undefined for the problem of an invalid order */
-  constructor({ type, detail }: Problem, status?: number, retryAfterMs = 0) {
-    const name = String(type ?? '').replace('urn:ietf:params:acme:error:', '')
-    const said = String(detail ?? 'no reason').slice(0, detailMax)
+  constructor(problem: Problem, status?: number, retryAfterMs = 0) {
+    const name = String(problem.type ?? '').replace('urn:ietf:params:acme:error:', '')
+    const said = detailsOf(problem, name).join('; ').slice(0, detailMax)
     super(`the issuer says: ${said.replaceAll(/\p{Cc}+/gu, ' ').toWellFormed()} (${name || status})`)
     this.name = 'IssuerRefusal'
     this.type = name
@@ -32,6 +32,15 @@ export class AccountClosed extends IssuerRefusal {
 export interface Problem {
   readonly type?: string
   readonly detail?: string
+  readonly subproblems?: readonly Problem[]
+  readonly instance?: string
+}
+
+/** The reason can stand in the subproblems alone (RFC 8555, 6.7.1), and new terms are accepted on a page (7.3.3). */
+function detailsOf({ detail, subproblems, instance }: Problem, type: string): string[] {
+  const inner = Array.isArray(subproblems) ? subproblems.flatMap((one) => one?.detail ?? []) : []
+  const remedy = type === 'userActionRequired' && instance ? [`visit ${instance}`] : []
+  return [detail ?? 'no reason', ...inner, ...remedy]
 }
 
 /** The text stands in the log and in `troop status`, and can quote a page of any server. */

@@ -35,6 +35,15 @@ interface Challenge {
   readonly error?: Problem
 }
 
+interface Authorization {
+  readonly status: string
+  /** Undefined if the issuer offers no HTTP-01. */
+  readonly challenge: Challenge | undefined
+}
+
+/** RFC 8555 has the last three for authorizations only (7.1.6), but some issuers also give them to orders. */
+const failedStates: readonly unknown[] = ['invalid', 'expired', 'deactivated', 'revoked']
+
 /** An issuer that takes longer gets the same order again after the wait for a failure. */
 const orderLimitMs = 5 * 60_000
 const pollLeastMs = 500
@@ -47,6 +56,9 @@ const challengeLifeMs = 60 * 60_000
 export class Ordering {
   readonly #deps: OrderingDeps
   readonly #host: string
+  #publishedToken: string | undefined
+  /** Why the last check has failed, at an issuer that repeats its checks (RFC 8555, 8.2). */
+  #checkProblem: Problem | undefined
 
   constructor(deps: OrderingDeps) {
     this.#deps = deps
@@ -62,13 +74,14 @@ export class Ordering {
       const result = await issuer.post(url)
       const order = jsonOf(result) as Order
       if (order.status === 'valid') return this.#download(String(order.certificate), key)
-      if (order.status === 'invalid') throw new IssuerRefusal(await this.#problemOf(order))
+      if (failedStates.includes(order.status)) throw new IssuerRefusal(await this.#problemOf(order))
       if (order.status === 'pending') await this.#prove(order)
       if (order.status === 'ready') await this.#finalize(order, key)
       const waitMs = Math.max(issuer.retryAfterMs(result), round * pollLeastMs)
       await clock.sleep(clamp(waitMs, pollLeastMs, pollMostMs), signal)
     }
-    throw new Error(`the issuer has not finished the order within ${orderLimitMs / 60_000} minutes`)
+    const reason = this.#checkProblem ? `; ${new IssuerRefusal(this.#checkProblem).message}` : ''
+    throw new Error(`the issuer has not finished the order within ${orderLimitMs / 60_000} minutes${reason}`)
   }
 
   async #open(replaces: string | undefined): Promise<{ url: string; key: string }> {
@@ -85,20 +98,28 @@ export class Ordering {
     return opened
   }
 
+  /** The state of an order can lag behind that of its authorization, at some issuers for good. */
   async #prove(order: Order): Promise<void> {
-    const { issuer } = this.#deps
-    const challenge = await this.#challengeOf(order)
+    const { status, challenge } = await this.#authorizationOf(order)
+    this.#checkProblem = challenge?.error
+    if (status === 'valid') return
+    if (failedStates.includes(status) || challenge?.status === 'invalid')
+      throw new IssuerRefusal(challenge?.error ?? { type: 'invalid', detail: 'the authorization has ended' })
     if (!challenge) throw new IssuerRefusal({ type: 'unsupported', detail: 'there is no http-01 challenge' })
-    if (challenge.status !== 'pending') return
-    await this.#publish(challenge.token)
-    await issuer.post(challenge.url, {})
+    // The end of an earlier turn has withdrawn the answer, although the issuer may still be checking.
+    if (challenge.token !== this.#publishedToken) await this.#publish(challenge.token)
+    this.#publishedToken = challenge.token
+    if (challenge.status === 'pending') await this.#deps.issuer.post(challenge.url, {})
   }
 
   /** An order for one name has one authorization. */
-  async #challengeOf({ authorizations: [url] = [] }: Order): Promise<Challenge | undefined> {
-    if (url === undefined) return undefined
-    const authorization = jsonOf(await this.#deps.issuer.post(url)) as { challenges?: readonly Challenge[] }
-    return authorization.challenges?.find(({ type }) => type === 'http-01')
+  async #authorizationOf({ authorizations: [url] = [] }: Order): Promise<Authorization> {
+    const found = url === undefined ? {} : jsonOf(await this.#deps.issuer.post(url))
+    const { status = '', challenges: offered = [] } = found as {
+      status?: string
+      challenges?: readonly Challenge[]
+    }
+    return { status, challenge: offered.find(({ type }) => type === 'http-01') }
   }
 
   /** The issuer can ask any node, so all must have the answer first. */
@@ -126,8 +147,10 @@ export class Ordering {
 
   /** The challenge has the more exact reason. */
   async #problemOf(order: Order): Promise<Problem> {
-    const challenge = await this.#challengeOf(order).catch(() => undefined)
-    return challenge?.error ?? order.error ?? { type: 'invalid', detail: 'the order has ended' }
+    const authorization = await this.#authorizationOf(order).catch(() => undefined)
+    return (
+      authorization?.challenge?.error ?? order.error ?? { type: 'invalid', detail: 'the order has ended' }
+    )
   }
 
   async #download(url: string, key: string): Promise<KeyPair> {
