@@ -139,8 +139,8 @@ export function warnOfConfig(config: Json): string | undefined {
   if (!tos_accepted) return "an issuer with terms of service, such as Let's Encrypt, needs tos_accepted: true"
   if (!domains?.length && !allow_any_domain) return 'no name gets a certificate: set domains'
   if (!eab_kid !== !eab_hmac_key) return 'eab_kid and eab_hmac_key only work together'
-  const listsName = domains?.some((entry) => !entry.includes('*'))
-  return listsName ? undefined : `only the hosts of routes get certificates: ${wildcardRemedy}`
+  const open = domains?.length ? domains.find((entry) => entry.includes('*')) : 'allow_any_domain'
+  return open && `${open} covers only the hosts of routes: ${wildcardRemedy}`
 }
 
 function formerly(field: Field, ...path: readonly string[]): Alias {

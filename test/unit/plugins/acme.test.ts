@@ -140,7 +140,8 @@ describe('the keeper of acme', () => {
     )
     expect(await reportedFor({ ...wild, allow_any_domain: true }, [{ hosts: ['a.apps.test'] }])).equal('')
     const warningsOf = (config: JsonObject) => pluginWarnings(acme, { tos_accepted: true, ...config }).join()
-    for (const config of [wild, { allow_any_domain: true }]) expect(warningsOf(config)).include('POST /acme')
+    for (const config of [wild, { domains: ['apps.test', '*.apps.test'] }, { allow_any_domain: true }])
+      expect(warningsOf(config)).include('POST /acme')
     expect(warningsOf({ domains: ['a.test'] })).equal('')
   })
 
