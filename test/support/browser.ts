@@ -38,6 +38,7 @@ export class Browser {
   readonly #socket: WebSocket
   #asked = 0
   #session: string | undefined
+  #context: string | undefined
 
   private constructor(dir: string, child: ChildProcess, socket: WebSocket) {
     this.#dir = dir
@@ -58,10 +59,16 @@ export class Browser {
     socket.setMaxListeners(0)
     await once(socket, 'open')
     const browser = new Browser(dir, child, socket)
-    const { targetId } = await browser.#ask('Target.createTarget', { url: 'about:blank' })
-    browser.#session = (await browser.#ask('Target.attachToTarget', { targetId, flatten: true })).sessionId
-    await browser.#ask('Page.enable')
+    await browser.#openTab()
     return browser
+  }
+
+  /** Goes on in a private window, which has no cookies, history or service workers. */
+  async reset(): Promise<void> {
+    this.#session = undefined
+    if (this.#context) await this.#ask('Target.disposeBrowserContext', { browserContextId: this.#context })
+    this.#context = (await this.#ask('Target.createBrowserContext')).browserContextId
+    await this.#openTab()
   }
 
   /** Resolves when the page and its resources have loaded. */
@@ -89,11 +96,32 @@ export class Browser {
     return result.value
   }
 
+  /** Like `run`, for a function that leaves the page. Resolves when the next page has loaded. */
+  async follow<A extends readonly unknown[]>(call: (...values: A) => void, ...values: A): Promise<void> {
+    const loaded = this.#heard((message) => message.method === 'Page.loadEventFired')
+    // The timer lets the page reply before it is gone.
+    const expression = `void setTimeout(${call}, 0, ...${JSON.stringify(values)})`
+    await Promise.all([loaded, this.#ask('Runtime.evaluate', { expression })])
+  }
+
+  /** Returns the header `Cookie` that a request for `url` would have. */
+  async cookiesFor(url: string): Promise<string> {
+    const { cookies } = await this.#ask('Network.getCookies', { urls: [url] })
+    return cookies.map(({ name, value }: Record<string, string>) => `${name}=${value}`).join('; ')
+  }
+
   async stop(): Promise<void> {
     this.#socket.terminate()
     process.kill(-(this.#child.pid as number), 'SIGKILL')
     if (this.#child.signalCode === null) await once(this.#child, 'exit')
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 })
+  }
+
+  async #openTab(): Promise<void> {
+    const tab = { url: 'about:blank', browserContextId: this.#context }
+    const { targetId } = await this.#ask('Target.createTarget', tab)
+    this.#session = (await this.#ask('Target.attachToTarget', { targetId, flatten: true })).sessionId
+    await this.#ask('Page.enable')
   }
 
   async #ask(method: string, params: object = {}) {

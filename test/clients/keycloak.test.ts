@@ -1,0 +1,27 @@
+// Sign-in with the real Keycloak. Its start takes most of the time, so all suites that need it run from this file.
+import { CleanupStack } from '../../src/base/cleanup-stack.ts'
+import { requireProgram } from '../support/program.ts'
+import { bearerSuite } from './keycloak/bearer-suite.ts'
+import { oauth2ProxySuite } from './keycloak/oauth2-proxy-suite.ts'
+import { oidcSuite } from './keycloak/oidc-suite.ts'
+import { openidConnectSuite } from './keycloak/openid-connect-suite.ts'
+import { Stage } from './keycloak/stage.ts'
+
+describe('Keycloak', () => {
+  const resources = new CleanupStack()
+  let stage: Stage
+
+  before(async function () {
+    // Keycloak needs minutes for its start on a busy machine.
+    this.timeout(900_000)
+    const programs = { keycloak: requireProgram(this, 'kc.sh'), chromium: requireProgram(this, 'chromium') }
+    stage = await Stage.start(programs, resources)
+  })
+  after(() => resources.release())
+
+  // The first suite also warms Keycloak up, before the recipes call it with their default timeouts.
+  bearerSuite(() => stage)
+  openidConnectSuite(() => stage)
+  oidcSuite(() => stage)
+  oauth2ProxySuite(() => stage)
+})

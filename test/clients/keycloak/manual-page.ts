@@ -1,0 +1,29 @@
+// Reads the recipes of a plugin's page, so that the tests fail when the page goes wrong.
+import assert from 'node:assert'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from '../../support/sources.ts'
+
+export class ManualPage {
+  readonly #text: string
+
+  constructor(plugin: string) {
+    this.#text = readFileSync(join(root, `docs/plugins/${plugin}.md`), 'utf8')
+  }
+
+  /** Returns the first block of code in `language` below `heading`. */
+  block(heading: string, language: string): string {
+    return this.#find(new RegExp(`^#+ ${heading}$.*?\`\`\`${language}\n(.*?)\n\`\`\``, 'ms'))
+  }
+
+  /** Returns the first code in a sentence that begins with `start`. */
+  code(start: string): string {
+    return this.#find(new RegExp(`\`(${start}[^\`\n]*)\``))
+  }
+
+  #find(pattern: RegExp): string {
+    const found = pattern.exec(this.#text)?.[1]
+    assert(found, `the page lacks ${pattern}`)
+    return found
+  }
+}
