@@ -194,6 +194,12 @@ describe('mtls-auth', () => {
       expect(await refusalOf({ ca_certificates: [] })).include('ca_certificates')
       expect(await refusalOf({ http_proxy_host: 'proxy.test' })).include('through a proxy')
     })
+
+    it("drops Kong's san_dirname_matcher while it is unset, and names it otherwise", async () => {
+      for (const san_dirname_matcher of [null, []]) await configure({ san_dirname_matcher })
+      const refusal = await configure({ san_dirname_matcher: ['CN'] }).catch(String)
+      expect(refusal).include('Troop lacks this field of Kong')
+    })
   })
 
   describe('verification', () => {

@@ -4,7 +4,7 @@ import { definePlugin } from '../../plugin-api/plugin.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { CertificateAuthenticator } from './certificate-authenticator.ts'
 import { mtlsAuthCredentials } from './mtls-auth-credentials.ts'
-import { mtlsFields } from './mtls-fields.ts'
+import { kongFields, mtlsFields } from './mtls-fields.ts'
 
 export const mtlsAuth = definePlugin({
   name: 'mtls-auth',
@@ -14,7 +14,9 @@ export const mtlsAuth = definePlugin({
   example: { ca_certificates: ['322dce96-d434-4e0d-9038-311b3520f0a3'] },
   gatewayEntities: [mtlsAuthCredentials],
   asksForCertificate: ({ send_ca_dn, ca_certificates }) => (send_ca_dn ? (ca_certificates as string[]) : []),
-  schema: { fields: { ...forHttp, ...notForConsumers, config: record(mtlsFields) } },
+  schema: {
+    fields: { ...forHttp, ...notForConsumers, config: record(mtlsFields, { shorthand_fields: kongFields }) },
+  },
   open(host) {
     const authenticator = new CertificateAuthenticator(host)
     return {

@@ -1,6 +1,7 @@
 // The configuration of mtls-auth, with the names and defaults of Kong's plugin.
 import { Fault } from '../../model/fault.ts'
 import { described, flag, integer, list, number, required, text } from '../../model/fields.ts'
+import type { Alias } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { authenticationFields } from '../../plugin-kit/auth/authenticator.ts'
 
@@ -58,6 +59,15 @@ export const mtlsFields = {
   http_proxy_port: proxyPort,
   https_proxy_host: proxyHost,
   https_proxy_port: proxyPort,
+}
+
+/** Dumps of Kong have this field, so it is dropped while it is unset. */
+export const kongFields: Readonly<Record<string, Alias>> = {
+  san_dirname_matcher: {
+    type: 'array',
+    fault: new Fault('plugin', 'Troop lacks this field of Kong, and accepts only its default'),
+    replace: (value) => ([value ?? []].flat().length === 0 ? {} : { san_dirname_matcher: value }),
+  },
 }
 
 export type MtlsConfig = ValuesOf<typeof mtlsFields>
