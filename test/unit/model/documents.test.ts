@@ -101,7 +101,7 @@ describe('schema documents', () => {
       )
     for (const plugin of gatewayPlugins.filter(({ name, schema }) => schema && isKongs(name)))
       expect(comparable(schemaDocument(pluginTypeOf(plugin))), plugin.name).to.deep.equal(
-        comparable(read(`plugins/${plugin.name}.json`)),
+        comparable(withOwnFields(plugin.name, read(`plugins/${plugin.name}.json`))),
       )
   })
 
@@ -109,7 +109,9 @@ describe('schema documents', () => {
     it(`of ${plugin.name} equals Kong's`, function () {
       const folder = requireContract(this, 'v3/schemas/plugins')
       const document = JSON.parse(readFileSync(join(folder, `${plugin.name}.json`), 'utf8')) as JsonObject
-      expect(comparable(schemaDocument(pluginTypeOf(plugin)))).to.deep.equal(comparable(document))
+      expect(comparable(schemaDocument(pluginTypeOf(plugin)))).to.deep.equal(
+        comparable(withOwnFields(plugin.name, document)),
+      )
     })
 })
 
@@ -145,4 +147,18 @@ function withExpression(entity: string, document: JsonObject): JsonObject {
     { priority: { type: 'integer', between: [0, 2 ** 46 - 1] } },
   ]
   return { ...document, fields: [...(document.fields as readonly JsonObject[]), ...added] }
+}
+
+/** The free Kong lacks the `sampling_strategy` of Kong Enterprise. */
+function withOwnFields(plugin: string, document: JsonObject): JsonObject {
+  if (plugin !== 'opentelemetry') return document
+  const one_of = ['parent_drop_probability_fallback', 'parent_probability_fallback']
+  const fields = (document.fields as readonly JsonObject[]).map((field) => {
+    const config = field.config as { fields: JsonObject[] } | undefined
+    if (!config) return field
+    return {
+      config: { ...config, fields: [...config.fields, { sampling_strategy: { type: 'string', one_of } }] },
+    }
+  })
+  return { ...document, fields }
 }
