@@ -4,6 +4,7 @@
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
+import { withAddedDefaults, withoutAddedDefaults } from './added-fields.ts'
 import { replaceAliases, showAliases } from './aliases.ts'
 import { checkRecord } from './check.ts'
 import { schemaDocument } from './document.ts'
@@ -124,13 +125,16 @@ export class GatewayModel {
     const stored = { ...row, ...(old && { id: old.id ?? null }), ...this.#updatedAt(shape) }
     const ofOthers = (await entity.warnOfOthers?.(row, references)) ?? []
     const warnings = [...findWarnings(shape.fields, row, nowMs), ...ofOthers]
-    return { kind: 'valid', row: entity.normalize?.(stored) ?? stored, warnings }
+    const normalized = entity.normalize?.(stored) ?? stored
+    return { kind: 'valid', row: withoutAddedDefaults(shape.fields, normalized), warnings }
   }
 
   /** A stored row as replies show it. */
   show(entity: Entity, row: Row): Row {
     const shape = chooseShape(entity, row, undefined)
-    return shape instanceof RecordFaults ? row : showAliases(shape.fields, withoutUnset(shape.fields, row))
+    if (shape instanceof RecordFaults) return row
+    const { fields } = shape
+    return showAliases(fields, withoutUnset(fields, withAddedDefaults(fields, row)))
   }
 
   /** Clients may choose when a row was made, not when it was changed. */

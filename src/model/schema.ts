@@ -81,6 +81,11 @@ export interface Field extends Constraints {
   readonly isInternal?: boolean
   /** Replies leave it out while it is null, since Kong has the field only with certain settings. */
   readonly isShownIfSet?: boolean
+  /**
+   * Of a field at the top of a plugin's `config` that a released version of the plugin lacks. Its default is not stored
+   * (added-fields.ts), and must not be a list or a record.
+   */
+  readonly isAdded?: boolean
   /** Its fields come from the variant. */
   readonly abstract?: boolean
   readonly elements?: Field

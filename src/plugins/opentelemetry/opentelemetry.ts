@@ -48,7 +48,7 @@ const fields = {
   ),
   // The names are those of Kong Enterprise. The field has no default, since Kong 3.9 would refuse a dump that has it.
   sampling_strategy: described(
-    text({ one_of: ['parent_drop_probability_fallback', 'parent_probability_fallback'] }),
+    text({ one_of: ['parent_drop_probability_fallback', 'parent_probability_fallback'], isAdded: true }),
     'With `parent_probability_fallback`, a trace that the client samples is always sampled. Otherwise it goes through the rate.',
   ),
   http_response_header_for_traceid: traceIdHeader,
