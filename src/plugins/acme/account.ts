@@ -1,4 +1,4 @@
-// Signs in at the issuer with the cluster's account, and replaces that account if it is of no use any more.
+// Signs in at the issuer with the cluster's account, and replaces that account if the issuer has closed it or `eab_kid` changes.
 //
 // The column `api_uri` names the rows of Troop's own keys. The row with the directory's URL alone has the key that has signed in
 // last, and nodes of 0.3.0 read only that row. Other rows append a digest: of the `eab_kid` that their key belongs to, or of the
@@ -68,6 +68,7 @@ class OwnAccount {
     if (!config.eab_kid) return this.#signInAs(this.#latestName)
     const rows = await tools.list(accounts)
     const latest = rows.find(({ api_uri }) => api_uri === this.#latestName)
+    // The account of this `eab_kid` has a row, or the latest key is known to belong to another `eab_kid`.
     const isKnown = rows.some(
       (row) => row.api_uri === this.#boundName || (row !== latest && row.key === latest?.key),
     )
@@ -101,6 +102,7 @@ class OwnAccount {
     })
   }
 
+  /** The digest keeps `secret` out of the column, which is not masked. */
   #nameFor(secret: string): string {
     return `${this.#latestName}#${createHash('sha256').update(secret).digest('base64url')}`
   }
