@@ -36,6 +36,11 @@ export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
+/** Removes the brackets that an IPv6 address has in a URL. */
+export function unbracketed(host: string): string {
+  return host.replace(/^\[(.*)\]$/, '$1')
+}
+
 /** Gives an IPv6 address its shortest spelling, and unwraps a mapped IPv4 address, so that equal addresses have equal texts. */
 export function canonicalHost(host: string): string {
   if (!isIPv6(host)) return host

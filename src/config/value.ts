@@ -3,7 +3,7 @@ import { isIP, isIPv4 } from 'node:net'
 import { isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { domainToASCII } from 'node:url'
-import { type Address, canonicalHost, parseAddress, parseHost } from '../base/address.ts'
+import { type Address, canonicalHost, parseAddress, parseHost, unbracketed } from '../base/address.ts'
 import { faultOfRange } from '../base/address-list.ts'
 import { parseDuration } from '../base/duration.ts'
 import { splitList } from '../base/list.ts'
@@ -313,7 +313,7 @@ function isPort(port: number): boolean {
 }
 
 function parseNameServer(text: string): string | undefined {
-  const alone = text.replace(/^\[(.*)\]$/, '$1')
+  const alone = unbracketed(text)
   if (isIP(alone) !== 0) return alone
   const address = parseAddress(text)
   return address && isIP(address.host) !== 0 && isPort(address.port) ? text : undefined

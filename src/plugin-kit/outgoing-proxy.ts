@@ -4,7 +4,7 @@ import https from 'node:https'
 import { isIP } from 'node:net'
 import { unescape as percentDecoded } from 'node:querystring'
 import type { Duplex } from 'node:stream'
-import { formatAddress } from '../base/address.ts'
+import { formatAddress, unbracketed } from '../base/address.ts'
 import { AddressList, faultOfRange } from '../base/address-list.ts'
 import { describeError } from '../base/errors.ts'
 import { http } from '../base/http.ts'
@@ -28,7 +28,7 @@ export class OutgoingProxy {
 
   /** False if an exception covers the host. Names are not resolved, so a range covers only a URL with an address. */
   serves(url: URL): boolean {
-    const host = hostOf(url).replace(/\.$/, '')
+    const host = unbracketed(url.hostname).replace(/\.$/, '')
     if (isIP(host) !== 0) return !this.#exceptAddresses.has(host)
     return !this.#exceptDomains.some((domain) => `.${host}`.endsWith(`.${domain}`))
   }
@@ -54,8 +54,13 @@ export class OutgoingProxy {
   }
 
   #requestFor(path: string, headers: Record<string, string>): RequestOptions {
-    const url = this.#url
-    return { hostname: hostOf(url), port: url.port || 80, path, headers: { ...headers, ...this.#login } }
+    const { hostname, port } = this.#url
+    return {
+      hostname: unbracketed(hostname),
+      port: port || 80,
+      path,
+      headers: { ...headers, ...this.#login },
+    }
   }
 }
 
@@ -91,8 +96,4 @@ export class TunnelAgent extends https.Agent {
     for (const request of this.#opening) request.destroy()
     super.destroy()
   }
-}
-
-function hostOf({ hostname }: URL): string {
-  return hostname.replace(/^\[(.*)\]$/, '$1')
 }

@@ -3,7 +3,7 @@
 
 import { isIP, type Socket } from 'node:net'
 import type { Middleware } from 'koa'
-import { type Address, formatAddress, isLoopback } from '../../base/address.ts'
+import { type Address, formatAddress, isLoopback, unbracketed } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { copyHeader } from './copy-reads.ts'
@@ -155,8 +155,4 @@ function isAllowedHost(header: string, hosts: ReadonlySet<string>, localAddress 
   const host = unbracketed(header.replace(/:\d*$/, '').replace(/\.$/, '').toLowerCase())
   if (hosts.has(host)) return true
   return isIP(host) > 0 && (isLoopback(host) || host === localAddress.replace(/^::ffff:/, ''))
-}
-
-function unbracketed(host: string): string {
-  return host.replace(/^\[(.*)\]$/, '$1')
 }

@@ -4,6 +4,7 @@ import https from 'node:https'
 import { isIP } from 'node:net'
 import { unescape as decode } from 'node:querystring'
 import type { ConnectionOptions } from 'node:tls'
+import { unbracketed } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http.ts'
@@ -37,7 +38,7 @@ const singleRecord: BodyOf = ([record = '']) => Buffer.from(record)
 /** Reads the body of a response with the status 2xx. @throws {Rejected} if the body says that records were refused */
 export type ResponseCheck = (body: Buffer) => void
 
-/** A check gets about so much of a body. A reason fits, and a wrong endpoint cannot fill the memory. */
+/** Limit of the body that is kept for a check. It holds a receiver's reason, and a wrong endpoint cannot fill the memory. */
 const checkedBytesMax = 64 * 1024
 
 export class HttpSender implements RecordSender {
@@ -156,7 +157,7 @@ export class HttpSender implements RecordSender {
     if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
     const { method, headers: own } = this.#options
     const endpoint = this.#endpoint
-    const host = endpoint.hostname.replace(/^\[|\]$/g, '')
+    const host = unbracketed(endpoint.hostname)
     const headers = [...own, 'Content-Length', String(length), ...authorizationOf(endpoint)]
     const path = endpoint.pathname + endpoint.search
     const options = { host, method, path, headers, setHost: false, agent }
