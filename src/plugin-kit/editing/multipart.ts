@@ -7,6 +7,8 @@ interface Part {
   readonly source: string
 }
 
+type NamedContent = [name: string, bytes: string]
+
 export class Multipart implements Editable {
   readonly #boundary: string
   readonly #preamble: string
@@ -85,22 +87,37 @@ export class Multipart implements Editable {
 }
 
 /**
- * Returns the names with their contents as bytes, one character each, or undefined without a boundary. Like many servers, it accepts
- * bare line feeds and a body without its last boundary, so that a guard sees each part that a service may see.
+ * Returns the names with their contents as bytes, one character each, or undefined without a boundary. Some servers take a bare line
+ * feed for the end of a line and others for content, so a guard gets the parts of both readings. The last boundary may be missing.
  */
-export function readParts(body: Buffer, contentType: string): [name: string, bytes: string][] | undefined {
+export function readParts(body: Buffer, contentType: string): NamedContent[] | undefined {
   const boundary = boundaryOf(contentType)
   if (boundary === undefined) return undefined
+  const text = `\r\n${body.toString('latin1')}`
+  if (body.length > 0 && !delimiterOf(boundary, '\r?\n').test(text)) return undefined
+  // Where both readings find a content at one offset, the strict reading has the longer content, and wins.
+  const parts = new Map([...partsByOffset(text, boundary, '\r?\n'), ...partsByOffset(text, boundary, '\r\n')])
+  return [...parts].sort(([a], [b]) => a - b).map(([, part]) => part)
+}
+
+/** @param lineEnd  a regular expression */
+function* partsByOffset(text: string, boundary: string, lineEnd: string): Generator<[number, NamedContent]> {
+  const delimiters = [...text.matchAll(delimiterOf(boundary, lineEnd))]
+  const emptyLine = new RegExp(lineEnd + lineEnd)
+  for (const [index, delimiter] of delimiters.entries()) {
+    const start = delimiter.index + delimiter[0].length
+    const piece = text.slice(start, delimiters[index + 1]?.index)
+    const gap = emptyLine.exec(piece)
+    if (!gap) continue
+    const name = nameOf(`${piece.slice(0, gap.index).replace(new RegExp(lineEnd, 'g'), '\r\n')}\r\n\r\n`)
+    const headLength = gap.index + gap[0].length
+    if (name !== undefined) yield [start + headLength, [name, piece.slice(headLength)]]
+  }
+}
+
+function delimiterOf(boundary: string, lineEnd: string): RegExp {
   const literal = boundary.replace(/\W/g, '\\$&')
-  const delimiter = new RegExp(`\\r?\\n--${literal}(?:--|(?=[ \\t]*\\r?\\n))`)
-  const [, ...pieces] = `\n${body.toString('latin1')}`.split(delimiter)
-  if (pieces.length === 0 && body.length > 0) return undefined
-  return pieces.flatMap((piece) => {
-    const gap = /\r?\n\r?\n/.exec(piece)
-    if (!gap) return []
-    const name = nameOf(`${piece.slice(0, gap.index).replace(/\r?\n/g, '\r\n')}\r\n\r\n`)
-    return name === undefined ? [] : [[name, piece.slice(gap.index + gap[0].length)]]
-  })
+  return new RegExp(`${lineEnd}--${literal}(?:--|(?=[ \\t]*${lineEnd}))`, 'g')
 }
 
 function boundaryOf(contentType: string): string | undefined {
