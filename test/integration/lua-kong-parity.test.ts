@@ -82,20 +82,36 @@ describe("the details of Kong's PDK", () => {
       expect(await resultsOf(source)).to.deep.equal([[], null])
     })
 
-    it('refuse a body above the size that the call allows, unless it fits the buffer of nginx', async () => {
-      const source = `
-        local body, failure = kong.request.get_raw_body(10)
-        return body and #body, failure, select(2, kong.request.get_body(nil, nil, 10))`
-      const json = (bytes: number) => posting('application/json', '{}'.padEnd(bytes))
-      const tooBig = 'request body file too big: 9000 > 10'
-      expect(await resultsOf(source, json(9000))).to.deep.equal([null, tooBig, tooBig, 'application/json'])
-      expect(await resultsOf(source, json(8000))).to.deep.equal([8000, null, null, 'application/json'])
+    it('show a guard a body above the size that the call names, and warn of it', async () => {
+      const source = 'return #kong.request.get_raw_body(10), kong.request.get_body(nil, nil, 10).role'
+      const padded = posting('application/json', '{"role":"admin"}'.padEnd(9000))
+      expect(await resultsOf(source, padded)).to.deep.equal([9000, 'admin'])
+      expect(JSON.stringify(lua.gateway.lines)).to.contain('ignore max_allowed_file_size')
     })
+
+    const largeUpload = posting('application/zip', 'x'.repeat(100_001))
 
     it('let a large upload pass whose type get_body cannot parse', async () => {
       await access('kong.request.get_body()')
-      const { body } = await lua.forwarded(...posting('application/zip', 'x'.repeat(100_001)))
-      expect(body).to.have.length(100_001)
+      expect((await lua.forwarded(...largeUpload)).body).to.have.length(100_001)
+    })
+
+    for (const reading of [
+      'ngx.req.get_body_data()',
+      'ngx.var.request_body',
+      'next(ngx.req.get_post_args())',
+    ])
+      it(`hide no body from ${reading} after get_body has declined its type`, async () => {
+        await access(`if not kong.request.get_body() and ${reading} == "drop" then ngx.exit(403) end`)
+        expect((await lua.send(...posting('text/plain', 'drop'))).status).to.equal(403)
+        expect((await lua.send(...largeUpload)).status).to.equal(413)
+      })
+
+    it('give the whole of a part in which a boundary follows a bare line feed', async () => {
+      const content = 'safe\n--b\ndrop'
+      const body = `--b\r\nContent-Disposition: form-data; name="sql"\r\n\r\n${content}\r\n--b--\r\n`
+      const request = posting('multipart/form-data; boundary=b', body)
+      expect(await resultsOf('return kong.request.get_body().sql', request)).to.deep.equal([content])
     })
 
     const part = (name: string, end: string) =>
@@ -153,6 +169,12 @@ describe("the details of Kong's PDK", () => {
         const { headers } = await lua.forwarded('/', ['X-Forwarded-Host', 'lie'])
         expect(headers['x-forwarded-host'], call).to.equal(host)
       }
+    })
+
+    it('send a value of their own although an untrusted client has sent the same', async () => {
+      await access('kong.service.request.set_headers({ ["x-forwarded-proto"] = "https", ["x-own"] = "1" })')
+      const { headers } = await lua.forwarded('/', ['X-Forwarded-Proto', 'https'])
+      expect(headers['x-forwarded-proto']).to.equal('https')
     })
 
     it('keep the bytes of a raw query', async () => {
@@ -298,16 +320,17 @@ describe("the details of Kong's PDK", () => {
     })
   })
 
-  it("keep a snippet's changes of the table kong from plugins", async () => {
-    await access('kong.extra = 1; kong.request.get_method = function() return "OWN" end')
-    await lua.add('post-function', {
-      access: [
-        `ngx.req.set_header("X-Snippet", kong.request.get_method() .. kong.extra)
-        kong.extra, kong.request.get_method = nil`,
-      ],
-    })
+  it("show plugins a snippet's changes of the table kong", async () => {
+    await access(`
+      local get_method = kong.request.get_method
+      kong.extra = 1
+      function kong.request.get_method()
+        kong.request.get_method = get_method
+        return "OWN"
+      end`)
+    await lua.add('post-function', { access: ['kong.extra = nil'] })
     lua.use('mine')
-    expect((await lua.forwarded()).headers).to.include({ 'x-plugin': 'GETnil', 'x-snippet': 'OWN1' })
+    expect((await lua.forwarded()).headers['x-plugin']).to.equal('OWN1')
   })
 
   describe('that public reports about Kong concern', () => {

@@ -51,6 +51,8 @@ describe("nginx's functions for Lua", () => {
     ['ngx.parse_http_time("Thu, 31 Feb 2010 11:27:35 GMT"), ngx.parse_http_time("foo 1 GMT")', null, null],
     ['ngx.re.match(ngx.var.http_missing, "bot"), ngx.re.match(true, "t")[0]', null, 't'],
     ['(pcall(ngx.re.find, ngx.var.http_missing, "^[a-z]+$"))', false],
+    ['(pcall(ngx.re.find, false, "^[a-z]+$"))', false],
+    [String.raw`ngx.re.find("a", [=[[\t-\v]]=]), (ngx.re.find("-", [=[[\v-\r]]=]))`, null, null],
     ['ngx.re.find("a", "(a)", "jo", nil, 2)', null, null, 'nth out of bound'],
     ['ngx.re.find("union\\vselect", [[n\\ss]])', 5, 7],
     [
@@ -65,7 +67,7 @@ describe("nginx's functions for Lua", () => {
     ['local t = {} require("ngx.re").split("a,b", ",", nil, nil, nil, t) return t', ['a', 'b']],
     ['ngx.shared.a == ngx.shared.a, ngx.shared.a:incr("n", 1, 0)', true, 1, null, false],
     ['ngx.shared.a:add("k", nil)', false, 'attempt to add or replace nil values', false],
-    ['local d = ngx.shared.b d:set("k", 1) d:replace("k", nil) return d:get("k")', 1],
+    ['local d = ngx.shared.b d:set("k", 1) d:replace("k", nil) return d:get("k")', null],
     ['local d = ngx.shared.c d:set("valid", true, -5) return d:get("valid")', null],
     ['ngx.req.set_header("Host", "Other:81") return ngx.var.host', 'other'],
     ['ngx.req.set_uri_args({}) return ngx.var.args', ''],

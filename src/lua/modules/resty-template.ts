@@ -21,6 +21,7 @@ export const restyTemplate: LuaLibrary<unknown> = {
   source: `
 local M, host = ...
 local entities = { ['&'] = '&amp;', ['<'] = '&lt;', ['>'] = '&gt;', ['"'] = '&quot;', ["'"] = '&#39;', ['/'] = '&#47;' }
+entities['{'], entities['}'] = '&#123;', '&#125;'
 
 -- A template usually stands in a configuration, so it must not get a plugin's rights through require, load or os.getenv.
 local globals = { template = M, os = { clock = os.clock, date = os.date, difftime = os.difftime, time = os.time } }
@@ -37,9 +38,10 @@ function M.output(value)
   return tostring(value)
 end
 
-function M.escape(value)
+-- Without its braces, a value cannot become code if the output is rendered again.
+function M.escape(value, escapes_braces)
   if type(value) ~= 'string' then return M.output(value) end
-  return (value:gsub('[&<>"\\'/]', entities))
+  return (value:gsub(escapes_braces and '[&<>"\\'/{}]' or '[&<>"\\'/]', entities))
 end
 
 local function render(code, context)

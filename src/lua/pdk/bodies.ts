@@ -23,9 +23,9 @@ export function parseBody(body: Buffer, contentType: string | undefined): Result
   return results(undefined, `unsupported content type '${contentType}'`, type)
 }
 
-/** Returns the media type if `parseBody` reads bodies of this type. */
-export function parsedTypeOf(contentType = ''): string | undefined {
-  return [form, json, multipart].find((type) => mediaTypeOf(contentType).startsWith(type))
+/** True if `parseBody` reads bodies of this type. */
+export function isParsedType(contentType = ''): boolean {
+  return [form, json, multipart].some((type) => mediaTypeOf(contentType).startsWith(type))
 }
 
 function parseJson(body: Buffer): HostValue {

@@ -59,17 +59,18 @@ export const kongLog: LuaLibrary<PdkContext> = {
   source: `local M, host = ...
 
 -- A table is written as JSON, unless it has __tostring or contains itself. A message must never fail its request.
+local function show(value)
+  if type(value) == 'string' then return value end
+  local metatable = getmetatable(value)
+  local has_own_text = type(metatable) == 'table' and metatable.__tostring
+  local ok, text = pcall(has_own_text and tostring or host.show, value)
+  if ok then return text end
+  return has_own_text and type(value) or tostring(value)
+end
+
 local function join(separator, ...)
   local parts = table.pack(...)
-  for i = 1, parts.n do
-    local part = parts[i]
-    if type(part) ~= 'string' then
-      local metatable = getmetatable(part)
-      local is_shown, shown = false
-      if not (type(metatable) == 'table' and metatable.__tostring) then is_shown, shown = pcall(host.show, part) end
-      parts[i] = is_shown and shown or tostring(part)
-    end
-  end
+  for i = 1, parts.n do parts[i] = show(parts[i]) end
   return table.concat(parts, separator)
 end
 

@@ -3,7 +3,7 @@ import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type HostValue, LuaTable, type LuaValue, toBytes } from '../runtime/values.ts'
 import { text } from './arguments.ts'
-import { parseBody, parsedTypeOf } from './bodies.ts'
+import { isParsedType, parseBody } from './bodies.ts'
 import {
   forwarded,
   forwardedSchemeOf,
@@ -15,6 +15,7 @@ import {
 } from './client-request.ts'
 import { during, type PdkContext, type PdkFunction, withBody, withRequest } from './context.ts'
 import { firstOf, getHeadersSource, tableOfFields } from './fields.ts'
+import { warnOfDifference } from './ngx-differences.ts'
 import type { RequestState } from './request-state.ts'
 import { decodeArguments } from './uri-coding.ts'
 
@@ -51,11 +52,7 @@ export const kongRequest: LuaLibrary<PdkContext> = {
       return Array.isArray(value) ? value[0] : value
     }),
     get_header: during(withRequest, headerOf),
-    get_raw_body: (context, bytesMax) =>
-      withRequestBody(context, (body) => {
-        const failure = findExcess(body, bytesMax)
-        return failure ? results(undefined, failure) : body
-      }),
+    get_raw_body: (context, bytesMax) => withRequestBody(context, bytesMax, (body) => body),
     get_body: parsedBodyOf,
     get_start_time: ofRequest(({ incoming }) => Math.floor(incoming.receivedAt)),
     get_uri_captures: ofRequest(capturesOf),
@@ -77,30 +74,28 @@ function parsedBodyOf(
   _argumentsMax: LuaValue,
   bytesMax: LuaValue,
 ): HostResult | Promise<HostResult> {
-  const { fields } = context.stateIn(withBody)
-  const contentType = typeof givenType === 'string' ? givenType : fields.all('content-type')[0]
-  const type = parsedTypeOf(contentType)
-  // An upload of another type streams through, whatever its size.
-  if (type === undefined) return parseBody(Buffer.alloc(0), contentType)
-  return withRequestBody(context, (body) => {
-    const failure = type.endsWith('urlencoded') ? undefined : findExcess(body, bytesMax)
-    return failure ? results(undefined, failure, type) : parseBody(body, contentType)
-  })
+  const state = context.stateIn(withBody)
+  const contentType = typeof givenType === 'string' ? givenType : state.fields.all('content-type')[0]
+  const length = Number(state.request.headers.get('content-length') ?? 0)
+  if (isParsedType(contentType) || length <= context.thread.options.heldBytesMax)
+    return withRequestBody(context, bytesMax, (body) => parseBody(body, contentType))
+  // A large upload of another type streams through, unless the code goes on to ask for its bytes.
+  state.isBodySkipped = true
+  return parseBody(Buffer.alloc(0), contentType)
 }
 
-/** Kong applies the limit of a call only to a body that does not fit this buffer of nginx. */
-const bodyBufferBytes = 8192
-
-function findExcess({ length }: Buffer, bytesMax: LuaValue): string | undefined {
-  const isOver = typeof bytesMax === 'number' && bytesMax > 0 && length > Math.max(bytesMax, bodyBufferBytes)
-  return isOver ? `request body file too big: ${length} > ${bytesMax}` : undefined
-}
-
+/** @param bytesMax  Kong gives nil for a larger body, with which a client could pad its way past a guard */
 function withRequestBody(
   context: PdkContext,
-  use: (body: Buffer) => HostResult,
+  bytesMax: LuaValue,
+  convert: (body: Buffer) => HostResult,
 ): HostResult | Promise<HostResult> {
   const state = context.stateIn(withBody)
+  const use = (body: Buffer) => {
+    if (Number(bytesMax) > 0 && body.length > Number(bytesMax))
+      warnOfDifference(context, 'kong.request.get_body and get_raw_body ignore max_allowed_file_size')
+    return convert(body)
+  }
   if (context.phase !== 'response') return state.readBody().then(use)
   if (state.body) return use(state.body)
   return results(undefined, 'the request body is incomplete, or larger than proxy.held_body_max')

@@ -89,9 +89,7 @@ export const kongServiceRequest: LuaLibrary<PdkContext> = {
       fields.add(...fieldArgument(name, value)),
     ),
     clear_header: during(beforeUpstream, ({ fields }, name) => fields.put(nameArgument(name), [])),
-    set_headers: during(beforeUpstream, ({ fields }, headers) => {
-      for (const field of fieldsArgument(headers)) fields.putCopied(...field)
-    }),
+    set_headers: during(beforeUpstream, ({ fields }, headers) => fields.putAll(fieldsArgument(headers))),
     set_raw_body: during(beforeUpstream, (state, body) => state.setBody(text(body, 'body'))),
     set_body(context, table, type) {
       const state = context.stateIn(beforeUpstream)

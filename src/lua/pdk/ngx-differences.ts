@@ -1,6 +1,7 @@
 // Some calls get less from Troop than from nginx. The code can go on with that result, so the log says so in place of an error.
 import { memoize } from '../../base/memoize.ts'
-import type { PdkContext } from './context.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import { beforeUpstream, type PdkContext } from './context.ts'
 
 const reported = memoize((_thread: object) => new Set<string>())
 
@@ -18,6 +19,7 @@ export function warnOfDifference(
 
 /** Returns the request's body if Lua has read it. nginx also has it once it has gone upstream, but Troop streams it. */
 export function knownBodyOf(context: PdkContext, name: string): Buffer | undefined {
+  refuseSkippedBody(context)
   const { body, request, response, record } = context.state ?? {}
   if (
     !body &&
@@ -26,4 +28,10 @@ export function knownBodyOf(context: PdkContext, name: string): Buffer | undefin
   )
     warnOfDifference(context, `${name} is nil here unless ngx.req.read_body is called in access`)
   return body
+}
+
+/** A guard that asks for a body after `get_body` would take nil for a request without one. */
+export function refuseSkippedBody({ state, phase }: PdkContext): void {
+  if (state?.isBodySkipped && !state.body && beforeUpstream.includes(phase))
+    throw new Refusal(413, 'Payload too large', { Connection: 'close' })
 }

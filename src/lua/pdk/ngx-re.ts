@@ -49,8 +49,8 @@ export const ngxRe: LuaLibrary<PdkContext> = {
       const text = subject === undefined || typeof subject === 'boolean' ? String(subject ?? 'nil') : subject
       const [match] = search(context, text, pattern, options, 1, Number(position ?? 1) - 1)
       if (!match) return undefined
-      if (subject === undefined)
-        throw new LuaFault('the subject of ngx.re is nil, and the pattern matches the text "nil"')
+      if (subject === undefined || subject === false)
+        throw new LuaFault(`the subject of ngx.re is ${text}, and the pattern matches the text "${text}"`)
       const group = match.groups[Number(nth ?? 0)]
       return results(match.captures, group && group[0] + 1, group?.[1], (match.groups[0]?.[1] ?? 0) + 1)
     },
@@ -230,8 +230,9 @@ function compile(pattern: string, options: string): RE2JS {
 
 function withClassesOfPcre(pattern: string): string {
   let isInClass = false
-  return pattern.replace(/\\Q.*?(?:\\E|$)|\\.|\[:\^?\w+:\]|\[\^?\]?|\]/gs, (token) => {
-    const members = classesOfPcre[token]
+  return pattern.replace(/\\Q.*?(?:\\E|$)|\\.|\[:\^?\w+:\]|\[\^?\]?|\]/gs, (token, at: number) => {
+    const isEndOfRange = isInClass && token === '\\v' && (pattern[at - 1] === '-' || pattern[at + 2] === '-')
+    const members = isEndOfRange ? undefined : classesOfPcre[token]
     if (members) return isInClass ? members : `[${members}]`
     // A bracket at the start of a class is a member of it.
     if (/^\[\^?\]?$/.test(token)) isInClass = !(isInClass && token.endsWith(']'))

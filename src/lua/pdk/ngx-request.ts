@@ -14,7 +14,7 @@ import { assignField, type Fields, getHeadersSource, tableOfFields } from './fie
 import { ofRequest } from './kong-request.ts'
 import { responseFieldsOf } from './kong-response.ts'
 import { methods, setMethod, setQuery } from './kong-service.ts'
-import { knownBodyOf, warnOfDifference } from './ngx-differences.ts'
+import { knownBodyOf, refuseSkippedBody, warnOfDifference } from './ngx-differences.ts'
 import type { RequestState } from './request-state.ts'
 import { encodeArguments, readArguments } from './uri-coding.ts'
 
@@ -69,10 +69,12 @@ export const ngxReq: LuaLibrary<PdkContext> = {
     set_body_data: during(beforeUpstream, (state, body) =>
       state.setBody(stringArgument(body, 1, 'set_body_data')),
     ),
-    get_post_args: during(withRequest, ({ body }, most) => {
+    get_post_args(context, most) {
+      const { body } = context.stateIn(withRequest)
+      refuseSkippedBody(context)
       if (!body) throw new LuaFault('no request body found; maybe you should turn on lua_need_request_body?')
       return readArguments(body.toString('latin1'), most)
-    }),
+    },
   },
   internals: {
     ...headerInternals('ngx.req', ({ fields }) => fields),

@@ -53,8 +53,9 @@ const increment: Method = (context, key, step, first, seconds) => {
 }
 
 const set = storing(() => false)
-const nilRefusal = 'attempt to add or replace nil values'
-const add = storing((exists, value) => (value === undefined ? nilRefusal : exists && 'exists'))
+const add = storing((exists, value) =>
+  value === undefined ? 'attempt to add or replace nil values' : exists && 'exists',
+)
 
 const methods: Readonly<Record<string, PdkFunction>> = {
   get: withKey(({ thread }, key) => {
@@ -66,7 +67,7 @@ const methods: Readonly<Record<string, PdkFunction>> = {
   safe_set: set,
   add,
   safe_add: add,
-  replace: storing((exists, value) => (value === undefined ? nilRefusal : !exists && 'not found')),
+  replace: storing((exists) => !exists && 'not found'),
   delete: (context, dictionary, key) => set(context, dictionary, key),
   incr: withKey(increment),
   ttl: withKey(({ thread, clock }, key) => {

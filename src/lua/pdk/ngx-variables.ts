@@ -5,7 +5,7 @@ import { memoize } from '../../base/memoize.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
-import { hostOf, nameIn, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
+import { hostOf, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
 import { type PdkContext, withRequest } from './context.ts'
 import { type Fields, inAllSpellings } from './fields.ts'
 import { responseFieldsOf, statusOf } from './kong-response.ts'
@@ -32,7 +32,7 @@ const variables: Readonly<Record<string, Variable>> = {
   content_length: ({ fields }) => fields.all('content-length')[0],
   content_type: ({ fields }) => fields.all('content-type')[0],
   document_uri: uriOf,
-  host: currentHostOf,
+  host: ({ request }) => hostOf(request),
   hostname: () => hostname().toLowerCase(),
   https: ({ request }) => (request.incoming.encrypted ? 'on' : ''),
   is_args: ({ request }) => (request.query ? '?' : ''),
@@ -101,14 +101,6 @@ export function writeVariable(state: RequestState, key: LuaValue, value: LuaValu
   const name = String(key).toLowerCase()
   if (!Object.hasOwn(setters, name)) throw new LuaFault(`ngx.var.${name} cannot be set in Troop`)
   setters[name]?.(state, stringArgument(value ?? '', 3, 'ngx.var'))
-}
-
-/** The variable follows a `Host` that Lua has set. */
-function currentHostOf({ request, fields }: RequestState): string {
-  const [host] = fields.all('host')
-  return host === undefined || host === request.incoming.headers.all('host')[0]
-    ? hostOf(request)
-    : nameIn(host)
 }
 
 interface Serials {

@@ -8,7 +8,10 @@ import { addField, type Fields, isFraming, putHeader } from './fields.ts'
 const withheld =
   /^(?:connection|upgrade|keep-alive|transfer-encoding|expect|proxy-authorization|forwarded|x-real-ip|x-forwarded-.*)$/i
 
+/** Among the withheld fields, these make claims about the client. */
 const claim = /^(?:forwarded$|x-)/i
+
+type Field = readonly [name: string, values: readonly string[]]
 
 /** The request's fields with the changes of earlier plugins. */
 export class RequestFields implements Fields {
@@ -51,9 +54,16 @@ export class RequestFields implements Fields {
     else addField(this, name, values)
   }
 
-  /** Like `put`, for a field of a table that may be a copy of all fields. A claim of an untrusted client stays withheld. */
-  putCopied(name: string, values: readonly string[]): void {
-    if (!this.#isWithheldClaim(name) || values.join() !== this.all(name).join()) this.put(name, values)
+  /** If the fields were copied from the request, as with `get_headers`, a claim of an untrusted client among them stays withheld. */
+  putAll(fields: readonly Field[]): void {
+    const repeated = fields.filter(([name, values]) => name === name.toLowerCase() && this.#has(name, values))
+    const claims = repeated.filter(([name]) => this.#isWithheldClaim(name))
+    const isCopy = repeated.length > claims.length
+    for (const field of fields) if (!isCopy || !claims.includes(field)) this.put(...field)
+  }
+
+  #has(name: string, values: readonly string[]): boolean {
+    return values.length > 0 && values.join() === this.all(name).join()
   }
 
   #isWithheldClaim(name: string): boolean {

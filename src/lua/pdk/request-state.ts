@@ -39,6 +39,8 @@ export class RequestState {
   body: Buffer | undefined
   /** Set by `ngx.req.set_uri`. As in Kong, it changes `ngx.var.uri`, but neither the route nor the upstream's path. */
   uri: string | undefined
+  /** True if `get_body` has left a body unread that is too large to hold. */
+  isBodySkipped = false
   #response: ResponseState | undefined
   #calls: OutgoingCalls | undefined
   #tables: Tables | undefined

@@ -6,7 +6,6 @@ import { type LuaPhases, luaPhases } from '../pdk/phases.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
 import { checkSyntax, type LuaRuntime } from '../runtime/runtime.ts'
 import { type LuaRef, typeOf } from '../runtime/values.ts'
-import { kongOfSnippets } from './snippet-kong.ts'
 
 const phases = ['rewrite', 'access', 'header_filter', 'body_filter', 'log'] as const
 type SnippetPhase = (typeof phases)[number]
@@ -34,9 +33,7 @@ export function snippetPhases(host: PluginHost, name: string): LuaPhases<Snippet
     call(runtime, phase, config, context) {
       const byPhase = compiled(runtime)(config)
       byPhase[phase] ??= config[phase as SnippetPhase].map((source, index) =>
-        runtime.compile(source ?? '', `${name}.${phase}[${index + 1}]`, {
-          kong: kongOfSnippets(runtime, context),
-        }),
+        runtime.compile(source ?? '', `${name}.${phase}[${index + 1}]`),
       )
       return runFrom(0, byPhase[phase], context)
     },

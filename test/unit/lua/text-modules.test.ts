@@ -10,6 +10,7 @@ describe('resty.template', () => {
 
   const outputs: [view: string, output: string][] = [
     ['{{html}}', '&lt;a href=&quot;&#47;&quot;&gt;&amp;&#39;'],
+    ['{* template.escape("{{<}}", true) *}', '&#123;&#123;&lt;&#125;&#125;'],
     ['{* html *}', '<a href="/">&\''],
     ['{{missing}}|{{no}}|{{body.no}}|{{body.none}}|{{later}}|{{6 / 2}}', '||false||<|3'],
     ['{"a":{"b":{{#list}}}}', '{"a":{"b":2}}'],
