@@ -331,6 +331,42 @@ describe('mtls-auth', () => {
       }
     })
 
+    it('follows mappings of policies, unless an authority above forbids them', async () => {
+      const maps = [isAuthority, 'certificatePolicies=1.2.3', 'policyMappings=1.2.3:1.2.4']
+      const cases: [limits: string, policy: string, outcome: string][] = [
+        ['requireExplicitPolicy:0', '1.2.4', 'alice'],
+        ['requireExplicitPolicy:0', '1.2.3', failed],
+        ['requireExplicitPolicy:0,inhibitPolicyMapping:1', '1.2.4', 'alice'],
+        ['requireExplicitPolicy:0,inhibitPolicyMapping:0', '1.2.4', failed],
+        ['requireExplicitPolicy:0,inhibitPolicyMapping:0', '1.2.3', failed],
+      ]
+      for (const [limits, policy, outcome] of cases) {
+        const upper = middle(isAuthority, 'certificatePolicies=1.2.3', `policyConstraints=${limits}`)
+        const by = issuing.authority('bridge', { by: upper, extensions: maps })
+        const client = issuing.issue('/CN=alice', { by, extensions: [`certificatePolicies=${policy}`] })
+        expect(await send(client), `${limits} ${policy}`).equal(outcome)
+      }
+    })
+
+    it("follows a root's demand for a policy only if it is critical", async () => {
+      for (const [demand, outcome] of [
+        [demandsPolicy, failed],
+        ['policyConstraints=requireExplicitPolicy:0', 'alice'],
+      ] as const) {
+        const demanding = issuing.authority('demanding', { extensions: [isAuthority, demand] })
+        await configure({ ca_certificates: [trust(demanding)] })
+        expect(await send(below(demanding)), demand).equal(outcome)
+      }
+    })
+
+    it('holds the common name to name constraints, unless an alternative name has its form', async () => {
+      const by = middle(isAuthority, 'nameConstraints=permitted;DNS:a.test')
+      const beside = (name: string) =>
+        send(issuing.issue('/CN=b.test', { by, extensions: [`subjectAltName=${name}`] }))
+      await configure({ skip_consumer_lookup: true })
+      expect([await beside('IP:10.0.0.1'), await beside('DNS:a.test')]).deep.equal([failed, 'passed'])
+    })
+
     // The subtree O=Shop, which `openssl req -addext` can only take as DER.
     const shop = '153013a411300f310d300b060355040a130453686f70'
     const constrained: [constraints: string, inside: string[], outside: string[]][] = [
@@ -350,6 +386,14 @@ describe('mtls-auth', () => {
         ['email:b@x.a.test', '/CN=b@b.test', '/emailAddress=b@b.test'],
       ],
       ['permitted;URI:.a.test', ['URI:spiffe://x.a.test/b'], ['URI:spiffe://a.test/b', 'URI:urn:x.a.test']],
+      ['permitted;DNS:c.test', ['URI:urn:b.test', '/CN=J. Doe'], ['email:b.test', 'URI:b.test']],
+      ['permitted;email:b@a.test', ['email:b@A.test'], ['email:B@a.test', 'DNS:c@a.test', 'URI:c@a.test']],
+      ['excluded;email:b@a.test', ['email:c@a.test'], ['email:B@a.test']],
+      [
+        'excluded;URI:a.test',
+        ['URI:https://b.test/a.test'],
+        ['URI:https://10.0.0.1/', 'URI:https://b.test\\\\@a.test/', 'DNS:spiffe://a.test/b'],
+      ],
       ['permitted;IP:10.0.0.0/255.0.0.0', ['IP:10.1.2.3'], ['IP:11.1.2.3', 'IP:::1']],
       ['excluded;RID:1.2.3', ['DNS:a.test'], ['RID:1.2.4']],
       [`DER:3017a0${shop}`, ['/O=shop/CN=alice'], ['/O=Other/CN=alice', '/CN=alice']],

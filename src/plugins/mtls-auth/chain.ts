@@ -1,9 +1,18 @@
 // Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the route, and can
 // change while a connection is open.
 import type { X509Certificate } from 'node:crypto'
-import { type Element, hexOf, partAt, partsOf, tags } from './der.ts'
+import { limitOf, partsOf, tags } from './der.ts'
 import { meetsConstraints } from './name-constraints.ts'
-import { extensionIds, extensionOf, fieldsOf, hasStrongSignature, isIssuedBy, isValidAt } from './x509.ts'
+import { meetsPolicies } from './policies.ts'
+import {
+  extensionIds,
+  extensionOf,
+  fieldsOf,
+  hasStrongSignature,
+  isIssuedBy,
+  isSelfIssued,
+  isValidAt,
+} from './x509.ts'
 
 export interface Trust {
   readonly authorities: readonly X509Certificate[]
@@ -70,7 +79,10 @@ function faultOfChain(chain: Chain): string | undefined {
     const fault = faultOf(certificate, depth, chain)
     if (fault) return `${depth === 0 ? 'it' : 'one of its issuers'} ${fault}`
   }
-  return undefined
+  const [own, ...issuers] = chain
+  return meetsPolicies(own, issuers)
+    ? undefined
+    : 'a certificate demands a policy that the chain does not have'
 }
 
 const clientAuthentication = '1.3.6.1.5.5.7.3.2'
@@ -92,7 +104,7 @@ function faultOf(certificate: X509Certificate, depth: number, chain: Chain): str
   if (depth === 0 && (type & netscapeClient) === 0) return 'is not meant for clients'
   const usage = extensionOf(certificate, 'keyUsage')?.content[1] ?? digitalSignature
   if (depth === 0 && (usage & digitalSignature) === 0) return 'is not meant for signatures'
-  const below = countedIn(chain.slice(1, depth))
+  const below = chain.slice(1, depth).filter((authority) => !isSelfIssued(authority))
   if (below.length > authoritiesBelowMax(certificate)) return 'allows fewer authorities below it'
   const constraints = depth > 0 && extensionOf(certificate, 'nameConstraints')
   if (
@@ -100,8 +112,6 @@ function faultOf(certificate: X509Certificate, depth: number, chain: Chain): str
     ![chain[0], ...below].every((one) => meetsConstraints(one, constraints, one === chain[0]))
   )
     return 'has name constraints that the chain does not meet'
-  if (certificatesUntilPolicy(certificate) <= below.length + Math.min(depth, 1) && !sharesPolicy(chain))
-    return 'demands a policy that the chain does not have'
   const { extensions } = fieldsOf(certificate)
   const isUnknown = [...extensions].some(
     ([id, { isCritical }]) => isCritical && !knownExtensions.includes(id),
@@ -109,52 +119,8 @@ function faultOf(certificate: X509Certificate, depth: number, chain: Chain): str
   return isUnknown ? 'has an unknown critical extension' : undefined
 }
 
-/** An authority that has signed its own new key does not count twice (RFC 5280, 6.1.4). */
-function countedIn(authorities: readonly X509Certificate[]): X509Certificate[] {
-  return authorities.filter(({ subject, issuer }) => subject !== issuer)
-}
-
-function limitOf(limit: Element | undefined): number {
-  return limit ? limit.content.readUIntBE(0, limit.content.length) : Number.POSITIVE_INFINITY
-}
-
 function authoritiesBelowMax(certificate: X509Certificate): number {
   return limitOf(
     partsOf(extensionOf(certificate, 'basicConstraints')).find(({ tag }) => tag === tags.integer),
-  )
-}
-
-const requireExplicitPolicy = 0x80
-const anyPolicy = '551d2000'
-/** Not among the known extensions, since Troop does not follow mappings. */
-const policyMappings = '551d21'
-
-/**
- * Returns after how many further certificates the chain needs a policy. Troop accepts every policy, so the other limits on
- * policies only count together with this one (RFC 5280, 6.1.5).
- */
-function certificatesUntilPolicy(certificate: X509Certificate): number {
-  const limits = partsOf(extensionOf(certificate, 'policyConstraints'))
-  return limitOf(limits.find(({ tag }) => tag === requireExplicitPolicy))
-}
-
-/** Stricter than RFC 5280, which also follows mappings: all certificates below the trusted one have one policy. */
-function sharesPolicy(chain: Chain): boolean {
-  const below = chain.slice(0, -1)
-  if (below.some((certificate) => fieldsOf(certificate).extensions.has(policyMappings))) return false
-  const lists = below.map((certificate, depth) =>
-    partsOf(extensionOf(certificate, 'policies'))
-      .map((policy) => hexOf(partAt(policy, 0)))
-      .filter((policy) => policy !== anyPolicy || allowsAnyPolicy(chain.slice(depth + 1))),
-  )
-  return lists
-    .flat()
-    .some((policy) => lists.every((list) => list.includes(policy) || list.includes(anyPolicy)))
-}
-
-/** @param issuers  of a certificate, the nearest first */
-function allowsAnyPolicy(issuers: readonly X509Certificate[]): boolean {
-  return issuers.every(
-    (issuer, i) => countedIn(issuers.slice(0, i)).length < limitOf(extensionOf(issuer, 'inhibitAnyPolicy')),
   )
 }

@@ -6,7 +6,7 @@ import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { type Chain, type Trust, verifyChain } from './chain.ts'
 import { partsOf } from './der.ts'
-import { extensionOf, nameTags } from './x509.ts'
+import { extensionOf, textTags } from './x509.ts'
 
 export interface Client {
   readonly chain: Chain
@@ -96,8 +96,6 @@ export class ClientVerifier {
     }
   }
 }
-
-const textTags: readonly number[] = Object.values(nameTags)
 
 function namesOf(certificate: X509Certificate) {
   const extension = extensionOf(certificate, 'alternativeNames')

@@ -43,6 +43,11 @@ export function hexOf({ content }: Element): string {
   return content.toString('hex')
 }
 
+/** Reads an integer that limits a count. A missing one sets no limit. */
+export function limitOf(limit: Element | undefined): number {
+  return limit ? limit.content.readUIntBE(0, limit.content.length) : Number.POSITIVE_INFINITY
+}
+
 /** Reads a UTCTime or a GeneralizedTime (RFC 5280, 4.1.2.5) as milliseconds since 1970; NaN for another element. */
 export function timeOf({ content }: Element): number {
   const text = content.toString('latin1')

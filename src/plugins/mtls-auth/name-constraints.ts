@@ -1,7 +1,8 @@
 // Checks the names of a certificate against the name constraints of an authority above it (RFC 5280, 4.2.1.10).
 import type { X509Certificate } from 'node:crypto'
+import { isIP } from 'node:net'
 import { type Element, hexOf, partAt, partsOf, readElement } from './der.ts'
-import { extensionOf, fieldsOf, nameTags } from './x509.ts'
+import { extensionOf, fieldsOf, nameTags, textTags } from './x509.ts'
 
 /** A GeneralName. */
 type Name = Pick<Element, 'tag' | 'content'>
@@ -30,9 +31,9 @@ export function meetsConstraints(
     if (names.length * (permitted.length + excluded.length) > comparisonsMax) return false
     return names.every((name) => {
       const ofForm = ({ tag }: Name) => tag === name.tag
-      const covers = (base: Name) => isWithin(name, base)
-      const isPermitted = !permitted.some(ofForm) || permitted.filter(ofForm).some(covers)
-      return isPermitted && !excluded.filter(ofForm).some(covers)
+      const permits = (base: Name) => isWithin(name, base) && !differsInMailbox(name, base)
+      const isPermitted = !permitted.some(ofForm) || permitted.filter(ofForm).some(permits)
+      return isPermitted && !excluded.filter(ofForm).some((base) => isWithin(name, base))
     })
   } catch (error) {
     if (error instanceof CannotCheck) return false
@@ -50,7 +51,7 @@ function basesOf(constraints: Element, tag: number): Name[] {
 
 function namesOf(certificate: X509Certificate, isClient: boolean): Name[] {
   const { subject } = fieldsOf(certificate)
-  const alternatives = extensionOf(certificate, 'alternativeNames')
+  const alternatives = partsOf(extensionOf(certificate, 'alternativeNames'))
   const textsOf = (type: string) =>
     partsOf(subject)
       .flatMap((part) => partsOf(part))
@@ -58,17 +59,27 @@ function namesOf(certificate: X509Certificate, isClient: boolean): Name[] {
   return [
     ...(subject.content.length > 0 ? [{ tag: directoryTag, content: subject.bytes }] : []),
     ...textsOf(emailAddress).map((text) => ({ tag: nameTags.email, content: Buffer.from(text) })),
-    ...partsOf(alternatives),
-    // Without alternative names, the common name finds the consumer, so it must not get around the constraints.
-    ...(isClient && !alternatives ? textsOf(commonName).flatMap(likeAlternative) : []),
+    ...alternatives,
+    ...(isClient ? impliedNames(alternatives, textsOf(commonName)) : []),
   ]
 }
 
-function likeAlternative(text: string): Name[] {
+/**
+ * Troop finds a consumer by the text of a name, whatever its form. So each text also counts in the form that it looks like,
+ * or an authority that is limited to some hosts could name any other host in a URI.
+ */
+function impliedNames(alternatives: readonly Name[], commonNames: readonly string[]): Name[] {
+  const texts = alternatives.filter(({ tag }) => textTags.includes(tag)).map(({ content }) => String(content))
+  const forms = new Set(alternatives.map(({ tag }) => tag))
+  // As in OpenSSL, an alternative name of the same form takes the place of the common name.
+  return [...texts.flatMap(byLook), ...commonNames.flatMap(byLook).filter(({ tag }) => !forms.has(tag))]
+}
+
+function byLook(text: string): Name[] {
   const content = Buffer.from(text)
-  if (text.includes('://')) return [{ tag: nameTags.uri, content }]
+  if (/^[a-z][\w+.-]*:\S/i.test(text)) return [{ tag: nameTags.uri, content }]
   if (text.includes('@')) return [{ tag: nameTags.email, content }]
-  return /^\S+\.\S+$/.test(text) ? [{ tag: nameTags.dns, content }] : []
+  return /^[\w*-]+\.[\w.-]+$/.test(text) ? [{ tag: nameTags.dns, content }] : []
 }
 
 function isWithin(name: Name, base: Name): boolean {
@@ -82,9 +93,21 @@ function isWithin(name: Name, base: Name): boolean {
     base.content.toString('latin1').toLowerCase(),
   ]
   if (name.tag === nameTags.dns) return isAtHost(text, limit) || text.endsWith(`.${limit}`)
-  if (name.tag === nameTags.uri) return isAtHost(URL.parse(text)?.hostname, limit)
+  if (name.tag === nameTags.uri) return isAtHost(hostOf(text), limit)
   if (name.tag !== nameTags.email) throw new CannotCheck()
   return isAtHost(/^[^@"]+@(.*)$/s.exec(text)?.[1], limit) || text === limit
+}
+
+/** Case counts before the `@` (RFC 5280, 7.5). An excluded address ignores it, since most mail servers do. */
+function differsInMailbox(name: Name, base: Name): boolean {
+  const mailbox = base.content.subarray(0, base.content.indexOf('@') + 1)
+  return name.tag === nameTags.email && !name.content.subarray(0, mailbox.length).equals(mailbox)
+}
+
+/** Returns undefined for an IP address (RFC 5280, 4.2.1.10), and for a backslash, at which only some parsers end the host. */
+function hostOf(uri: string): string | undefined {
+  const host = URL.parse(uri)?.hostname
+  return host && !isIP(host) && !uri.includes('\\') ? host : undefined
 }
 
 /** A limit with a leading dot stands for the hosts below it, and an empty one for all hosts. */

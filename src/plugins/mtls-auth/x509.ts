@@ -17,6 +17,7 @@ export const extensionIds = {
   nameConstraints: '551d1e',
   revocationLists: '551d1f',
   policies: '551d20',
+  policyMappings: '551d21',
   policyConstraints: '551d24',
   extendedKeyUsage: '551d25',
   inhibitAnyPolicy: '551d36',
@@ -26,6 +27,7 @@ export const extensionIds = {
 
 /** The tags of a GeneralName. */
 export const nameTags = { email: 0x81, dns: 0x82, uri: 0x86 } as const
+export const textTags: readonly number[] = Object.values(nameTags)
 
 export const fieldsOf = memoize((certificate: X509Certificate) => {
   const body = partAt(readElement(certificate.raw), 0)
@@ -91,6 +93,11 @@ export function isSignedBy(signed: Element, signer: X509Certificate): boolean {
 
 export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
   return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
+}
+
+/** An authority that has signed its own new key does not count twice in a chain (RFC 5280, 6.1.4). */
+export function isSelfIssued({ subject, issuer }: X509Certificate): boolean {
+  return subject === issuer
 }
 
 export function isValidAt(certificate: X509Certificate, nowMs: number): boolean {
