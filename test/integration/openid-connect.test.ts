@@ -141,6 +141,14 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
+    it('passes on a large form in chunks, after searching its start for a token', async () => {
+      await configure()
+      const headers = [...form, ...bearer(issuer.sign())]
+      const body = ['a=', '1'.repeat(100_000), '2'.repeat(100_000)]
+      expect((await plugin.send('/', headers, { method: 'POST', body })).status).equal(200)
+      expect(plugin.upstream.seen.at(-1)?.body).equal(body.join(''))
+    })
+
     it('demands the required audience, scopes, roles and groups', async () => {
       await configure({
         ...{
@@ -394,6 +402,34 @@ describe('sign-in by OpenID Connect', () => {
         expect(await tokenAt('a', cookie)).equal(302)
         await until(() => rows().length === 1)
       })
+
+      it('tells users apart by the name of their issuer, too', async () => {
+        const issuers_allowed = [issuer.url, 'https://second.test']
+        await configure({ issuers_allowed, scopes: ['a'] })
+        const first = await signIn()
+        await configure({ issuers_allowed, scopes: ['b'] })
+        const begun = await plugin.send('/', first)
+        const callback = issuer.approve(locationOf(begun), { iss: 'https://second.test' })
+        const cookie = cookieOf(await plugin.send(callback, [...first, ...cookieOf(begun)]))
+        await configure({ issuers_allowed, scopes: ['a'] })
+        expect(await statusOf(cookie)).equal(302)
+      })
+
+      // A browser has one cookie for the host and one for the domain after a change of session_cookie_domain.
+      it('finds the new session behind an older cookie of the same name', async () => {
+        const older = await signInAt('a')
+        expect(await tokenAt('b', [...older, ...(await signInAt('b', older))])).equal('Bearer access-4')
+      })
+
+      it("takes only the newer of two users' cookies, and ends both sessions at a logout", async () => {
+        const cookies = [...(await signInAt('a')), ...(await signInAt('b', [], { sub: 'bob' }))]
+        expect([await tokenAt('a', cookies), await tokenAt('b', cookies)]).deep.equal([
+          302,
+          'Bearer access-4',
+        ])
+        await plugin.send('/logout', cookies, { method: 'POST' })
+        expect(rows()).deep.equal([])
+      })
     })
 
     it('ends a session at a 403 for a page, unless forbidden_destroy_session is off', async () => {
@@ -402,8 +438,13 @@ describe('sign-in by OpenID Connect', () => {
       const page = [...cookie, 'Accept', 'text/html']
       expect(await statusOf(page)).equal(403)
       await configure({ roles_required: ['staff'] })
-      for (const headers of [[...page, 'Sec-Fetch-Dest', 'empty'], cookie, page])
-        expect(await statusOf(headers)).equal(403)
+      const unseen = [
+        ['Sec-Fetch-Dest', 'empty'],
+        ['Sec-Fetch-Dest', 'iframe', 'Sec-Fetch-Mode', 'navigate'],
+        ['Sec-Fetch-Dest', 'document', 'Sec-Purpose', 'prefetch'],
+      ]
+      for (const headers of [...unseen.map((marks) => [...page, ...marks]), cookie, page])
+        expect(await statusOf(headers), String(headers)).equal(403)
       await until(() => rows().length === 0)
       expect([await statusOf(cookie), await statusOf(await signIn({ roles: ['staff'] }))]).deep.equal([
         302, 200,
@@ -432,6 +473,9 @@ describe('sign-in by OpenID Connect', () => {
       issuer.granted = { id_token: issuer.sign({ iss }), access_token: 'renewed' }
       clock.advance(300_000)
       expect(seenBy(await plugin.send('/', cookie)).authorization).equal('Bearer renewed')
+      issuer.granted = { id_token: issuer.sign() }
+      clock.advance(300_000)
+      expect(await statusOf(cookie), 'after a refresh under the other name').equal(302)
     })
 
     it('keeps the cookies of parallel sign-ins small, and returns to long URLs', async () => {
@@ -485,6 +529,21 @@ describe('sign-in by OpenID Connect', () => {
         )
         expect(await statusOf(await signIn())).equal(200)
       }
+    })
+
+    it('escapes the characters of redirect_uri that no URI may have', async () => {
+      await configure({ redirect_uri: 'http://test/café' })
+      const asked = new URL(locationOf(await plugin.send('/'))).searchParams
+      expect(asked.get('redirect_uri')).equal('http://test/caf%C3%A9')
+    })
+
+    it('finishes a sign-in of 0.3.0 with the normalized redirect_uri that it began with', async () => {
+      await configure({ redirect_uri: 'http://test' })
+      const begun = await plugin.send('/')
+      const location = new URL(locationOf(begun))
+      location.searchParams.set('redirect_uri', 'http://test/')
+      const withoutWishes = String(cookieOf(begun)[1]).split('.').slice(0, 2).join('.')
+      expect(await statusOf(['Cookie', withoutWishes], issuer.approve(location.href))).equal(302)
     })
 
     it('lets no session past a deny list that lacks the user info with its groups', async () => {

@@ -24,7 +24,7 @@ import { Logout } from './logout.ts'
 import { redactReply } from './redaction.ts'
 import { Refresher } from './refresher.ts'
 import { RefusalLog } from './refusal-log.ts'
-import { SessionStore, type Stored } from './session-store.ts'
+import { type Found, SessionStore, type Stored } from './session-store.ts'
 import { type Caller, type Settings, uses } from './settings.ts'
 import {
   callbackState,
@@ -40,7 +40,6 @@ import {
 import { covers, wishesOf } from './wishes.ts'
 
 type Outcome = undefined | PluginAnswer | Promise<undefined | PluginAnswer>
-type Found = Stored | undefined | Promise<Stored | undefined>
 
 interface Access {
   readonly request: PluginRequest
@@ -116,8 +115,7 @@ export class Guard {
     const { request, settings, tools } = access
     const { method } = request.incoming
     const path = request.matchedPath ?? clientUrl(request).path
-    const find = () => this.#store.find(secrets, settings, tools.catalog)
-    const findAll = async () => this.#store.withEarlier(await find(), settings, tools.catalog)
+    const findAll = () => this.#store.findAll(secrets, settings, tools.catalog)
     const suffix = settings.backchannel_logout_uri_suffix
     if (suffix !== null && method === 'POST' && path.endsWith(suffix))
       return this.#reply(access, 200, 'it takes a logout token of the issuer', () =>
@@ -133,7 +131,10 @@ export class Guard {
       return this.#reply(access, 302, 'it finishes a sign-in', async () =>
         this.#signIn.finish(request, settings, returned, await findAll()),
       )
-    const found = andThen(find(), (newest) => newest && this.#choose(access, newest))
+    const found = andThen(
+      this.#store.findNewest(secrets, settings, tools.catalog),
+      (newest) => newest && this.#choose(access, newest),
+    )
     return andThen(found, (stored) => {
       if (state && (state === stored?.session.state || isAtRedirectUri(request, settings)))
         return this.#withStaleCallback(access, state, stored)
@@ -160,9 +161,8 @@ export class Guard {
     if (request.incoming.method !== 'GET' || !uses(settings, 'authorization_code') || !canShowPage(request))
       return identify()
     if (!covers(session.wishes, wishesOf(settings))) return this.#beginSignIn(access)
-    // A program that has borrowed the cookie could not sign in again.
-    const isBrowser = request.headers.get('accept')?.includes('text/html')
-    if (!settings.forbidden_destroy_session || !isBrowser || access.tools.explain) return identify()
+    if (!settings.forbidden_destroy_session || !isOpenedByUser(request) || access.tools.explain)
+      return identify()
     return catching(identify, async (error) => {
       if (isRefusal(error, 403)) this.#forbidden.set(request, await findAll())
       throw error
@@ -260,6 +260,16 @@ export class Guard {
     redactReply(request)
     return answer
   }
+}
+
+/**
+ * A forbidden frame or prefetched link must not end the session of the page around it, which would sign in and load it again.
+ * A program that has borrowed the cookie could not sign in at all.
+ */
+function isOpenedByUser({ headers }: PluginRequest): boolean {
+  const isWindow = (headers.get('sec-fetch-dest') ?? 'document') === 'document'
+  const isPrefetch = ['sec-purpose', 'purpose'].some((name) => headers.get(name)?.includes('prefetch'))
+  return isWindow && !isPrefetch && Boolean(headers.get('accept')?.includes('text/html'))
 }
 
 async function redirectingUnauthorized(

@@ -119,7 +119,8 @@ export class IssuerClient {
     // The key of an earlier ID token may have been withdrawn since it was verified.
     const identity = tokens.id_token ? await this.#verified(idToken) : this.#issuers.read(idToken)?.claims
     if (!identity) throw new GrantRefused("the ID token lacks the issuer's name or signature")
-    if (old && identity.sub !== old.claims.sub) throw new GrantRefused('the ID token is of another user')
+    if (old && !this.#issuers.isSameUser(idToken, old.idToken))
+      throw new GrantRefused('the ID token is of another user')
     const access = await this.#verified(tokens.access_token)
     const hasAllClaims = !(await this.#issuers.metadata(this.#settings)).userinfo_endpoint
     const userInfo = hasAllClaims

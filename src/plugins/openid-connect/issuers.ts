@@ -58,6 +58,12 @@ export class Issuers {
     }
   }
 
+  /** Compares two verified ID tokens. A subject is unique only under one name of an issuer (OpenID Connect Core, 5.7). */
+  isSameUser(idToken: string, otherIdToken: string): boolean {
+    const [one, other] = [this.read(idToken)?.claims, this.read(otherIdToken)?.claims]
+    return one !== undefined && one.sub === other?.sub && one.iss === other?.iss
+  }
+
   /**
    * Returns whether the token has the issuer's name and signature.
    * @throws {IssuerAway}

@@ -47,6 +47,8 @@ export interface Stored {
   readonly session: Session
 }
 
+export type Found = Stored | undefined | Promise<Stored | undefined>
+
 const sessions = tableOf(sessionEntity)
 const bySessionId = lookupBy(sessions, 'session_id')
 
@@ -65,25 +67,22 @@ export class SessionStore {
     this.#failures = new FailureLog(host, 'sessions could not be stored', (sessions) => ({ sessions }))
   }
 
-  /** Returns the first session that has not ended. */
-  find(
-    [secret, ...others]: readonly string[],
-    settings: Settings,
-    catalog: View,
-  ): Stored | undefined | Promise<Stored | undefined> {
-    if (secret === undefined) return undefined
-    const id = idOf(settings, secret)
-    return andThen(catalog.one(sessions, bySessionId, id), (row) => {
-      const stored =
-        row && (this.#opened.get(row) ?? this.#open({ secret, id, key: keyOf(settings, secret) }, row))
-      const isOver = !stored || this.#hasTimedOut(stored, settings) || isLoggedOut(stored.session, catalog)
-      return andThen(isOver, (over) => (over ? this.find(others, settings, catalog) : (stored as Stored)))
-    })
+  /** A browser has two cookies after a change of their domain. If the older one won, no sign-in could replace it. */
+  findNewest(secrets: readonly string[], settings: Settings, catalog: View): Found {
+    if (secrets.length > 1) return this.#findEach(secrets, settings, catalog).then((found) => found[0])
+    return secrets[0] === undefined ? undefined : this.#find(secrets[0], settings, catalog)
+  }
+
+  /** Returns all sessions that the cookies lead to, newest first. */
+  async findAll(secrets: readonly string[], settings: Settings, catalog: View): Promise<Stored[]> {
+    const named = await this.#findEach(secrets, settings, catalog)
+    const all = await Promise.all(named.map((stored) => this.withEarlier(stored, settings, catalog)))
+    return [...new Map(all.flat().map((stored) => [stored.id, stored])).values()]
   }
 
   /** Returns the session, and its earlier ones that have not ended. */
-  async withEarlier(stored: Stored | undefined, settings: Settings, catalog: View): Promise<Stored[]> {
-    const earlier = (stored?.session.earlier ?? []).map((secret) => this.find([secret], settings, catalog))
+  async withEarlier(stored: Stored, settings: Settings, catalog: View): Promise<Stored[]> {
+    const earlier = (stored.session.earlier ?? []).map((secret) => this.#find(secret, settings, catalog))
     return [stored, ...(await Promise.all(earlier))].filter((one) => one !== undefined)
   }
 
@@ -158,6 +157,25 @@ export class SessionStore {
 
   inBackground(write: Promise<unknown>): void {
     write.catch((error) => this.#failures.add(1, error))
+  }
+
+  /** Returns the sessions newest first. Browsers send the oldest cookie first, which decides a tie. */
+  async #findEach(secrets: readonly string[], settings: Settings, catalog: View): Promise<Stored[]> {
+    const found = await Promise.all(secrets.toReversed().map((one) => this.#find(one, settings, catalog)))
+    return found
+      .filter((one) => one !== undefined)
+      .sort((a, b) => b.session.signedInAt - a.session.signedInAt)
+  }
+
+  /** Returns undefined if the session has ended. */
+  #find(secret: string, settings: Settings, catalog: View): Found {
+    const id = idOf(settings, secret)
+    return andThen(catalog.one(sessions, bySessionId, id), (row) => {
+      const stored =
+        row && (this.#opened.get(row) ?? this.#open({ secret, id, key: keyOf(settings, secret) }, row))
+      if (!stored || this.#hasTimedOut(stored, settings)) return undefined
+      return andThen(isLoggedOut(stored.session, catalog), (isOver) => (isOver ? undefined : stored))
+    })
   }
 
   #open({ secret, id, key }: Omit<Stored, 'row' | 'session'>, row: Row): Stored | undefined {

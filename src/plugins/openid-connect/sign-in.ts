@@ -9,9 +9,9 @@ import { queryValues } from '../../plugin-kit/query.ts'
 import { AttemptCookies } from './attempt-cookies.ts'
 import { type Reply, redirect, sessionCookie } from './cookies.ts'
 import { GrantRefused } from './errors.ts'
-import { type Attempt, type Grant, IssuerClient } from './issuer-client.ts'
+import { type Attempt, IssuerClient } from './issuer-client.ts'
 import type { Issuers } from './issuers.ts'
-import type { Origin, Session, SessionStore, Stored } from './session-store.ts'
+import type { Origin, SessionStore, Stored } from './session-store.ts'
 import { clientIdOf, type Settings } from './settings.ts'
 import { covers, userInfoWish, wishesOf } from './wishes.ts'
 
@@ -80,13 +80,18 @@ export class SignIn {
   ): Promise<Reply> {
     const search_user_info = settings.search_user_info || Boolean(origin.wishes?.includes(userInfoWish))
     const spent = new AttemptCookies(request, settings, attempt.state).remove()
+    const redirectUri = redirectUriOf(request, settings)
     try {
       const grant = await new IssuerClient(this.#issuers, { ...settings, search_user_info }).redeem(
         attempt,
-        redirectUriOf(request, settings),
+        // A node of 0.3.0 records no wishes, and has sent the URL in its normalized form.
+        origin.wishes ? redirectUri : new URL(redirectUri).href,
         clientUrl(request).search,
       )
-      const kept = earlier.filter(({ session }) => staysBeside(session, grant, origin)).slice(0, earlierMax)
+      const kept = earlier
+        .filter(({ session }) => this.#issuers.isSameUser(session.grant.idToken, grant.idToken))
+        .filter(({ session }) => !isOutgrown(session, origin))
+        .slice(0, earlierMax)
       const secret = await this.#store.insert(
         grant,
         { ...origin, state: attempt.state, earlier: kept.map((one) => one.secret) },
@@ -106,10 +111,9 @@ export class SignIn {
   }
 }
 
-/** A session of the same user stays, unless the new one was made with all of its wishes and further ones. */
-function staysBeside(session: Session, { claims }: Grant, { wishes }: Origin): boolean {
-  const isOutgrown = covers(wishes, session.wishes) && !covers(session.wishes, wishes)
-  return session.grant.claims.sub === claims.sub && !isOutgrown
+/** True if the new session is made with all wishes of the old one, and further ones. */
+function isOutgrown(old: Origin, { wishes }: Origin): boolean {
+  return covers(wishes, old.wishes) && !covers(old.wishes, wishes)
 }
 
 /** Returns the `state` of a request that looks like the issuer's answer to a sign-in. */
@@ -199,9 +203,14 @@ function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callb
   const { scheme, host, path } = clientUrl(request)
   const own = URL.parse(`${scheme}://${host}${path}`)
   if (!own) throw new Refusal(400, 'The request has no valid host')
-  const given = (redirect_uri ?? []).map((uri) => (URL.canParse(uri) ? uri : new URL(uri, own).href))
+  const given = (redirect_uri ?? []).map((uri) => (isSendable(uri) ? uri : new URL(uri, own).href))
   const fitting = given.find((uri) => new URL(uri).host === own.host) ?? given[0]
   return fitting ?? new URL(own.origin + (callbackPath ?? path)).href
+}
+
+/** A path needs its host, and characters beyond ASCII need their escapes. */
+function isSendable(uri: string): boolean {
+  return URL.canParse(uri) && /^[\x21-\x7e]+$/.test(uri)
 }
 
 /** People have registered these paths with their issuers, which compare them exactly. */
