@@ -16,6 +16,11 @@ export function described<const Plain extends Field>(field: Plain, description: 
   return { ...field, description }
 }
 
+/** Marks a field that a released version of its plugin lacks; added-fields.ts says why. */
+export function added<const Plain extends Field>(field: Plain): NoInfer<Plain> {
+  return { ...field, isAdded: true }
+}
+
 export function text<const Given extends Attributes>(attributes = {} as Given): Made<'string', Given> {
   return { type: 'string', ...attributes }
 }

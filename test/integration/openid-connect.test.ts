@@ -6,11 +6,13 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { tableOf } from '../../src/model/stored.ts'
 import { sessionEntity } from '../../src/plugin-kit/auth/session-entity.ts'
+import { openidConnect } from '../../src/plugins/openid-connect/openid-connect.ts'
 import { openidFields } from '../../src/plugins/openid-connect/openid-fields.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { connectHttp2 } from '../support/http2-client.ts'
 import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import { pluginWarnings } from '../support/plugin-warnings.ts'
 import type { RawResponse } from '../support/raw-http.ts'
 import { RoutePlugin } from '../support/route-plugin.ts'
 import { ScriptedIssuer, signingKey } from '../support/scripted-issuer.ts'
@@ -521,14 +523,17 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(cookie, `/page?code=c&state=${'s'.repeat(43)}`)).equal(200)
     })
 
-    it('sends redirect_uri as it is written', async () => {
-      for (const redirect_uri of ['http://test', 'https://test:443/callback']) {
-        await configure({ redirect_uri })
-        expect(new URL(locationOf(await plugin.send('/'))).searchParams.get('redirect_uri')).equal(
-          redirect_uri,
-        )
-        expect(await statusOf(await signIn())).equal(200)
-      }
+    it('sends redirect_uri in its normal form, as 0.3.0 does', async () => {
+      await configure({ redirect_uri: 'http://test' })
+      const asked = new URL(locationOf(await plugin.send('/'))).searchParams
+      expect(asked.get('redirect_uri')).equal('http://test/')
+      expect(await statusOf(await signIn())).equal(200)
+    })
+
+    it('warns at a write if the normal form of redirect_uri is another text', () => {
+      const warningsOf = (uri: string) => pluginWarnings(openidConnect, { redirect_uri: [uri] }).join()
+      expect(warningsOf('https://test:443')).include('the issuer gets https://test/,')
+      expect(warningsOf('https://test/callback')).not.include('the issuer gets')
     })
 
     it('escapes the characters of redirect_uri that no URI may have', async () => {
@@ -537,13 +542,11 @@ describe('sign-in by OpenID Connect', () => {
       expect(asked.get('redirect_uri')).equal('http://test/caf%C3%A9')
     })
 
-    it('finishes a sign-in of 0.3.0 with the normalized redirect_uri that it began with', async () => {
+    it('finishes a sign-in that a node of 0.3.0 has begun', async () => {
       await configure({ redirect_uri: 'http://test' })
       const begun = await plugin.send('/')
-      const location = new URL(locationOf(begun))
-      location.searchParams.set('redirect_uri', 'http://test/')
       const withoutWishes = String(cookieOf(begun)[1]).split('.').slice(0, 2).join('.')
-      expect(await statusOf(['Cookie', withoutWishes], issuer.approve(location.href))).equal(302)
+      expect(await statusOf(['Cookie', withoutWishes], issuer.approve(locationOf(begun)))).equal(302)
     })
 
     it('lets no session past a deny list that lacks the user info with its groups', async () => {

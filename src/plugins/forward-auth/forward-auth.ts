@@ -1,6 +1,7 @@
 // Lets another service decide about each request, as oauth2-proxy and Authelia do.
 import { Fault } from '../../model/fault.ts'
 import {
+  added,
   described,
   flag,
   integer,
@@ -42,7 +43,7 @@ export const forwardAuth = definePlugin({
           'The URL of the service that decides.',
         ),
         preserve_method: described(
-          flag(false),
+          added(flag(false)),
           "Asks with the request's method in place of `GET`, still without a body. oauth2-proxy needs this for rules about methods.",
         ),
         request_headers: described(

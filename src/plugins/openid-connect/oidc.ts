@@ -19,6 +19,7 @@ import {
   secret,
   unverified,
   url,
+  warnOfRedirectForm,
 } from './openid-fields.ts'
 import { openPhases } from './phases.ts'
 import { encodedJson, type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
@@ -77,7 +78,7 @@ const oidcFields = {
   use_nonce: described(no, 'Has no effect: each sign-in has a nonce.'),
   use_pkce: described(no, 'Has no effect: each sign-in has PKCE.'),
   redirect_uri: described(
-    text({ format: location }),
+    text({ format: location, warn: warnOfRedirectForm }),
     'The URL or path to which the issuer sends browsers back.',
   ),
   redirect_uri_path: described(text({ format: location }), 'The former name of `redirect_uri`.'),

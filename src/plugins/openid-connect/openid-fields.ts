@@ -1,7 +1,7 @@
 // The configuration of openid-connect. The fields have the names that Kong Enterprise gives them.
 import type { Json } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { described, flag, integer, list, required, text } from '../../model/fields.ts'
+import { added, described, flag, integer, list, required, text } from '../../model/fields.ts'
 import { cookieName, withoutPartialReference } from '../../model/formats.ts'
 import type { Format } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
@@ -43,6 +43,14 @@ export const location: Format = (value) =>
     ? undefined
     : new Fault('plugin', 'expected a path or a URL, in ASCII and without spaces')
 
+/** Issuers compare redirect URIs as texts, so `https://host` does not match `https://host/`. */
+export function warnOfRedirectForm(value: Json): string | undefined {
+  const changed = [value].flat().find((uri) => (URL.parse(String(uri))?.href ?? uri) !== uri)
+  return changed
+    ? `the issuer gets ${new URL(String(changed)).href}, so register exactly this text there`
+    : undefined
+}
+
 export const openidFields = {
   issuer: described(
     text({ ...required, format: httpUrl }),
@@ -76,23 +84,24 @@ export const openidFields = {
     }),
     'Where a token can be: in `Authorization`, or as `access_token` in the query or in a form.',
   ),
-  require_at_jwt: described(
-    flag(false),
-    'Refuses each bearer token that is no JWT with the type `at+jwt` (RFC 9068).',
+  require_at_jwt: added(
+    described(flag(false), 'Refuses each bearer token that is no JWT with the type `at+jwt` (RFC 9068).'),
   ),
-  id_token_audiences: described(words, 'The audiences whose ID tokens pass as bearer tokens.'),
-  hide_credentials: described(
-    flag(false),
-    'Removes an accepted bearer token from the request. The service still gets it in `upstream_access_token_header`.',
+  id_token_audiences: added(described(words, 'The audiences whose ID tokens pass as bearer tokens.')),
+  hide_credentials: added(
+    described(
+      flag(false),
+      'Removes an accepted bearer token from the request. The service still gets it in `upstream_access_token_header`.',
+    ),
   ),
-  authorization_endpoint: endpoint('sign-ins'),
-  token_endpoint: endpoint('tokens'),
-  userinfo_endpoint: endpoint('user info'),
+  authorization_endpoint: added(endpoint('sign-ins')),
+  token_endpoint: added(endpoint('tokens')),
+  userinfo_endpoint: added(endpoint('user info')),
   introspection_endpoint: endpoint('introspection'),
-  revocation_endpoint: endpoint('revocation'),
-  end_session_endpoint: endpoint('logouts'),
-  jwks_endpoint: endpoint('keys'),
-  extra_jwks_uris: described(list(url), "The URLs of further keys, which count as the issuer's own."),
+  revocation_endpoint: added(endpoint('revocation')),
+  end_session_endpoint: added(endpoint('logouts')),
+  jwks_endpoint: added(endpoint('keys')),
+  extra_jwks_uris: added(described(list(url), "The URLs of further keys, which count as the issuer's own.")),
   cache_introspection: described(flag(true), 'Keeps the results of introspection.'),
   cache_ttl: described(
     seconds(3600),
@@ -106,7 +115,7 @@ export const openidFields = {
   authorization_query_args_names: described(words, 'The names of further parameters of a sign-in.'),
   authorization_query_args_values: described(words, 'The values of these parameters, in the same order.'),
   redirect_uri: described(
-    list(url),
+    list(url, { warn: warnOfRedirectForm }),
     "Where the issuer sends browsers back to. Troop takes the URL with the request's host, or else the first. If this is not set, it takes the URL of the request.",
   ),
   login_action: described(
@@ -117,13 +126,17 @@ export const openidFields = {
     list(text({ format: location }), { len_max: 1 }),
     'The target of the `login_action` `redirect`.',
   ),
-  unauthorized_redirect_uri: described(
-    list(text({ format: location }), { len_max: 1 }),
-    'Where a request is redirected to, in place of getting 401. That page must be open to all, or the redirects never end.',
+  unauthorized_redirect_uri: added(
+    described(
+      list(text({ format: location }), { len_max: 1 }),
+      'Where a request is redirected to, in place of getting 401. That page must be open to all, or the redirects never end.',
+    ),
   ),
-  forbidden_destroy_session: described(
-    flag(true),
-    'Ends the session of a browser that gets 403 from this plugin for a page, so that its next try has fresh claims.',
+  forbidden_destroy_session: added(
+    described(
+      flag(true),
+      'Ends the session of a browser that gets 403 from this plugin for a page, so that its next try has fresh claims.',
+    ),
   ),
   search_user_info: described(
     flag(false),
@@ -163,9 +176,11 @@ export const openidFields = {
     headerName,
     'The header in which the service gets the ID token of a session.',
   ),
-  upstream_user_info_header: described(
-    headerName,
-    'The header in which the service gets the user info of a session, as JSON in base64. It turns on `search_user_info`.',
+  upstream_user_info_header: added(
+    described(
+      headerName,
+      'The header in which the service gets the user info of a session, as JSON in base64. It turns on `search_user_info`.',
+    ),
   ),
   logout_uri_suffix: described(text(), 'The end of the paths that end a session, such as `/logout`.'),
   logout_methods: described(
@@ -186,9 +201,11 @@ export const openidFields = {
     text({ ...required, default: 'session', format: cookieName }),
     'The name of the cookie.',
   ),
-  session_cookie_domain: described(
-    text({ format: domain }),
-    'The attribute `Domain` of the cookie. All hosts in that domain then get the cookie.',
+  session_cookie_domain: added(
+    described(
+      text({ format: domain }),
+      'The attribute `Domain` of the cookie. All hosts in that domain then get the cookie.',
+    ),
   ),
   session_cookie_same_site: described(
     text({

@@ -84,8 +84,7 @@ export class SignIn {
     try {
       const grant = await new IssuerClient(this.#issuers, { ...settings, search_user_info }).redeem(
         attempt,
-        // A node of 0.3.0 records no wishes, and has sent the URL in its normalized form.
-        origin.wishes ? redirectUri : new URL(redirectUri).href,
+        redirectUri,
         clientUrl(request).search,
       )
       const kept = earlier
@@ -198,19 +197,14 @@ function attemptOf(secret: string, settings: Settings): Attempt {
   }
 }
 
-/** A configured URL stays as it is written, since issuers compare texts: `https://host` is not `https://host/`. */
+/** Returns the URL in its normal form. Issuers compare texts, and users of 0.3.0 have registered that form. */
 function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callbackPath?: string): string {
   const { scheme, host, path } = clientUrl(request)
   const own = URL.parse(`${scheme}://${host}${path}`)
   if (!own) throw new Refusal(400, 'The request has no valid host')
-  const given = (redirect_uri ?? []).map((uri) => (isSendable(uri) ? uri : new URL(uri, own).href))
-  const fitting = given.find((uri) => new URL(uri).host === own.host) ?? given[0]
-  return fitting ?? new URL(own.origin + (callbackPath ?? path)).href
-}
-
-/** A path needs its host, and characters beyond ASCII need their escapes. */
-function isSendable(uri: string): boolean {
-  return URL.canParse(uri) && /^[\x21-\x7e]+$/.test(uri)
+  const given = (redirect_uri ?? []).map((uri) => new URL(uri, own))
+  const fitting = given.find((uri) => uri.host === own.host) ?? given[0]
+  return (fitting ?? new URL(own.origin + (callbackPath ?? path))).href
 }
 
 /** People have registered these paths with their issuers, which compare them exactly. */
