@@ -132,7 +132,18 @@ const subfolders: Readonly<Record<string, readonly string[]>> = {
   'plugin-kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging', 'tracing'],
   proxy: ['http', 'access-log', 'stats', 'inbound', 'outbound', 'pipeline', 'routing', loose],
   admin: ['server', 'kong3'],
-  node: ['host', 'counters', 'agent', 'workers', 'problems', 'metrics', 'admin', 'declarative', loose],
+  node: [
+    'host',
+    'counters',
+    'agent',
+    'workers',
+    'problems',
+    'metrics',
+    'admin',
+    'declarative',
+    'steps',
+    loose,
+  ],
 }
 
 /** Collections of independent files, each of which others may import. */

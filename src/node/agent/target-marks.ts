@@ -29,9 +29,9 @@ const silentMsMax = 20_000
 export class TargetMarks {
   /** For other nodes. */
   readonly answers: Answers
-  readonly #monitor: () => HealthMonitor
+  readonly #monitor: HealthMonitor
 
-  constructor(monitor: () => HealthMonitor) {
+  constructor(monitor: HealthMonitor) {
     this.#monitor = monitor
     this.answers = {
       [setMethod]: (params) => this.#apply(targetMark.parse(params)),
@@ -48,7 +48,7 @@ export class TargetMarks {
   /** Copies the verdicts by hand of other nodes. Waits for the first reply, at most `adoptMs`. */
   async adopt(cluster: Pick<Cluster, 'ask' | 'name' | 'registered'>, clock: Clock): Promise<void> {
     // The verdicts are about addresses, so names have to be resolved first.
-    await this.#monitor().settle()
+    await this.#monitor.settle()
     const endMs = clock.monotonic() + adoptMs
     const rows = await cluster.registered().catch(() => [])
     const isAlone = rows.every(({ name, silentMs }) => name === cluster.name || silentMs > silentMsMax)
@@ -65,12 +65,12 @@ export class TargetMarks {
   }
 
   #apply({ upstream, target, address, isHealthy }: TargetMark): object {
-    this.#monitor().find(upstream)?.setHealth(target, address, isHealthy)
+    this.#monitor.find(upstream)?.setHealth(target, address, isHealthy)
     return {}
   }
 
   #list(): TargetMark[] {
-    return [...this.#monitor().upstreams].flatMap(({ id: upstream, marked }) =>
+    return [...this.#monitor.upstreams].flatMap(({ id: upstream, marked }) =>
       marked.map(([target, address]) => ({ upstream, target, address, isHealthy: false })),
     )
   }

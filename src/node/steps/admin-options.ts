@@ -1,0 +1,103 @@
+// Connects the Admin APIs and the status listener with the parts of the node. A reload calls for the options again.
+import { hostname } from 'node:os'
+import { Deadline } from '../../base/deadline.ts'
+import type { JsonObject } from '../../base/json.ts'
+import { maskConfiguration } from '../../config/config.ts'
+import { readTransactions } from '../../event-log/transactions.ts'
+import { ChangeLog } from '../../history/change-log.ts'
+import type { CacheView } from '../../kong08/admin/cache-view.ts'
+import { PostgresRowSearch } from '../../store/row-search.ts'
+import type { AdminApisOptions } from '../admin/admin-apis.ts'
+import { copyViewOf } from '../admin/copy-view.ts'
+import { explain } from '../admin/explain.ts'
+import { agentHealth } from '../agent/agent-state.ts'
+import { ClusterActivity } from '../metrics/cluster-activity.ts'
+import type { Metrics } from '../metrics/metrics.ts'
+import { readinessDetails } from '../problems/problem-sources.ts'
+import type { WorkerPool } from '../workers/worker-pool.ts'
+import type { WithJobs } from './jobs.ts'
+import { retentionOf } from './node-setup.ts'
+
+export interface WithMetrics extends WithJobs {
+  readonly cacheView: CacheView
+  readonly metrics: Metrics
+}
+
+/** @param plugins  default: the loaded ones; a reload passes the new ones for a check */
+export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins): AdminApisOptions {
+  const { agent, database, workers } = node
+  const { config, adminPair } = node.setup
+  const { clock, random, logger } = node.services
+  return {
+    config,
+    name: agent.cluster.name,
+    pair: adminPair,
+    store: agent.store,
+    plugins,
+    publish: (written, waitMs) => agent.publish(written, waitMs),
+    ackTimeoutMs: config['cluster.ack_timeout'],
+    runApart: node.configurationProcesses.run,
+    cluster: agent.cluster,
+    activity: new ClusterActivity({
+      cluster: agent.cluster,
+      transactions: (request) => readTransactions(database, request),
+      upstreams: () => node.activity.upstreams(),
+      clock,
+    }),
+    copy: copyViewOf(agent),
+    rowSearch: new PostgresRowSearch(database),
+    changeLog: new ChangeLog(database, retentionOf(config)),
+    log: agent.events,
+    cache: node.cacheView,
+    metrics: () => node.metrics.text(),
+    targetHealth: {
+      health: (upstream) => node.upstreams.find(upstream),
+      mark: (mark) => node.targetMarks.set(agent.cluster, mark),
+    },
+    pluginRoutes: node.pluginHosts.routesOf(plugins),
+    status: () => connectionCounts(workers),
+    health: () => ({
+      ...readinessOf(node),
+      ...readinessDetails(node.problems.problems),
+      workers: workers.state,
+      ...agentHealth(agent),
+    }),
+    explain: (question) => explain(question, agent.store, workers),
+    countNodes: async () => (await agent.cluster.registered()).length,
+    configuration: maskConfiguration(config) as JsonObject,
+    version: node.version,
+    hostname: hostname(),
+    tokens: [config.admin_api_token ?? [], config.admin_api_tokens].flat(),
+    readTokens: config.admin_api_read_tokens,
+    origins: config.admin_api_origins,
+    insecure: config.admin_api_insecure,
+    accessLog: node.logs.adminAccessLog,
+    logger: logger.scope('admin'),
+    clock,
+    random,
+  }
+}
+
+function connectionCounts(workers: WorkerPool): ReturnType<AdminApisOptions['status']> {
+  return {
+    connections_active: workers.count('active'),
+    connections_reading: workers.count('reading'),
+    connections_writing: workers.count('writing'),
+    connections_waiting: workers.count('waiting'),
+    connections_accepted: workers.count('accepted'),
+    connections_handled: workers.count('handled'),
+    total_requests: workers.count('requests'),
+  }
+}
+
+/** With the reason if the node should get no traffic. */
+function readinessOf({ life, workers, staleness, services }: WithMetrics): {
+  ready: boolean
+  reason?: string
+} {
+  if (life.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }
+  if (workers.running === 0) return { ready: false, reason: 'no worker runs' }
+  if (staleness?.deadline && new Deadline(staleness.deadline, services.clock).hasPassed())
+    return { ready: false, reason: 'configuration not confirmed up to date within cluster.max_staleness' }
+  return { ready: true }
+}

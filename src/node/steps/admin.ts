@@ -1,0 +1,48 @@
+// Starts the metrics, and opens the Admin APIs on the ports that the waiting room gives up.
+import { CacheView } from '../../kong08/admin/cache-view.ts'
+import { AdminApis } from '../admin/admin-apis.ts'
+import { Metrics } from '../metrics/metrics.ts'
+import { adminOptionsOf, type WithMetrics } from './admin-options.ts'
+import type { WithJobs } from './jobs.ts'
+import { assumesNoLag, cacheBytesOf } from './node-setup.ts'
+
+/** All parts of a node. */
+export interface WholeNode extends WithMetrics {
+  readonly admins: AdminApis
+}
+
+export async function openAdmin(earlier: WithJobs): Promise<WholeNode> {
+  const { options, life, listeners, agent, workers } = earlier
+  const cacheView = new CacheView(agent.catalog, () => workers.count('routed'))
+  const metrics = life.resources.use('metrics', createMetrics(earlier))
+  metrics.start()
+  const node = { ...earlier, cacheView, metrics, admins: new AdminApis() }
+  node.statusListener.serve(adminOptionsOf(node))
+  await node.waitingRoom.stop()
+  await node.admins.start(adminOptionsOf(node), {
+    resources: life.resources,
+    onListening: listeners.add,
+    report: options.report,
+  })
+  return node
+}
+
+function createMetrics(node: WithJobs): Metrics {
+  const { agent, database, workers, version, upstreams, problems, logs, setup } = node
+  return new Metrics({
+    agent,
+    database,
+    workers,
+    version,
+    upstreams,
+    problems,
+    logs,
+    history: node.historyReach,
+    assumesNoLag: assumesNoLag(setup.config),
+    jobFailures: () => node.jobs.failures,
+    plugins: () => setup.plugins,
+    cacheBytesMax: cacheBytesOf(setup.config).all,
+    startedAtMs: node.life.startedAtMs,
+    clock: node.services.clock,
+  })
+}

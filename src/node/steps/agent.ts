@@ -1,0 +1,116 @@
+// Puts the agent together, with the health checks that its catalog feeds. Nothing reaches Postgres or other nodes yet.
+import assert from 'node:assert/strict'
+import { HealthMonitor } from '../../balancing/health-monitor.ts'
+import { deadlineBuffer } from '../../base/deadline.ts'
+import type { ClusterOptions } from '../../cluster/cluster.ts'
+import { parseKeys } from '../../cluster/transport/keys.ts'
+import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
+import { appliedNames, type Config } from '../../config/config.ts'
+import { LostChangesFiles } from '../admin/lost-changes-files.ts'
+import { pluginAnswers } from '../admin/plugin-hosts.ts'
+import { Agent, type AgentOptions } from '../agent/agent.ts'
+import { postgresDatastore } from '../agent/agent-datastore.ts'
+import { copyOptions } from '../agent/copy-options.ts'
+import { probeTls } from '../agent/probe-tls.ts'
+import { TargetMarks } from '../agent/target-marks.ts'
+import { UpstreamFeed } from '../agent/upstream-feed.ts'
+import { openCopyFolder } from '../host/copy-folder.ts'
+import { identify, rename } from '../host/identity.ts'
+import { createResolver } from '../host/network-options.ts'
+import { entitiesOf } from '../host/plugins.ts'
+import { activityAnswers } from '../metrics/node-activity.ts'
+import type { WithDatabase } from './database.ts'
+import type { LaterParts } from './later-parts.ts'
+import { assumesNoLag, cacheBytesOf, retentionOf } from './node-setup.ts'
+
+export interface WithAgent extends WithDatabase {
+  readonly agent: Agent
+  readonly upstreams: HealthMonitor
+  readonly targetMarks: TargetMarks
+  readonly lostChanges: LostChangesFiles
+  readonly staleness: ClusterOptions['staleness']
+}
+
+export async function createAgent(node: WithDatabase): Promise<WithAgent> {
+  const { setup, services, life, later, database } = node
+  const { clock, logger } = services
+  const { config } = setup
+  const folder = await openCopyFolder(config, node.nodeFiles, services, life.resources)
+  const upstreams = life.resources.use('upstreams', createMonitor(node))
+  const targetMarks = new TargetMarks(upstreams)
+  const lostChanges = new LostChangesFiles(node.dir, () => setup.plugins)
+  const staleness = stalenessOf(config)
+  const agent: Agent = new Agent({
+    ...copyOptions(folder, config, node.datastore, () => setup.plugins),
+    datastore: postgresDatastore(database, clock, logger.scope('database')),
+    entities: entitiesOf(setup.plugins),
+    heartbeatIntervalMs: config['cluster.heartbeat_interval'],
+    cluster: {
+      ...clusterSettings(node),
+      rename: () => rename(config, agent.cluster.address),
+      staleness,
+      answers: { ...targetMarks.answers, ...laterAnswers(later) },
+      load: () => later.activity?.load(),
+    },
+    cacheBytes: cacheBytesOf(config).agent,
+    filterKeysMax: config.filter_keys_max,
+    retention: retentionOf(config),
+    settle: () => upstreams.settle(),
+    saveLoss: (loss) => lostChanges.save(loss),
+    bringsConfiguration: appliedNames(config).length > 0,
+    services,
+  })
+  const vaultOptions = { logger: logger.scope('balancing'), envPrefix: config.vault_env_prefix }
+  agent.catalog.attach(new UpstreamFeed(agent.catalog, upstreams, vaultOptions))
+  return { ...node, agent, upstreams, targetMarks, lostChanges, staleness }
+}
+
+function createMonitor({ setup, services: { clock, logger } }: WithDatabase): HealthMonitor {
+  return new HealthMonitor({
+    resolver: createResolver(setup.config, clock),
+    tlsFor: probeTls(() => setup.proxy.upstreamTls),
+    workers: setup.config.workers,
+    clock,
+    logger: logger.scope('balancing'),
+  })
+}
+
+function clusterSettings({ options, setup, services }: WithDatabase) {
+  const { config } = setup
+  const logger = services.logger.scope('cluster')
+  const keys =
+    config['cluster.encrypt'].length > 0 ? () => parseKeys(setup.config['cluster.encrypt']) : undefined
+  return {
+    makeTransport: (urgent) =>
+      new TlsTransport({ listen: config.cluster_listen, urgent, clock: services.clock, logger, keys }),
+    identify: (port) => identify(config, port, options.report, logger),
+    profile: config['cluster.profile'],
+    timing: {
+      probeIntervalMs: config['cluster.probe_interval'],
+      probeTimeoutMs: config['cluster.probe_timeout'],
+      indirectProbes: config['cluster.indirect_probes'],
+      suspicionMs: config['cluster.suspicion_timeout'],
+      lagToleratedMs: config['cluster.lag_tolerated'],
+      syncIntervalMs: config['cluster.sync_interval'],
+      redialMostMs: config['cluster.redial_interval'],
+    },
+    autoJoin: config['cluster.auto-join'],
+    purgeOnJoin: config['cluster.purge_on_join'],
+    assumesNoLag: assumesNoLag(config),
+  } satisfies Partial<AgentOptions['cluster']>
+}
+
+function laterAnswers(later: LaterParts) {
+  const pluginHosts = () => {
+    assert(later.pluginHosts, 'the agent listens before the plugins can answer')
+    return later.pluginHosts
+  }
+  return { ...pluginAnswers(pluginHosts), ...activityAnswers(() => later.activity) }
+}
+
+/** With `refuse`, all threads share the deadline after which they serve nothing. */
+function stalenessOf(config: Config): ClusterOptions['staleness'] {
+  const maxMs = config['cluster.max_staleness']
+  if (maxMs === undefined) return undefined
+  return { maxMs, deadline: config['cluster.on_stale'] === 'refuse' ? deadlineBuffer() : undefined }
+}

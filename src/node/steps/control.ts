@@ -1,0 +1,87 @@
+// Opens the port on which commands such as `troop status` and `troop reload` reach the node.
+import assert from 'node:assert/strict'
+import { formatAddress } from '../../base/address.ts'
+import type { ControlMethods, NodeStatus, Stopping } from '../../control/control.ts'
+import { createControlServer } from '../../control/server.ts'
+import { makeToken } from '../../control/token.ts'
+import { problemsMax } from '../../reports/row-problem.ts'
+import { explain } from '../admin/explain.ts'
+import { agentStatus } from '../agent/agent-state.ts'
+import { NodeWaits } from '../host/errors.ts'
+import { flagVariables } from '../host/flag-variables.ts'
+import type { HistoryReach } from '../metrics/history-reach.ts'
+import type { WithWorkers } from './workers.ts'
+
+export interface Controlled extends WithWorkers {
+  readonly historyReach: HistoryReach
+}
+
+/** Does nothing if the port is open already. */
+export async function openControl(node: Controlled): Promise<void> {
+  const { life, later, listeners, nodeFiles } = node
+  const { clock, random, logger } = node.services
+  if (listeners.bound.cluster_listen_rpc) return
+  const token = makeToken(random)
+  const server = await createControlServer({
+    listen: node.setup.config.cluster_listen_rpc,
+    token,
+    methods: methodsOf(node),
+    requireStarted: () => {
+      if (life.state === 'starting') throw new NodeWaits(later.waitingRoom?.reason ?? 'it starts')
+    },
+    logger: logger.scope('control'),
+    clock,
+  })
+  life.resources.use('control', server)
+  listeners.add('cluster_listen_rpc', server.address)
+  life.resources.defer('control file', () => nodeFiles.withdraw())
+  const access = { address: formatAddress(server.address), token }
+  await nodeFiles.publish(access, { clock, logger: logger.scope('node') })
+}
+
+function methodsOf(node: Controlled): ControlMethods {
+  const { agent, workers, later } = node
+  return {
+    status: () => statusOf(node),
+    reload: () => {
+      assert(later.reloader, 'a node that starts takes no reload')
+      return later.reloader.reload()
+    },
+    stop: () => stopOnCommand(node, 'stop'),
+    quit: () => stopOnCommand(node, 'quit'),
+    wouldPause: () => agent.cluster.wouldPause(),
+    positions: () => agent.cluster.positions(),
+    reachability: () => agent.cluster.reachability(),
+    explain: (question) => explain(question, agent.store, workers),
+    verify: async (limitMs) => Object.fromEntries(await agent.cluster.verify(limitMs)),
+    forceLeave: (name, prune) => agent.cluster.forceLeave(name, prune),
+  }
+}
+
+async function statusOf(node: Controlled): Promise<NodeStatus> {
+  const { life, later } = node
+  const history = await node.historyReach.read()
+  const waitsFor = later.waitingRoom?.reason
+  return {
+    pid: process.pid,
+    version: node.version,
+    uptimeMs: Math.round(node.services.clock.monotonic() - life.startedAtMs),
+    ready: life.state === 'serving',
+    workers: node.workers.state,
+    listeners: node.listeners.bound,
+    datastore: node.datastore.description,
+    ...agentStatus(node.agent),
+    ...(waitsFor !== undefined && { waitsFor }),
+    ...(history && { history }),
+    problems: later.problems?.problems.slice(0, problemsMax) ?? [],
+    ...flagVariables(node.options.env ?? process.env),
+  }
+}
+
+async function stopOnCommand({ life, agent }: Controlled, how: 'stop' | 'quit'): Promise<Stopping> {
+  life.stop(how)
+  if (life.state === 'starting') return { pauses: false }
+  const { remainingMs: delayMs } = life.drainDelay
+  if (delayMs > 0) return { pauses: await agent.cluster.wouldPause(), delayMs }
+  return { pauses: (await agent.cluster.depart()) === 'paused' }
+}

@@ -1,0 +1,62 @@
+// Loads the plugins, starts the embedded Postgres if the node has one, and opens the pools of connections.
+import { withTimeout } from '../../base/clock.ts'
+import { TroopError } from '../../base/errors.ts'
+import type { Config } from '../../config/config.ts'
+import { Database } from '../../database/database.ts'
+import { neededMigrations } from '../../database/migrate.ts'
+import {
+  type Datastore,
+  migrationModules,
+  openDatastore,
+  passwordsOf,
+  type SystemServices,
+} from '../host/datastore.ts'
+import { loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
+import { SecretWatcher } from '../host/secret-watcher.ts'
+import { type NodeSetup, withPlugins } from './node-setup.ts'
+import type { WithStatus } from './status.ts'
+
+export interface WithDatabase extends WithStatus {
+  readonly setup: NodeSetup
+  readonly datastore: Datastore
+  readonly database: Database
+}
+
+/** Time for running queries at a stop. Their callers have stopped already. */
+const databaseStopMs = 2000
+
+export async function openDatabase(node: WithStatus): Promise<WithDatabase> {
+  const { options, services, life, later } = node
+  const setup = await loadPlugins(node)
+  const datastore = await openDatastore(setup.config, services, life.resources, life.interruption)
+  options.report(`database...........${datastore.description}`)
+  const database = new Database(datastore.options, {
+    logger: services.logger.scope('database'),
+    needed: () => neededMigrations(migrationModules(setup.plugins)),
+  })
+  life.resources.defer('database', () => closeDatabase(database, services))
+  database.keepWarm()
+  // A node that starts may wait for the password. The watcher offers the other secrets again until the node is ready.
+  const takeSecrets = (config: Config) => {
+    database.changePasswords(passwordsOf(config))
+    if (life.state === 'serving') later.reloader?.takeSecrets(config)
+  }
+  life.resources.use('secret files', new SecretWatcher(() => setup.config, takeSecrets, services)).start()
+  return { ...node, setup, datastore, database }
+}
+
+async function loadPlugins({ options, setup, services }: WithStatus): Promise<NodeSetup> {
+  const { config, proxy } = setup
+  const loaded = await loadUsablePlugins(config.custom_plugins, options.configPath, proxy.pluginVersions)
+  if (config.strict_start) for (const error of loaded.failures.values()) throw error
+  logSharedNames(services.logger.scope('node'), loaded.plugins, [])
+  return withPlugins(setup, loaded)
+}
+
+/** Does not wait for an unresponsive server. */
+function closeDatabase(database: Database, { clock, logger }: SystemServices): Promise<void> {
+  const timeout = () => new TroopError('datastore-away', 'queries were still pending')
+  return withTimeout(clock, databaseStopMs, database.stop(), timeout).catch((error) => {
+    logger.warn('datastore connections closed with pending queries', { error })
+  })
+}

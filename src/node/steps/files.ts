@@ -1,0 +1,57 @@
+// Applies the files that describe the gateway (`troop start --apply`), before the proxy takes its first request.
+import { appliedNames } from '../../config/config.ts'
+import { ConfigurationProcesses } from '../declarative/configuration-processes.ts'
+import { FileApplier } from '../declarative/file-applier.ts'
+import { pluginTypes } from '../host/plugins.ts'
+import type { Joined } from './joining.ts'
+import { retentionOf } from './node-setup.ts'
+
+export interface WithFiles extends Joined {
+  readonly configurationProcesses: ConfigurationProcesses
+}
+
+export async function applyFiles(joined: Joined): Promise<WithFiles> {
+  const { options, setup, life, later, agent } = joined
+  const configurationProcesses = life.resources.use('configuration processes', createProcesses(joined))
+  const node = { ...joined, configurationProcesses }
+  const names = appliedNames(setup.config)
+  if (names.length === 0) return node
+  later.files = life.resources.use('files', createApplier(node))
+  // A node that has started from its copy applies them when Postgres returns.
+  if (agent.copyState.resumedMs !== undefined) return node
+  options.report(`Applying ${names.join(' and ')}`)
+  for (const omission of await later.files.start()) options.report(omission)
+  return node
+}
+
+function createProcesses({ setup, database }: Joined): ConfigurationProcesses {
+  return new ConfigurationProcesses(() => ({
+    database: database.options,
+    customPlugins: setup.proxy.config.custom_plugins,
+    pluginDir: setup.proxy.pluginDir,
+    pluginVersions: setup.proxy.pluginVersions,
+    workingDir: setup.config.working_dir,
+    retention: retentionOf(setup.config),
+    apiTimeouts: {
+      connect_timeout: setup.config['proxy.connect_timeout'],
+      write_timeout: setup.config['proxy.send_timeout'],
+      read_timeout: setup.config['proxy.read_timeout'],
+    },
+  }))
+}
+
+function createApplier({ setup, agent, services, configurationProcesses }: WithFiles): FileApplier {
+  const { apply: names, apply_text: text, apply_env: env, apply_skip_unknown: skip_unknown } = setup.config
+  return new FileApplier({
+    names,
+    text,
+    reading: { env, skip_unknown },
+    plugins: () => pluginTypes(setup.plugins),
+    store: agent.store,
+    runApart: configurationProcesses.run,
+    publish: (written) => agent.publish(written, setup.config['cluster.ack_timeout']),
+    log: agent.events,
+    node: agent.cluster.name,
+    services,
+  })
+}

@@ -1,0 +1,107 @@
+// The first step of a start: the working directory, the pid file, the log and the signals. It also checks that the ports are free.
+import { type Address, formatAddress } from '../../base/address.ts'
+import { systemClock } from '../../base/clock.ts'
+import { packageVersion } from '../../base/os/version.ts'
+import { systemRandom } from '../../base/random.ts'
+import type { Config } from '../../config/config.ts'
+import { adminAddresses } from '../admin/admin-apis.ts'
+import type { SystemServices } from '../host/datastore.ts'
+import { NodeFiles } from '../host/node-files.ts'
+import { NodeLogs } from '../host/node-logs.ts'
+import { requireFreePorts } from '../host/ports.ts'
+import { handleSignals } from '../host/signals.ts'
+import { prepareWorkingDir, type WorkingDir, workingDirAt } from '../host/working-dir.ts'
+import type { LaterParts } from './later-parts.ts'
+import type { NodeLife } from './node-life.ts'
+
+export interface NodeOptions {
+  readonly config: Config
+  /** Read again by a reload; undefined without a file. */
+  readonly configPath: string | undefined
+  /** Environment for reloads. Default: that of the process. */
+  readonly env?: Readonly<Record<string, string | undefined>>
+  /** Called with a line for each step of the start. */
+  readonly report: (line: string) => void
+  /** True to log to standard output, false for a file in the working directory. */
+  readonly foreground: boolean
+}
+
+export interface Host {
+  readonly options: NodeOptions
+  readonly version: string
+  readonly life: NodeLife
+  readonly later: LaterParts
+  readonly dir: WorkingDir
+  readonly nodeFiles: NodeFiles
+  readonly logs: NodeLogs
+  readonly services: SystemServices
+  readonly listeners: Listeners
+}
+
+interface Listeners {
+  /** Addresses by setting. */
+  readonly bound: Readonly<Record<string, string>>
+  /** Records an address, and reports it as a step of the start. */
+  readonly add: (setting: string, address: Address) => void
+}
+
+export async function openHost(options: NodeOptions, life: NodeLife): Promise<Host> {
+  const { config, report, foreground } = options
+  const dir = workingDirAt(config.working_dir)
+  if (await prepareWorkingDir(dir.path, systemRandom)) report(`Creating working directory at ${dir.path}`)
+  report(`Setting working directory to ${dir.path}`)
+  const nodeFiles = await NodeFiles.acquire(dir, systemRandom)
+  life.resources.defer('pid file', () => nodeFiles.release())
+  await nodeFiles.takeOver()
+  const logs = new NodeLogs(config, foreground ? '/dev/stdout' : dir.logFile)
+  life.logger = logs.logger
+  await life.resources.use('logs', logs).start()
+  const host: Host = {
+    options,
+    version: packageVersion(),
+    life,
+    later: {},
+    dir,
+    nodeFiles,
+    logs,
+    services: { clock: systemClock, random: systemRandom, logger: logs.logger },
+    listeners: createListeners(report),
+  }
+  life.resources.defer('signals', obeySignals(host))
+  await requireFreePorts({
+    proxy_listen: config.proxy_listen,
+    proxy_listen_ssl: config.proxy_listen_ssl,
+    stream_listen: config.stream_listen ?? [],
+    ...adminAddresses(config),
+    cluster_listen: config.cluster_listen,
+    cluster_listen_rpc: config.cluster_listen_rpc,
+  })
+  return host
+}
+
+function createListeners(report: NodeOptions['report']): Listeners {
+  const bound: Record<string, string> = {}
+  return {
+    bound,
+    add(setting, address) {
+      bound[setting] = formatAddress(address)
+      report(`${`${setting}.`.padEnd(19, '.')}${formatAddress(address)}`)
+    },
+  }
+}
+
+/** Returns a function that removes the handlers. */
+function obeySignals({ options, life, later, logs }: Host): () => void {
+  const logger = logs.logger.scope('node')
+  return handleSignals({
+    terminate: () => life.stop((later.reloader ?? options).config.stop_on_sigterm),
+    stop: () => life.stop('stop'),
+    quit: () => life.stop('quit'),
+    reload: () => {
+      if (life.state === 'serving')
+        later.reloader?.reload().catch((error) => logger.error('reload refused', { error }))
+    },
+    reopenLog: () => logs.reopen(),
+    failed: (error) => life.fail(error),
+  })
+}

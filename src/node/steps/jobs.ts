@@ -1,0 +1,24 @@
+// Starts the background jobs of plugins, such as the orders of acme.
+import { PluginJobs } from '../admin/plugin-jobs.ts'
+import type { WithProxy } from './proxy.ts'
+
+export interface WithJobs extends WithProxy {
+  readonly jobs: PluginJobs
+}
+
+export function startJobs(node: WithProxy): WithJobs {
+  const { setup } = node
+  const jobs = new PluginJobs({
+    ...node.services,
+    agent: node.agent,
+    database: node.database,
+    hosts: node.pluginHosts,
+    plugins: () => setup.plugins,
+    config: () => setup.config,
+    authorities: () => setup.proxy.upstreamTls.authorities,
+    outgoingProxy: () => setup.proxy.outgoingProxy,
+  })
+  node.later.jobs = jobs
+  node.life.resources.use('jobs of plugins', jobs).start()
+  return { ...node, jobs }
+}

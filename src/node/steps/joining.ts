@@ -1,0 +1,87 @@
+// Starts the agent (agent/startup.ts): migrations, registration and the load of all whole tables. Without Postgres the node
+// serves from its local copy, or waits.
+import { ChangeLog } from '../../history/change-log.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { PluginHosts } from '../admin/plugin-hosts.ts'
+import { WaitingRoom } from '../admin/waiting-room.ts'
+import { LogIndexer } from '../agent/log-indexer.ts'
+import { Sweeper } from '../agent/sweeper.ts'
+import { migrateDatastore, requireOwnVersion } from '../host/datastore.ts'
+import { entitiesOf, reportMissingPlugins, requirePlugins, requireRoutePlugins } from '../host/plugins.ts'
+import { HistoryReach } from '../metrics/history-reach.ts'
+import { byEntity } from '../workers/row-writer.ts'
+import { type Controlled, openControl } from './control.ts'
+import { retentionOf } from './node-setup.ts'
+import type { WithWorkers } from './workers.ts'
+
+export interface Joined extends Controlled {
+  readonly pluginHosts: PluginHosts
+  readonly waitingRoom: WaitingRoom
+}
+
+export async function joinCluster(launched: WithWorkers): Promise<Joined> {
+  const node = prepareToJoin(launched)
+  const { options, setup, life, later, agent, waitingRoom } = node
+  const bound = await agent.start(life.resources, {
+    prepare: () => prepareDatastore(node),
+    checkSchema: () => requireOwnVersion(node.database, setup.plugins),
+    onWaiting: (delay) => waitingRoom.wait(delay),
+    onLoadStalled: (error) => waitingRoom.waitForLoad(error),
+    onReturned: () => later.files?.follow(),
+    onOutdated: (error) => life.fail(error),
+  })
+  waitingRoom.endWait()
+  // A start from the copy has skipped `prepare`.
+  if (setup.config.strict_start) requireRoutePlugins(setup.plugins, agent.catalog.rows(gatewayTables.plugins))
+  if (agent.copyState.resumedMs !== undefined)
+    options.report('Postgres is away: the node serves from its local copy')
+  node.listeners.add('cluster_listen', bound)
+  startUpkeep(node)
+  return node
+}
+
+/** Other nodes can ask plugins as soon as the agent listens, and commands can ask a node that waits for Postgres. */
+function prepareToJoin(launched: WithWorkers): Joined {
+  const { options, setup, services, life, later, agent, workers, database } = launched
+  const pluginHosts = new PluginHosts({
+    cluster: agent.cluster,
+    plugins: () => setup.plugins,
+    writer: byEntity(launched.writer),
+    responseCache: workers.responseCache,
+    logger: services.logger,
+    clock: services.clock,
+  })
+  const historyReach = new HistoryReach({
+    read: () => new ChangeLog(database, retentionOf(setup.config)).reach(),
+    isAway: () => life.state !== 'serving' || agent.isAway(),
+    clock: services.clock,
+  })
+  const waitingRoom = new WaitingRoom({
+    ...options,
+    pair: setup.adminPair,
+    workers: () => workers.state,
+    onOpen: () => openControl({ ...launched, historyReach }),
+    services,
+  })
+  later.pluginHosts = pluginHosts
+  later.waitingRoom = life.resources.use('waiting room', waitingRoom)
+  return { ...launched, pluginHosts, historyReach, waitingRoom }
+}
+
+async function prepareDatastore(node: Joined): Promise<void> {
+  const { options, setup, agent } = node
+  const { plugins, pluginFailures: failures } = setup
+  await migrateDatastore(node.database, plugins, node.services, options.report, node.life.interruption)
+  if (setup.config.strict_start) await requirePlugins(plugins, agent.store)
+  else await reportMissingPlugins({ plugins, failures }, agent.store, options.report)
+}
+
+function startUpkeep({ setup, services, life, agent, database }: Joined): void {
+  const { clock, logger } = services
+  const entities = () => entitiesOf(setup.plugins)
+  const sweeper = new Sweeper({ ...services, logger: logger.scope('node'), database, entities })
+  life.resources.use('sweeper', sweeper).start()
+  const isAway = () => agent.isAway()
+  const indexer = new LogIndexer({ database, isAway, clock, logger: logger.scope('event-log') })
+  life.resources.use('log indexer', indexer).start()
+}

@@ -1,0 +1,32 @@
+import type { Config } from '../../config/config.ts'
+import type { Reloaded } from '../../control/control.ts'
+import type { PluginHosts } from '../admin/plugin-hosts.ts'
+import type { PluginJobs } from '../admin/plugin-jobs.ts'
+import type { WaitingRoom } from '../admin/waiting-room.ts'
+import type { FileApplier } from '../declarative/file-applier.ts'
+import type { NodeActivity } from '../metrics/node-activity.ts'
+import type { ProblemMonitor } from '../problems/problem-monitor.ts'
+
+/**
+ * Parts that an earlier part calls back. Each is undefined until its step has run, and the caller has to allow for that: a
+ * signal, a probe or another node can come at any moment of the start.
+ */
+export interface LaterParts {
+  pluginHosts?: PluginHosts
+  waitingRoom?: WaitingRoom
+  /** Stays undefined without files to apply. */
+  files?: FileApplier
+  problems?: ProblemMonitor
+  activity?: NodeActivity
+  jobs?: PluginJobs
+  reloader?: Reloading
+}
+
+export interface Reloading {
+  /** The settings as of the last reload. */
+  readonly config: Config
+  /** Changes nothing if the configuration is invalid. */
+  reload(): Promise<Reloaded>
+  /** Takes settings that differ from the present ones only in their secrets. */
+  takeSecrets(config: Config): void
+}

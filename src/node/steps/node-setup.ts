@@ -1,0 +1,82 @@
+// The settings, certificates and plugins of a node, which a reload replaces, and the values that follow from them.
+import { appliedNames, type Config, withoutSecrets } from '../../config/config.ts'
+import type { Retention } from '../../event-log/log-pruner.ts'
+import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
+import { adminListeners } from '../admin/admin-apis.ts'
+import { loadPair, loadUpstreamAuthorities } from '../host/certificates.ts'
+import type { SystemServices } from '../host/datastore.ts'
+import { type LoadedPlugins, pluginDirOf, pluginVersions } from '../host/plugins.ts'
+import type { WorkingDir } from '../host/working-dir.ts'
+import type { ProxySetup } from '../workers/worker-protocol.ts'
+
+/** A reload assigns all members, so parts read them at each use. */
+export interface NodeSetup extends ListenerSetup {
+  plugins: readonly Plugin[]
+  /** The errors of custom plugins that this node runs without. */
+  pluginFailures: LoadedPlugins['failures']
+}
+
+/** The part of the setup that is known before the plugins are loaded. */
+export interface ListenerSetup {
+  config: Config
+  /** As last sent to the workers. */
+  proxy: ProxySetup
+  /** Undefined without an HTTPS listener. */
+  adminPair: KeyPair | undefined
+}
+
+interface Place {
+  readonly options: { readonly configPath: string | undefined }
+  readonly dir: WorkingDir
+  readonly services: SystemServices
+}
+
+/** Reads the files that the settings name. @throws {CertificateUnusable} */
+export async function readListenerSetup(config: Config, place: Place): Promise<ListenerSetup> {
+  const proxy = await readProxySetup(config, place)
+  const hasHttps = [...adminListeners(config), ...(config.status_listen ?? [])].some(({ ssl }) => ssl)
+  const adminPair = hasHttps ? await loadPair('admin_api_ssl', config, place.dir, place.services) : undefined
+  return { config, proxy, adminPair }
+}
+
+async function readProxySetup(config: Config, { options, dir, services }: Place): Promise<ProxySetup> {
+  return {
+    config: withoutSecrets(config),
+    expectsRoutes: config.kong_env || appliedNames(config).length > 0,
+    pair: await loadPair('ssl', config, dir, services),
+    upstreamTls: {
+      authorities: await loadUpstreamAuthorities(config),
+      verify: config['proxy.upstream_verify'],
+    },
+    outgoingProxy: outgoingProxyOf(config),
+    pluginDir: pluginDirOf(options.configPath),
+    pluginVersions: await pluginVersions(config.custom_plugins, options.configPath),
+  }
+}
+
+function outgoingProxyOf(config: Config): ProxySetup['outgoingProxy'] {
+  const { outgoing_proxy: url, outgoing_proxy_exceptions: exceptions } = config
+  return url === undefined ? undefined : { url, exceptions }
+}
+
+/** Workers and child processes load the custom plugins that this thread could load. */
+export function withPlugins(setup: ListenerSetup, { plugins, failures, custom }: LoadedPlugins): NodeSetup {
+  const proxy = { ...setup.proxy, config: { ...setup.proxy.config, custom_plugins: custom } }
+  return { ...setup, proxy, plugins, pluginFailures: failures }
+}
+
+export function retentionOf(config: Config): Retention {
+  return { keepDays: config['log.keep_days'], keepEvents: config['log.keep_events'] }
+}
+
+export function assumesNoLag(config: Config): boolean {
+  return config['cluster.unconfirmed_lag'] === 'zero'
+}
+
+/** Share of `memory_cache_size` for the node's own cache. The workers divide the rest. */
+const agentCacheShare = 0.5
+
+export function cacheBytesOf(config: Config): { all: number; agent: number; workers: number } {
+  const all = config.memory_cache_size * 2 ** 20
+  return { all, agent: all * agentCacheShare, workers: all * (1 - agentCacheShare) }
+}

@@ -1,0 +1,42 @@
+// Starts to watch the stored rows for problems, which `troop status` and the page list.
+import { withTimeout } from '../../base/clock.ts'
+import { readSuspects } from '../../store/suspect-rows.ts'
+import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
+import { problemSources } from '../problems/problem-sources.ts'
+import type { WithFiles } from './files.ts'
+import type { NodeSetup } from './node-setup.ts'
+
+export interface WithProblems extends WithFiles {
+  readonly problems: ProblemMonitor
+}
+
+/** The start waits this long for the check of stored rows, so that `troop status` has its result. A large one goes on. */
+const firstScanMs = 500
+
+export async function watchProblems(node: WithFiles): Promise<WithProblems> {
+  const { setup, later, agent } = node
+  const { clock, logger } = node.services
+  const problems = new ProblemMonitor({
+    catalog: agent.catalog,
+    log: agent.events,
+    readSuspects: (tables) => readSuspects(node.database, tables),
+    otherProblems: () => [...(later.jobs?.problems ?? []), ...node.lostChanges.problems],
+    envPrefix: setup.config.vault_env_prefix,
+    clock,
+    logger: logger.scope('node'),
+  })
+  later.problems = node.life.resources.use('problems', problems)
+  await withTimeout(clock, firstScanMs, problems.start(sourcesOf(setup)), () => new Error()).catch(
+    () => undefined,
+  )
+  return { ...node, problems }
+}
+
+export function sourcesOf({ config, plugins, pluginFailures, proxy, adminPair }: NodeSetup): ProblemSources {
+  return problemSources({
+    config,
+    plugins,
+    pluginFailures,
+    pairs: { ssl: proxy.pair, admin_api_ssl: adminPair },
+  })
+}

@@ -1,0 +1,119 @@
+// Reads the settings, certificates and plugins again, and hands them to the parts of a node that serves.
+import { isDeepStrictEqual } from 'node:util'
+import { type Config, changedSettings, loadConfig, reloadedConfig } from '../../config/config.ts'
+import type { SettingName } from '../../config/settings.ts'
+import type { Reloaded } from '../../control/control.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+import { migrateDatastore, passwordsOf } from '../host/datastore.ts'
+import { LookupsChanged, PluginMissing } from '../host/errors.ts'
+import { entitiesOf, findMissingPlugins, loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
+import type { WholeNode } from './admin.ts'
+import { adminOptionsOf } from './admin-options.ts'
+import type { Reloading } from './later-parts.ts'
+import { type NodeSetup, readListenerSetup, retentionOf, withPlugins } from './node-setup.ts'
+import { sourcesOf } from './problems.ts'
+
+export class Reloader implements Reloading {
+  readonly #node: WholeNode
+  /** Reloads run one after the other. */
+  #latest: Promise<unknown> = Promise.resolve()
+
+  constructor(node: WholeNode) {
+    this.#node = node
+  }
+
+  get config(): Config {
+    return this.#node.setup.config
+  }
+
+  reload(): Promise<Reloaded> {
+    const reloaded = this.#latest.then(() => this.#reloadNow())
+    this.#latest = reloaded.catch(() => undefined)
+    return reloaded
+  }
+
+  takeSecrets(config: Config): void {
+    this.#node.setup.config = config
+    this.#node.admins.reload(adminOptionsOf(this.#node))
+  }
+
+  async #reloadNow(): Promise<Reloaded> {
+    const { options, setup, workers, services } = this.#node
+    const { config: written } = await loadConfig({
+      path: options.configPath,
+      env: options.env ?? process.env,
+    })
+    const next = await this.#read(reloadedConfig(setup.config, written))
+    if (!isDeepStrictEqual(next.plugins, setup.plugins)) await this.#prepareFor(next.plugins)
+    await workers.reload(next.proxy)
+    const changed = { ...changedSettings(setup.config, written), plugins: changedPlugins(setup, next) }
+    changed.applied.push(...changedFiles(setup, next).filter((name) => !changed.applied.includes(name)))
+    logSharedNames(services.logger.scope('node'), next.plugins, setup.plugins)
+    Object.assign(setup, next)
+    this.#tellParts()
+    services.logger.scope('node').info('reloaded', changed)
+    return changed
+  }
+
+  /** @throws the error of a plugin that cannot be loaded, unless the node runs without it already */
+  async #read(config: Config): Promise<NodeSetup> {
+    const { options, setup } = this.#node
+    const read = await readListenerSetup(config, this.#node)
+    const loaded = await loadUsablePlugins(
+      config.custom_plugins,
+      options.configPath,
+      read.proxy.pluginVersions,
+    )
+    for (const [name, error] of loaded.failures) if (!setup.pluginFailures.has(name)) throw error
+    return withPlugins(read, loaded)
+  }
+
+  /** Migrates tables of new plugins, and checks that their Admin routes are free and that no plugin in use goes. */
+  async #prepareFor(plugins: readonly Plugin[]): Promise<void> {
+    const { agent, admins, database, services, setup } = this.#node
+    const differing = agent.catalog.findChangedLookups(entitiesOf(plugins))
+    if (differing !== undefined) throw new LookupsChanged(differing)
+    admins.check(adminOptionsOf(this.#node, plugins))
+    await migrateDatastore(database, plugins, services, () => undefined)
+    const missing = await findMissingPlugins(plugins, agent.store)
+    const dropped = setup.plugins.find(({ name }) => missing.includes(name))
+    if (dropped) throw new PluginMissing(dropped.name)
+    agent.catalog.addEntities(entitiesOf(plugins))
+  }
+
+  #tellParts(): void {
+    const node = this.#node
+    const { config } = node.setup
+    node.database.changePasswords(passwordsOf(config))
+    void node.problems.reload(sourcesOf(node.setup))
+    node.jobs.reload()
+    node.agent.keep(retentionOf(config))
+    node.workers.setStallLimit(config.worker_timeout)
+    node.admins.reload(adminOptionsOf(node))
+    node.statusListener.serve(adminOptionsOf(node))
+    node.later.files?.retry()
+  }
+}
+
+/** Returns the custom plugins with changed code. */
+function changedPlugins(before: NodeSetup, after: NodeSetup): string[] {
+  const [earlier, later] = [before.proxy.pluginVersions, after.proxy.pluginVersions]
+  return Object.keys(later).filter((name) => name in earlier && earlier[name] !== later[name])
+}
+
+/** Returns the settings whose files have changed, even if their paths have not. */
+function changedFiles(before: NodeSetup, after: NodeSetup): SettingName[] {
+  const [earlier, later] = [filesOf(before), filesOf(after)]
+  return (Object.keys(later) as SettingName[]).filter((name) => earlier[name] !== later[name])
+}
+
+/** Returns the contents of the files that settings name. */
+function filesOf({ proxy, adminPair }: NodeSetup): Partial<Record<SettingName, string | undefined>> {
+  return {
+    ssl_cert_path: proxy.pair.certificate,
+    ssl_key_path: proxy.pair.key,
+    'proxy.upstream_certificate_authority': proxy.upstreamTls.authorities,
+    admin_api_ssl_cert_path: adminPair?.certificate,
+    admin_api_ssl_key_path: adminPair?.key,
+  }
+}

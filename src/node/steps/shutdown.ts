@@ -1,0 +1,15 @@
+import type { WithWorkers } from './workers.ts'
+
+/** Leaves the cluster, ends the requests, and releases all parts. `quit` lets the requests finish first. */
+export async function shutDown(node: WithWorkers, how: 'stop' | 'quit'): Promise<void> {
+  const { life, workers } = node
+  const logger = node.services.logger.scope('node')
+  logger.info('stopping', { how })
+  if (how === 'quit') await life.drainDelay.wait(node.setup.config['proxy.drain_delay'], workers, logger)
+  // Announced before requests finish, so that other nodes stop waiting for this one.
+  const announced = node.agent.cluster.announceLeave()
+  await (how === 'quit' ? workers.drain() : workers.stop())
+  await announced
+  logger.info('stopped')
+  await life.resources.release()
+}
