@@ -1,0 +1,90 @@
+// Runs the checks and the everyday tests, or the suite that the argument names (jobs.ts). Several mocha processes run at
+// once, from one queue. The end of the output has the times of the jobs, the failures and the totals.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { bundleProgram } from '../support/bundle.ts'
+import { prepareServer } from '../support/postgres.ts'
+import { root } from '../support/sources.ts'
+import type { TestResult } from './job-reporter.ts'
+import { type Job, jobsOf, slowTag } from './jobs.ts'
+import { RunReport } from './run-report.ts'
+import { runTimed } from './timed-process.ts'
+
+/** Twice the cores of the smallest machine, as most tests wait for other processes. */
+const jobsAtOnce = 4
+
+/** Four minutes on two cores are 480 s. The rest is for the times at which a core is idle. */
+const everydayCpuSecondsMax = 400
+
+/** A line of progress appears this often. */
+const progressEveryMs = 10_000
+
+/** The tests of the other suites compile and download programs, so they get more time than .mocharc.json gives. */
+const patience = ['--timeout', '900000']
+
+const selections = { all: [], tagged: ['--fgrep', slowTag], untagged: ['--fgrep', slowTag, '--invert'] }
+
+const suite = process.argv[2] ?? 'everyday'
+const isEveryday = suite === 'everyday'
+const jobs = jobsOf(suite)
+const cacheDir = join(root, 'node_modules', '.cache')
+const report = new RunReport()
+
+print(`${suite} tests: ${jobs.flatMap(({ files }) => files).length} files in ${jobs.length} jobs`)
+const progress = setInterval(() => print(report.totals), progressEveryMs)
+const checked = isEveryday ? run('npm run check', ['npm', 'run', '-s', 'check'], process.env) : undefined
+
+const bundleDir = mkdtempSync(join(tmpdir(), 'troop-bundle-'))
+process.once('exit', () => rmSync(bundleDir, { recursive: true, force: true }))
+
+/** The server saves each process an initialisation and the migrations. */
+const [server, bundle] = await Promise.all([prepareServer(), bundleProgram(bundleDir)])
+
+/** The program keeps its compiled code here too, so all processes and later runs share it. */
+const env = { ...process.env, ...server, ...bundle, NODE_COMPILE_CACHE: join(cacheDir, 'compiled') }
+
+await run('the first node', [process.execPath, join(import.meta.dirname, 'warm-up.ts')], env)
+const queue = [() => checked, ...jobs.map((job) => () => run(nameOf(job), mochaWords(job), env))]
+await Promise.all(
+  Array.from({ length: jobsAtOnce }, async () => {
+    for (let next = queue.shift(); next; next = queue.shift()) await next()
+  }),
+)
+clearInterval(progress)
+mkdirSync(cacheDir, { recursive: true })
+writeFileSync(join(cacheDir, `test-times-${suite}.json`), JSON.stringify(report.results))
+console.log(`\n${report.summary(process.uptime(), isEveryday ? everydayCpuSecondsMax : undefined)}`)
+process.exitCode = report.hasPassed ? 0 : 1
+
+async function run(name: string, words: readonly string[], env: NodeJS.ProcessEnv): Promise<void> {
+  const outcome = await runTimed(words, env, takeResult)
+  report.addJob(name, outcome)
+  print(`${outcome.code === 0 ? 'done' : 'FAILED'}: ${name}`)
+  // The output of a job that passes has the notices of skipped tests. That of a failed one is part of the summary.
+  if (outcome.code === 0 && words[0] !== 'npm') process.stdout.write(outcome.output)
+}
+
+function takeResult(result: TestResult): void {
+  report.results.push(result)
+  if (result.state === 'failed') print(`FAILED: ${result.title}`)
+}
+
+function mochaWords({ files, tests }: Job): string[] {
+  return [
+    ...[process.execPath, join(root, 'node_modules', 'mocha', 'bin', 'mocha.js')],
+    ...['--reporter', join(import.meta.dirname, 'job-reporter.ts')],
+    ...(isEveryday ? [] : patience),
+    ...selections[tests],
+    ...files,
+  ]
+}
+
+function nameOf({ files: [first, ...others], tests }: Job): string {
+  const files = others.length > 0 ? `${first} and ${others.length} others` : String(first)
+  return tests === 'tagged' ? `${slowTag} in ${files}` : files
+}
+
+function print(line: string): void {
+  console.log(`${String(Math.round(process.uptime())).padStart(5)} s  ${line}`)
+}

@@ -1,0 +1,49 @@
+// Runs a program, and measures its processor time together with that of the servers and commands that it starts.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+import type { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { root } from '../support/sources.ts'
+import { resultsDescriptor, type TestResult } from './job-reporter.ts'
+
+export interface Outcome {
+  readonly code: number | null
+  /** Standard output and standard error. */
+  readonly output: string
+  readonly seconds: number
+  /** Lacks the processes that outlive their parent, such as a node that `troop start` has left running. */
+  readonly cpuSeconds: number
+}
+
+/** Node does not tell the processor time of a child, but the shell's `times` does. */
+const script = '"$@" 2>&1; code=$?; times >&2; exit $code'
+
+export async function runTimed(
+  words: readonly string[],
+  env: NodeJS.ProcessEnv,
+  onResult: (result: TestResult) => void = () => {},
+): Promise<Outcome> {
+  const startedAtMs = performance.now()
+  const child = spawn('sh', ['-c', script, 'sh', ...words], {
+    cwd: root,
+    env,
+    stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
+  })
+  const results = createInterface(child.stdio[resultsDescriptor] as Readable)
+  results.on('line', (line) => onResult(JSON.parse(line)))
+  const [output, times, [code]] = await Promise.all([
+    text(child.stdout as Readable),
+    text(child.stderr as Readable),
+    once(child, 'close'),
+  ])
+  return { code, output, seconds: (performance.now() - startedAtMs) / 1000, cpuSeconds: sumOf(times) }
+}
+
+/** @param times  for example `0m0.01s 0m0.00s\n1m2.50s 0m3.20s`, with a comma in some locales */
+function sumOf(times: string): number {
+  return [...times.replaceAll(',', '.').matchAll(/(\d+)m([\d.]+)s/g)].reduce(
+    (sum, [, minutes, seconds]) => sum + 60 * Number(minutes) + Number(seconds),
+    0,
+  )
+}
