@@ -531,7 +531,8 @@ describe('sign-in by OpenID Connect', () => {
     })
 
     it('warns at a write if the normal form of redirect_uri is another text', () => {
-      const warningsOf = (uri: string) => pluginWarnings(openidConnect, { redirect_uri: [uri] }).join()
+      const warningsOf = (uri: string) =>
+        pluginWarnings(openidConnect, { auth_methods: ['session'], redirect_uri: [uri] }).join()
       expect(warningsOf('https://test:443')).include('the issuer gets https://test/,')
       expect(warningsOf('https://test/callback')).not.include('the issuer gets')
     })
