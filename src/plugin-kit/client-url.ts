@@ -1,7 +1,7 @@
 // The URL that a client has asked for, in the form by which its route was chosen.
 import { forwardedScheme, type Scheme } from '../base/forwarded-proto.ts'
 import { encodePath } from '../base/request-path.ts'
-import type { PluginRequest } from '../plugin-api/plugin.ts'
+import type { PluginRequest } from '../plugin-api/request.ts'
 
 export interface ClientUrl {
   /** Of the client's connection to the gateway, or to a trusted proxy before it. */

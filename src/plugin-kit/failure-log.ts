@@ -1,7 +1,7 @@
 // Counts failures of one kind, and logs the count now and then, with the latest error.
 import type { LogFields } from '../base/logger.ts'
 import { Throttle } from '../base/throttle.ts'
-import type { PluginHost } from '../plugin-api/plugin.ts'
+import type { PluginHost } from '../plugin-api/host.ts'
 
 /** Interval between log lines, so that a full disk or a dead server does not flood the log. */
 const logIntervalMs = 10_000

@@ -3,7 +3,7 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { codeOf } from '../base/errors.ts'
 import { http } from '../base/http.ts'
-import type { OutgoingProxyOptions, PluginHost } from '../plugin-api/plugin.ts'
+import type { OutgoingProxyOptions, PluginHost } from '../plugin-api/host.ts'
 import { OutgoingProxy, TunnelAgent } from './outgoing-proxy.ts'
 import { trustedContext } from './trusted-context.ts'
 

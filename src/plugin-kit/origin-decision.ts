@@ -1,6 +1,6 @@
 // Lets the plugin that decides about the origin of a request keep later plugins from overriding that.
 
-import type { PluginRequest } from '../plugin-api/plugin.ts'
+import type { PluginRequest } from '../plugin-api/request.ts'
 import { PerRequest } from './per-request.ts'
 
 const decided = new PerRequest<true>()

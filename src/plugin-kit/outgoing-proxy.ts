@@ -8,7 +8,7 @@ import { formatAddress, unbracketed } from '../base/address.ts'
 import { AddressList, faultOfRange } from '../base/address-list.ts'
 import { describeError } from '../base/errors.ts'
 import { http } from '../base/http.ts'
-import type { OutgoingProxyOptions } from '../plugin-api/plugin.ts'
+import type { OutgoingProxyOptions } from '../plugin-api/host.ts'
 
 export class OutgoingProxy {
   readonly #url: URL

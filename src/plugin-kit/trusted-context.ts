@@ -2,7 +2,7 @@
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { trustedAuthorities } from '../base/authorities.ts'
 import { memoize } from '../base/memoize.ts'
-import type { PluginHost } from '../plugin-api/plugin.ts'
+import type { PluginHost } from '../plugin-api/host.ts'
 
 /** All plugins of a thread share one, made at its first use: parsing some 100 certificates takes 100 ms. */
 export const trustedContext = memoize(

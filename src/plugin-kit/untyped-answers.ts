@@ -1,6 +1,7 @@
 // Responses of plugins that have a body, but no Content-Type.
 
-import type { PluginAnswer, PluginRequest, PluginResponse } from '../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../plugin-api/request.ts'
+import type { PluginResponse } from '../plugin-api/response.ts'
 import { PerRequest } from './per-request.ts'
 
 const untyped = new PerRequest<true>()

@@ -7,7 +7,9 @@ import { http } from '../base/http.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { readersColumns } from '../model/masked-table.ts'
-import type { Phases, Plugin, PluginHost, PluginRequest } from '../plugin-api/plugin.ts'
+import type { PluginHost } from '../plugin-api/host.ts'
+import type { Phases, Plugin } from '../plugin-api/plugin.ts'
+import type { PluginRequest } from '../plugin-api/request.ts'
 import { referenceTo } from '../reports/reference.ts'
 import type {
   Asker,

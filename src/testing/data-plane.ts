@@ -7,14 +7,9 @@ import { Router } from '../kong08/routing/router.ts'
 import { LocalCounters, localCountersBuffer } from '../node/counters/local-counters.ts'
 import { routePlugins } from '../node/host/plugins.ts'
 import { SeriesTable } from '../node/workers/series-table.ts'
-import {
-  type Counters,
-  definePlugin,
-  type LogRecord,
-  type Plugin,
-  type PluginHost,
-  type Writer,
-} from '../plugin-api/plugin.ts'
+import type { Counters, PluginHost, Writer } from '../plugin-api/host.ts'
+import { definePlugin, type Plugin } from '../plugin-api/plugin.ts'
+import type { LogRecord } from '../plugin-api/request.ts'
 import { AccessLog, type AccessLogOptions } from '../proxy/access-log/access-log.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'

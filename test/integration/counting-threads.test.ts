@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { LocalCounters, localCountersBuffer, releaseLocks } from '../../src/node/counters/local-counters.ts'
-import type { Ask, Tally } from '../../src/plugin-api/plugin.ts'
+import type { Ask, Tally } from '../../src/plugin-api/host.ts'
 import { askFor } from '../support/counting-suite.ts'
 import type { CountingTask } from './counting-worker.ts'
 

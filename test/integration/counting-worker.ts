@@ -4,7 +4,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { LocalCounters } from '../../src/node/counters/local-counters.ts'
-import type { Ask, Tally } from '../../src/plugin-api/plugin.ts'
+import type { Ask, Tally } from '../../src/plugin-api/host.ts'
 
 export interface CountingTask {
   readonly buffer: SharedArrayBuffer

@@ -2,7 +2,7 @@
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { LocalCounters, localCountersBuffer } from '../../src/node/counters/local-counters.ts'
-import type { Counters } from '../../src/plugin-api/plugin.ts'
+import type { Counters } from '../../src/plugin-api/host.ts'
 
 /** Makes a worker's counters. Cluster counters are local, too, unless given. */
 export function testCounters({

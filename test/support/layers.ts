@@ -4,6 +4,11 @@ import type { Import } from './sources.ts'
 /** Says what is wrong with an import. @param from  the importing file, from the root */
 export type ImportRule = (from: string, imported: Import) => string | undefined
 
+/** The types that plugins are written against, without the code that loads and checks plugins. */
+const pluginInterface = ['plugin', 'request', 'response', 'host', 'admin', 'job'].map(
+  (name) => `plugin-api/${name}.ts`,
+)
+
 /** Each folder imports only folders above it. `x (types)` allows `import type` only; `folder/file` allows that file only. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   migrations: [],
@@ -28,7 +33,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'plugin-kit': ['base', 'tables', 'catalog (types)', 'model', 'plugin-api'],
   lua: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
   plugins: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit', 'lua'],
-  proxy: ['base', 'reports', 'tables', 'catalog', 'balancing', 'model', 'plugin-api/plugin.ts'],
+  proxy: ['base', 'reports', 'tables', 'catalog', 'balancing', 'model', ...pluginInterface],
   admin: [
     'base',
     'reports',
@@ -38,7 +43,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'model',
     'declarative',
     'history',
-    'plugin-api/plugin.ts',
+    ...pluginInterface,
   ],
   kong08: [
     'base',

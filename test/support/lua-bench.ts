@@ -5,7 +5,7 @@ import { luaModules } from '../../src/lua/modules/modules.ts'
 import { LuaError } from '../../src/lua/runtime/errors.ts'
 import { LuaRuntime, type LuaRuntimeOptions } from '../../src/lua/runtime/runtime.ts'
 import { type HostValue, toData } from '../../src/lua/runtime/values.ts'
-import type { PluginHost } from '../../src/plugin-api/plugin.ts'
+import type { PluginHost } from '../../src/plugin-api/host.ts'
 import { ManualClock } from './manual-clock.ts'
 
 export class LuaBench {

@@ -1,7 +1,8 @@
 // Authenticates a consumer by a signed JSON Web Token.
 import type { Clock } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
-import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { bearerTokens } from '../../plugin-kit/auth/bearer.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { BadToken, type Token } from '../../plugin-kit/auth/token.ts'

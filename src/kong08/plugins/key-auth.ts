@@ -1,7 +1,8 @@
 // Authenticates a consumer by an API key, given as a query parameter or a header.
 
 import type { View } from '../../catalog/catalog.ts'
-import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { inHeaders, inQuery, type Key, takeKey } from '../../plugins/key-auth/key-places.ts'
 import { lookupBy } from '../../tables/define.ts'

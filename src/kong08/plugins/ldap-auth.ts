@@ -1,6 +1,7 @@
 // Authenticates requests by user name and password against an LDAP directory.
 import type { Json } from '../../base/json.ts'
-import { andThen, definePlugin, type PluginHost, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
 import { identifyByCredential } from '../../plugin-kit/auth/identity.ts'
 import { isAttributeType, isName } from '../../plugins/ldap-auth/distinguished-name.ts'

@@ -1,7 +1,8 @@
 // The fields of Kong 0.8's counting plugins: limits per period, and whose requests share them.
 import { periods } from '../../base/calendar.ts'
 import type { JsonObject } from '../../base/json.ts'
-import type { Counters, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { Counters } from '../../plugin-api/host.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { addressOr, type Subject, subjects } from '../../plugin-kit/limits/limit-key.ts'
 import { findContradiction, limitsOf } from '../../plugin-kit/limits/limits.ts'
 import type { TableFields } from '../../tables/define.ts'

@@ -5,7 +5,8 @@ import { codeOf } from '../../base/errors.ts'
 import { forwardedScheme } from '../../base/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { definePlugin, type KeyPair, type PluginAnswer } from '../../plugin-api/plugin.ts'
+import { definePlugin, type KeyPair } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer } from '../../plugin-api/request.ts'
 import type { FieldVerdict, TableField } from '../../tables/define.ts'
 
 /** Kong 0.8 shows these computed values, so its exported configurations contain them. */

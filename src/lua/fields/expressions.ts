@@ -1,7 +1,8 @@
 // Runs the templates and the `custom_fields_by_lua` that are beyond the subsets which need no runtime.
 import type { Json } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { LogRecord, PluginHost, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import { warnOfLua } from '../check/source-check.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'

@@ -1,4 +1,4 @@
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 import { LuaFault } from '../runtime/errors.ts'
 
 /** Lua also runs in the main thread and in commands, which have no more than this. */

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Row } from '../../base/json.ts'
 import { loggedRow } from '../../model/logged-row.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import { fromData, type HostValue, type LuaRef, LuaTable, toData, toText } from '../runtime/values.ts'

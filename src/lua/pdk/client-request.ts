@@ -1,7 +1,7 @@
 // Facts about the client's request, which `kong.request`, `kong.client` and `ngx.var` report.
 import type { TLSSocket } from 'node:tls'
 import { comparedName } from '../../base/host-name.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { toBytes } from '../runtime/values.ts'
 import { stateOf } from './request-state.ts'

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { SharedDictionary } from '../../base/shared-dictionary.ts'
-import type { LuaOptions, PluginHost } from '../../plugin-api/plugin.ts'
+import type { LuaOptions, PluginHost } from '../../plugin-api/host.ts'
 import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { HostFunction } from '../runtime/library.ts'

@@ -1,5 +1,5 @@
 // Header fields as Lua reads and writes them, for requests and responses alike.
-import type { PluginHeaders } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders } from '../../plugin-api/request.ts'
 import { isFieldName } from '../../plugin-kit/header-field.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { formatNumber, type HostValue, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'

@@ -1,7 +1,7 @@
 // `kong.log`, `ngx.log` and `print` write to the node's log output. `kong.log` also reads and changes the log record.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import type { LogLevel } from '../../base/logger.ts'
-import type { LogRecord } from '../../plugin-api/plugin.ts'
+import type { LogRecord } from '../../plugin-api/request.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import { formatNumber, fromData, LuaTable, type LuaValue, toData, toText, typeOf } from '../runtime/values.ts'

@@ -1,4 +1,4 @@
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type HostValue, LuaTable, type LuaValue, toBytes } from '../runtime/values.ts'

@@ -1,7 +1,8 @@
 // The Lua of one thread: its runtime, and the things that the calls of all plugins share.
 import { memoize } from '../../base/memoize.ts'
 import { SharedDictionary, sharedDictionaryBuffer } from '../../base/shared-dictionary.ts'
-import type { LogRecord, LuaOptions, PluginHost, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { LuaOptions, PluginHost } from '../../plugin-api/host.ts'
+import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import { luaLibraries } from '../libraries.ts'
 import { defaultBounds } from '../runtime/budget.ts'
 import { LuaRuntime } from '../runtime/runtime.ts'

@@ -3,16 +3,10 @@
 //   rewrite, access   the phases of the same names
 //   headers           `response` and `header_filter`, and then `body_filter` for each piece of the body
 //   log               `log`
-import {
-  type AccessTools,
-  andThen,
-  type Phases,
-  type PluginAnswer,
-  type PluginHost,
-  type PluginRequest,
-  type PluginResponse,
-  Refusal,
-} from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { type AccessTools, andThen, type Phases, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import type { PluginResponse } from '../../plugin-api/response.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import { beforeHead, type LuaOwner, type PdkContext, type RequestPhase } from './context.ts'
 import { type LuaThread, threadOf } from './lua-thread.ts'

@@ -1,4 +1,4 @@
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { addField, type Fields, isFraming, putHeader } from './fields.ts'
 
 /**

@@ -1,6 +1,7 @@
 // The state that the Lua of all plugins keeps for one request, from phase to phase.
 import type { Row } from '../../base/json.ts'
-import type { AccessTools, LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { AccessTools } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import type { LuaRef } from '../runtime/values.ts'
 import { CallerTables, type TableRuntime } from './caller-tables.ts'

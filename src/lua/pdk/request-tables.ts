@@ -1,7 +1,7 @@
 // The tables that live as long as a request: `kong.ctx.shared`, `kong.ctx.plugin` and `ngx.ctx`.
 import type { Row } from '../../base/json.ts'
 import { workspace } from '../../model/logged-row.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { results } from '../runtime/library.ts'
 import { type HostValue, type LuaRef, toBytes } from '../runtime/values.ts'

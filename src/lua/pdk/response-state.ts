@@ -1,12 +1,9 @@
 // The response as Lua sees it. Until the real one exists, Lua's changes are kept here.
 import { formatError, preferredType } from '../../base/error-formats.ts'
 import { grpcCodeOf, grpcFields } from '../../base/grpc-codes.ts'
-import {
-  type PluginAnswer,
-  type PluginRequest,
-  type PluginResponse,
-  Refusal,
-} from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import type { PluginResponse } from '../../plugin-api/response.ts'
 import { toBytes, toText } from '../runtime/values.ts'
 import { type Fields, isCoding, isFraming, putHeader } from './fields.ts'
 

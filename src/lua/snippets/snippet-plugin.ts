@@ -1,7 +1,8 @@
 // The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
 import { Fault } from '../../model/fault.ts'
 import { described, list, notForConsumers, record, required, text } from '../../model/fields.ts'
-import { definePlugin, type Plugin, type PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { definePlugin, type Plugin } from '../../plugin-api/plugin.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { maskAll } from '../../tables/masks.ts'
 import { loadSnippets, loadSourceCheck } from '../parts.ts'

@@ -1,6 +1,7 @@
 // Compiles and runs the snippets of pre-function and post-function.
 import { memoize } from '../../base/memoize.ts'
-import { andThen, type PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
 import type { PdkContext, RequestPhase } from '../pdk/context.ts'
 import { type LuaPhases, luaPhases } from '../pdk/phases.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'

@@ -6,7 +6,7 @@ import { type PerPeriod, periods, windowEndsAt, windowsAt } from '../../base/cal
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/log-throttle.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Ask, Counting, Tally } from '../../plugin-api/plugin.ts'
+import type { Ask, Counting, Tally } from '../../plugin-api/host.ts'
 import { CountersAway } from '../host/errors.ts'
 
 /** Clients that can be counted at once, in 8.5 MB. The system allocates memory when it is first used. */

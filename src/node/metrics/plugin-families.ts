@@ -1,7 +1,8 @@
 // The metrics that plugins declare. Their values are in the node's table of series.
 import { Histogram } from '../../base/histogram.ts'
 import { declaredMetrics } from '../../plugin-api/declared-parts.ts'
-import type { Plugin, SeriesMetric } from '../../plugin-api/plugin.ts'
+import type { SeriesMetric } from '../../plugin-api/host.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
 import type { Family } from './metrics-snapshot.ts'
 
 export function pluginFamilies(plugins: readonly Plugin[]): readonly Family[] {

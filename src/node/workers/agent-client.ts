@@ -2,7 +2,7 @@
 
 import type { LogTarget, WriteLines } from '../../base/line-buffer.ts'
 import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/thread-rpc.ts'
-import type { Writer } from '../../plugin-api/plugin.ts'
+import type { Writer } from '../../plugin-api/host.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
 import { CountersAway, WriteFailed } from '../host/errors.ts'
 import { byEntity, type RowWriter } from './row-writer.ts'

@@ -1,6 +1,7 @@
 // Finds the credential of a request in its authorization headers.
 import type { Row } from '../../base/json.ts'
-import { andThen, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { PerRequest } from '../per-request.ts'
 
 const names = ['proxy-authorization', 'authorization']

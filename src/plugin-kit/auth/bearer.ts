@@ -1,4 +1,4 @@
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 
 /** Returns the tokens that the fields of a request header have after `Bearer`. */
 export function bearerTokens({ headers }: PluginRequest, name = 'Authorization'): string[] {

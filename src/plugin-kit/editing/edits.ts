@@ -1,6 +1,6 @@
 // Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add, append.
 import type { JsonObject } from '../../base/json.ts'
-import type { PluginHeaders } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders } from '../../plugin-api/request.ts'
 import { isFieldName, isFieldValue } from '../header-field.ts'
 
 export interface Editable<Value = string> {

@@ -1,5 +1,5 @@
 // Bodies that consist of named values: forms, multipart forms and JSON objects.
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { Parameters } from '../query.ts'
 import type { Editable } from './edits.ts'
 import { JsonMembers } from './json-members.ts'

@@ -1,6 +1,7 @@
 // Follows the response to a call of gRPC, for clients that cannot read its trailers.
 import { describeError } from '../../base/errors.ts'
-import { InvalidResponse, type PluginHeaders, type ResponseObserver } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders, ResponseObserver } from '../../plugin-api/request.ts'
+import { InvalidResponse } from '../../plugin-api/response.ts'
 import { readMessages } from './frames.ts'
 import type { JsonMethod } from './json-methods.ts'
 

@@ -5,7 +5,7 @@ import { type PerPeriod, periods, perPeriod } from '../../base/calendar.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/log-throttle.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Ask, Counting, Tally } from '../../plugin-api/plugin.ts'
+import type { Ask, Counting, Tally } from '../../plugin-api/host.ts'
 import type { CountBatch, CountRequest, CountResult } from './batch.ts'
 import { CachedCounts } from './cached-counts.ts'
 

@@ -1,5 +1,5 @@
 // Finds the subject of a limit: the requests of one subject are counted together.
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 
 /** A request without the chosen subject falls back to the next. */
 export const subjects = ['consumer', 'credential', 'ip'] as const

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, text } from '../../model/fields.ts'
-import type { Limits } from '../../plugin-api/plugin.ts'
+import type { Limits } from '../../plugin-api/host.ts'
 
 function limitPer(period: Period) {
   return described(

@@ -1,7 +1,7 @@
 // Chooses the counters that a configuration for a route names: of this node, in Postgres or in Redis.
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { Counting, PluginHost } from '../../plugin-api/plugin.ts'
+import type { Counting, PluginHost } from '../../plugin-api/host.ts'
 import { ClusterCounters } from './cluster-counters.ts'
 import { countInRedis, type RedisKey } from './redis-batch.ts'
 import { RedisConnection } from './redis-connection.ts'

@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import type { Redis, RedisOptions } from 'ioredis'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 import { trustedContext } from '../trusted-context.ts'
 import { type RedisSettings, usualTimeoutMs } from './redis-fields.ts'
 

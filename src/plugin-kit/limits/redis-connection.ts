@@ -2,7 +2,7 @@
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 import { openClient } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 

@@ -1,7 +1,7 @@
 // Metrics of single requests in the statsd protocol, for statsd and datadog.
 import type { Random } from '../../base/random.ts'
 import { required, when } from '../../model/fields.ts'
-import type { LogRecord } from '../../plugin-api/plugin.ts'
+import type { LogRecord } from '../../plugin-api/request.ts'
 import { recordMember } from './record-member.ts'
 import type { Packing } from './udp-sender.ts'
 

@@ -1,6 +1,6 @@
 // Decides whether log plugins verify the certificates of their receivers.
 import type { ConnectionOptions } from 'node:tls'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 import { trustedContext } from '../trusted-context.ts'
 
 /** By default they do not, as in Kong: receivers often have self-signed certificates. */

@@ -4,7 +4,7 @@ import type { Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { LogFields } from '../../base/logger.ts'
 import { Throttle } from '../../base/throttle.ts'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 import { FailureLog } from '../failure-log.ts'
 
 /** Queued text while a receiver is slow or unreachable: some 10,000 records. Further records are dropped. */

@@ -3,7 +3,9 @@ import { parseHost } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { LogRecord, Phases, PluginHost, PluginRequest, RequestTimes } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import type { Phases } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginRequest, RequestTimes } from '../../plugin-api/request.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 
 export const defaultTimeoutMs = 10_000

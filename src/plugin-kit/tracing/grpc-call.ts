@@ -1,5 +1,5 @@
 // Finds the status of a gRPC call. Its HTTP status is 200 even if it has failed.
-import type { LogRecord, PluginHeaders, PluginRequest, ResponseObserver } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginHeaders, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
 import { PerRequest } from '../per-request.ts'
 
 /** Both are undefined for a request that is no call, and for a call that has broken off. */

@@ -1,5 +1,5 @@
 // The times of a request or connection that has ended, and of its attempts. All are whole microseconds since 1970.
-import type { LogRecord, RequestTimes } from '../../plugin-api/plugin.ts'
+import type { LogRecord, RequestTimes } from '../../plugin-api/request.ts'
 
 export interface Timeline {
   readonly startUs: number

@@ -1,5 +1,5 @@
 // Reads and writes the headers that carry a trace from one service to the next. All ids are in lower-case hex.
-import type { PluginHeaders } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders } from '../../plugin-api/request.ts'
 
 export const formatNames = ['aws', 'b3', 'b3-single', 'datadog', 'gcp', 'jaeger', 'ot', 'w3c'] as const
 

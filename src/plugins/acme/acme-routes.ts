@@ -1,5 +1,6 @@
 // Kong's routes for the plugin in the Admin API.
-import { type AdminHost, type AdminRoute, Refusal } from '../../plugin-api/plugin.ts'
+import type { AdminHost, AdminRoute } from '../../plugin-api/admin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
 import type { Keeper } from './keeper.ts'
 
 /** A node has a keeper while the plugin is configured. */

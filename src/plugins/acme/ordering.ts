@@ -1,7 +1,8 @@
 // Takes an order from wherever it stands to its certificate. Each step follows from the order's state at the issuer, so a
 // node that takes over needs only the order's URL and key.
 import { createPrivateKey } from 'node:crypto'
-import type { AdminHost, KeyPair } from '../../plugin-api/plugin.ts'
+import type { AdminHost } from '../../plugin-api/admin.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
 import type { HttpResult } from '../../plugin-kit/http-client.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { IssuerRefusal, type Problem } from './errors.ts'

@@ -1,7 +1,8 @@
 // The work of one turn: it orders a certificate if the name needs one, and says when the next turn is due.
 import { X509Certificate } from 'node:crypto'
 import { describeError } from '../../base/errors.ts'
-import type { AdminHost, JobTools } from '../../plugin-api/plugin.ts'
+import type { AdminHost } from '../../plugin-api/admin.ts'
+import type { JobTools } from '../../plugin-api/job.ts'
 import type { HttpClient } from '../../plugin-kit/http-client.ts'
 import { signIn } from './account.ts'
 import type { AcmeConfig } from './acme-fields.ts'

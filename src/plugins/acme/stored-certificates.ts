@@ -3,7 +3,8 @@ import { X509Certificate } from 'node:crypto'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { acmeTag, certificates as certificateEntity } from '../../model/entities/certificates.ts'
 import { gatewayTables, isIssuedRow } from '../../model/stored.ts'
-import type { JobRows, JobTools, KeyPair } from '../../plugin-api/plugin.ts'
+import type { JobRows, JobTools } from '../../plugin-api/job.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
 
 const { certificates, snis } = gatewayTables
 

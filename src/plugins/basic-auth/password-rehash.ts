@@ -2,7 +2,7 @@
 
 import type { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { Row } from '../../base/json.ts'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 import type { Table } from '../../tables/define.ts'
 
 /** Where credentials are. */

@@ -1,7 +1,8 @@
 // Decides by `User-Agent`, for both models.
 import QuickLRU from 'quick-lru'
 import { memoize } from '../../base/memoize.ts'
-import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import type { Pattern } from '../../plugin-kit/pattern.ts'
 import { knownBots } from './known-bots.ts'
 

@@ -2,12 +2,10 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { described, flag, record, required, text } from '../../model/fields.ts'
-import {
-  definePlugin,
-  type PluginHost,
-  type PluginRequest,
-  type PluginResponse,
-} from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
+import type { PluginResponse } from '../../plugin-api/response.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
 

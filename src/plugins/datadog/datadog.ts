@@ -3,7 +3,8 @@ import type { Random } from '../../base/random.ts'
 import { described, list, number, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
-import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import type { LogRecord } from '../../plugin-api/request.ts'
 import {
   consumerIdentifiers,
   consumerOf,

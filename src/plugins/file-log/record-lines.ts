@@ -1,6 +1,8 @@
 // The phases of file-log, for routes and for APIs.
 import { LineBuffer, type LogTarget } from '../../base/line-buffer.ts'
-import type { LogRecord, Phases, PluginHost, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import type { Phases } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import { LogWriter } from '../../plugin-kit/logging/log-writer.ts'
 
 /** Buffers that a worker keeps, one for each path. Paths pile up as configurations change, and a new buffer costs little. */

@@ -12,7 +12,8 @@ import {
   text,
 } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
-import { definePlugin, type PluginAnswer, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
 import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'

@@ -1,11 +1,8 @@
 // Lets clients of REST call gRPC services, by the options `google.api.http` of a .proto file (https://google.aip.dev/127).
 import { described, record, text } from '../../model/fields.ts'
-import {
-  definePlugin,
-  type PluginAnswer,
-  type PluginRequest,
-  type PluginResponse,
-} from '../../plugin-api/plugin.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import type { PluginResponse } from '../../plugin-api/response.ts'
 import { CallOutcome, translateHead } from '../../plugin-kit/grpc/call-outcome.ts'
 import { frame, readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import type { JsonMethod } from '../../plugin-kit/grpc/json-methods.ts'

@@ -1,6 +1,7 @@
 // Lets browsers call gRPC services: translates gRPC-Web (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
 import { described, record, text } from '../../model/fields.ts'
-import { definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import { exposeStatus } from '../../plugin-kit/grpc/call-outcome.ts'
 import { readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import { type JsonMethods, readMethods } from '../../plugin-kit/grpc/json-methods.ts'

@@ -1,5 +1,5 @@
 // One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to scripts.
-import type { PluginResponse } from '../../plugin-api/plugin.ts'
+import type { PluginResponse } from '../../plugin-api/response.ts'
 import { CallOutcome, translateHead } from '../../plugin-kit/grpc/call-outcome.ts'
 import { frame, readMessages } from '../../plugin-kit/grpc/frames.ts'
 import type { JsonMethod } from '../../plugin-kit/grpc/json-methods.ts'

@@ -1,6 +1,6 @@
 // Parses and verifies request signatures.
 
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { decodeHeader } from '../../plugin-kit/auth/credentials.ts'
 import { verifyHmac } from '../../plugin-kit/auth/mac.ts'
 

@@ -4,7 +4,8 @@ import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { described, flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { type AccessTools, andThen, definePlugin, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { type AccessTools, andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import {
   Authenticator,
   authenticationFields,

@@ -3,7 +3,8 @@
 import { memoize } from '../../base/memoize.ts'
 import { described, flag, header, list, notForConsumers, record, required } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import {
   Authenticator,
   authenticationFields,

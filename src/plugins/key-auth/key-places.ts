@@ -1,6 +1,6 @@
 // Finds API keys in requests, and hides them.
 
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { decodeHeader } from '../../plugin-kit/auth/credentials.ts'
 import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'
 

@@ -5,13 +5,9 @@ import { comparedName } from '../../base/host-name.ts'
 import type { Row } from '../../base/json.ts'
 import { LogThrottle } from '../../base/log-throttle.ts'
 import type { View } from '../../catalog/catalog.ts'
-import {
-  type AccessTools,
-  andThen,
-  type PluginHost,
-  type PluginRequest,
-  Refusal,
-} from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { type AccessTools, andThen, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { Authenticator, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
 import { removeOwnCopies, setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
 import { type Client, ClientVerifier, distinguishedNameOf, presentedOn } from './client.ts'

@@ -1,7 +1,7 @@
 // The authorization endpoint (RFC 6749, 4.1.1 and 4.2.1). The provider's login page calls it once it has authenticated
 // the user.
 import type { Row } from '../../base/json.ts'
-import type { PluginAnswer } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer } from '../../plugin-api/request.ts'
 import { clientById } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import { faultOfRequest, faultOfUser, scopesOf } from './endpoints.ts'

@@ -3,7 +3,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
 import { needsSecret } from '../../model/unusable-secrets.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { decodePair } from '../../plugin-kit/auth/credentials.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'

@@ -1,5 +1,6 @@
 // Answers requests to the two endpoints.
-import type { PluginAnswer, PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import type { PluginAnswer } from '../../plugin-api/request.ts'
 import { authorize } from './authorize.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import type { Endpoint } from './endpoints.ts'

@@ -1,7 +1,7 @@
 // The two OAuth endpoints and the checks that they share.
 import { forwardedScheme } from '../../base/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { isSame } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import { faults, type OAuthError } from './responses.ts'

@@ -1,7 +1,8 @@
 // Stores codes and tokens, and exchanges one for another.
 
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { PluginHost, PluginRequest, Where } from '../../plugin-api/plugin.ts'
+import type { PluginHost, Where } from '../../plugin-api/host.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import type { OAuthModel } from './model.ts'
 

@@ -1,6 +1,6 @@
 // The token endpoint (RFC 6749, 3.2).
 import type { Row } from '../../base/json.ts'
-import type { PluginAnswer } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer } from '../../plugin-api/request.ts'
 import { authenticateClient, presentedClient } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import { areOffered, faultOfRequest, faultOfUser, hasProvisionKey, scopesOf } from './endpoints.ts'

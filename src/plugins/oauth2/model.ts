@@ -1,6 +1,6 @@
 // Differences between the two models in the OAuth 2.0 grants.
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import type { Table } from '../../tables/define.ts'
 import type { ParameterRules } from './parameters.ts'
 import type { OAuthError } from './responses.ts'

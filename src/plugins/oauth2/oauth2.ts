@@ -16,7 +16,8 @@ import {
   when,
 } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin, type PluginAnswer, type PluginRequest } from '../../plugin-api/plugin.ts'
+import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import {
   type AuthenticationConfig,
   Authenticator,

@@ -1,5 +1,5 @@
 // Parameters of the endpoints (RFC 6749, 3.1 and 3.2), from the body or the query string.
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { bodyReader, type NamedValues } from '../../plugin-kit/editing/named-values.ts'
 import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'
 

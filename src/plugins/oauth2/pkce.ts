@@ -1,7 +1,7 @@
 // Proof Key for Code Exchange (RFC 7636): only who has asked for a code can use it.
 import { hash } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
-import type { Where } from '../../plugin-api/plugin.ts'
+import type { Where } from '../../plugin-api/host.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import type { OAuthParameters } from './parameters.ts'
 import { fault, type OAuthError } from './responses.ts'

@@ -1,6 +1,7 @@
 // Finds the access token in the query string, a header or the body (RFC 6750, 2).
 
-import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { decodeHeader } from '../../plugin-kit/auth/credentials.ts'
 import { bodyReader } from '../../plugin-kit/editing/named-values.ts'
 import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'

@@ -1,6 +1,6 @@
 // Responses to clients, byte for byte as in Kong.
 
-import type { PluginAnswer } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer } from '../../plugin-api/request.ts'
 
 /** Error response (RFC 6749, 4.1.2.1 and 5.2). */
 export interface OAuthError {

@@ -1,6 +1,6 @@
 // The cookie of a session, and the cookies of sign-ins that are under way. Each holds a random secret, and no token.
 import { cookiePairs, cookieValues } from '../../base/cookie.ts'
-import type { PluginAnswer, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import type { Settings } from './settings.ts'
 

@@ -1,14 +1,9 @@
 // Classifies a request as a logout, the end of a sign-in, a caller with a session or a token, or an unauthenticated caller.
 import { memoize } from '../../base/memoize.ts'
-import {
-  type AccessTools,
-  andThen,
-  type PluginAnswer,
-  type PluginHost,
-  type PluginRequest,
-  type PluginResponse,
-  Refusal,
-} from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { type AccessTools, andThen, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import type { PluginResponse } from '../../plugin-api/response.ts'
 import { Authenticator, Denial } from '../../plugin-kit/auth/authenticator.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'

@@ -1,7 +1,8 @@
 // Ends sessions, at the wish of a browser (RP-Initiated Logout 1.0) or of the issuer (Back-Channel Logout 1.0).
 import type { Clock } from '../../base/clock.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
-import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { isTime } from '../../plugin-kit/auth/token-times.ts'
 import { Parameters, queryValues } from '../../plugin-kit/query.ts'
 import { faultOfTimes, formOf } from './access-tokens.ts'

@@ -1,6 +1,7 @@
 // Loads the code behind the plugins at the first request that needs it, since most nodes never do.
 import { memoize } from '../../base/memoize.ts'
-import { andThen, type Phases, type PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { andThen, type Phases } from '../../plugin-api/plugin.ts'
 import type { Guard } from './guard.ts'
 import type { Settings } from './settings.ts'
 

@@ -1,6 +1,6 @@
 // Keeps tokens and the secrets of cookies out of the records of logging plugins.
 import type { Json } from '../../base/json.ts'
-import type { LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 
 type Headers = Record<string, Json>
 

@@ -1,6 +1,6 @@
 // Renews the tokens of sessions. An issuer that rotates refresh tokens ends the session if a token is used twice, so one
 // worker of the cluster takes a lease in the session's row, and the others wait for its result.
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
 import type { Issuers } from './issuers.ts'

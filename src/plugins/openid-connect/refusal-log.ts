@@ -1,6 +1,6 @@
 // Logs why bearer tokens were refused. The client learns no reason, so the operator needs one.
 import { Throttle } from '../../base/throttle.ts'
-import type { PluginHost } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
 
 /** Strangers choose how many bad tokens they send, so each reason gets one line in this interval. */
 const logIntervalMs = 10_000

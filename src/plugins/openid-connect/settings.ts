@@ -1,6 +1,6 @@
 // The form in which both plugins of this folder hand their configurations to the code that they share.
 import type { JsonObject } from '../../base/json.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { staysPreflight } from '../../plugin-kit/auth/authenticator.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import type { OpenidConfig } from './openid-fields.ts'

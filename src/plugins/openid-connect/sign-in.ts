@@ -1,7 +1,9 @@
 // The authorization code flow with PKCE. Until the issuer has answered, an attempt exists only in a cookie of the browser,
 // so anonymous requests write nothing.
 import { hash } from 'node:crypto'
-import { type PluginHost, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { isGrpcCall } from '../../plugin-kit/grpc-call.ts'

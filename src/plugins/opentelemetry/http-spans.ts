@@ -1,6 +1,6 @@
 // The spans of one request, by OpenTelemetry's semantic conventions for HTTP. They have no query, which can hold a key.
 import type { Row } from '../../base/json.ts'
-import type { LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import { grpcStatusesOf, isServerFault } from '../../plugin-kit/tracing/grpc-call.ts'
 import { clientCharsMax } from '../../plugin-kit/tracing/span-receiver.ts'

@@ -1,5 +1,5 @@
 // The metrics that the plugin counts, with Kong's names and buckets: dashboards ask for them.
-import type { SeriesMetric } from '../../plugin-api/plugin.ts'
+import type { SeriesMetric } from '../../plugin-api/host.ts'
 
 const subject = ['service', 'route'] as const
 const keptLabels = ['code', 'source', 'direction', 'workspace']

@@ -1,7 +1,8 @@
 // Counts requests by service, route and consumer, for `GET /metrics` of the Admin API.
 import { described, record } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
-import { definePlugin, type LogRecord } from '../../plugin-api/plugin.ts'
+import { definePlugin } from '../../plugin-api/plugin.ts'
+import type { LogRecord } from '../../plugin-api/request.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { bandwidthBytes, latencies, requestsTotal, seriesMetrics, sessionsTotal } from './metrics.ts'
 

@@ -1,5 +1,5 @@
 // The stored responses in the Admin API: they are read from this node, and dropped on all nodes.
-import type { AdminReply, AdminResponse, AdminRoute } from '../../plugin-api/plugin.ts'
+import type { AdminReply, AdminResponse, AdminRoute } from '../../plugin-api/admin.ts'
 import { type CachedResponse, readResponse } from './cached-response.ts'
 import { purgeAll } from './purges.ts'
 

@@ -1,5 +1,5 @@
 // Decides by `Cache-Control`, `Expires` and `Age` whether a response is stored and used (RFC 9111, 3, 4.2 and 5).
-import type { PluginHeaders } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders } from '../../plugin-api/request.ts'
 
 type Fields = Pick<PluginHeaders, 'all' | 'get' | 'has'>
 

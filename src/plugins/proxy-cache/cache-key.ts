@@ -2,7 +2,7 @@
 // and as it goes upstream, because routes and plugins move parts of it to other places, where the service still reads them.
 import { cookiePairs } from '../../base/cookie.ts'
 import { type CacheKey, SharedCache } from '../../base/shared-cache.ts'
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { Parameters } from '../../plugin-kit/query.ts'
 
 export interface KeyConfig {

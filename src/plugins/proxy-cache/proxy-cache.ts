@@ -3,14 +3,8 @@ import type { JsonObject } from '../../base/json.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, integer, list, record, required, text } from '../../model/fields.ts'
-import {
-  andThen,
-  definePlugin,
-  type PluginAnswer,
-  type PluginRequest,
-  Refusal,
-  type ResponseObserver,
-} from '../../plugin-api/plugin.ts'
+import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { adminRoutes } from './admin-routes.ts'

@@ -1,6 +1,6 @@
 // Drops stored responses on all nodes, each of which has its own.
 import { isObject } from '../../base/json.ts'
-import type { AdminHost, Answer, NodeAnswers } from '../../plugin-api/plugin.ts'
+import type { AdminHost, Answer, NodeAnswers } from '../../plugin-api/admin.ts'
 
 /**
  * Wire format, which nodes of 0.2.0 know, so fields may only be added. The question has `key`, without which all responses

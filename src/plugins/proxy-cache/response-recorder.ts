@@ -3,7 +3,7 @@
 import { withCharset } from '../../base/charset.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { SharedCache } from '../../base/shared-cache.ts'
-import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
 import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
 import { headerText } from './cache-key.ts'
 import { type CachedHead, encodeResponse } from './cached-response.ts'

@@ -1,17 +1,8 @@
 // Counts requests and refuses those beyond a limit, for both models.
 import { type Period, type PerPeriod, periods, perPeriod } from '../../base/calendar.ts'
-import type {
-  AccessTools,
-  Ask,
-  Counting,
-  Limits,
-  Phases,
-  PluginHeaders,
-  PluginHost,
-  PluginRequest,
-  Refusal,
-  Tally,
-} from '../../plugin-api/plugin.ts'
+import type { Ask, Counting, Limits, PluginHost, Tally } from '../../plugin-api/host.ts'
+import type { AccessTools, Phases, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { RequestTallies } from './request-tallies.ts'
 

@@ -5,7 +5,8 @@ import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, record, required, text, when } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
-import { definePlugin, type PluginHeaders, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
 import { addressOr } from '../../plugin-kit/limits/limit-key.ts'
 import {
   faultTolerant,

@@ -1,6 +1,8 @@
 // Counts each request once, even if `access` runs again after a configuration change.
 
-import { type Ask, andThen, type Counting, type PluginRequest, type Tally } from '../../plugin-api/plugin.ts'
+import type { Ask, Counting, Tally } from '../../plugin-api/host.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 
 export class RequestTallies {

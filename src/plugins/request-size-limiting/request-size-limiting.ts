@@ -1,6 +1,7 @@
 // Refuses requests with a body above a limit.
 import { described, flag, record, required, text } from '../../model/fields.ts'
-import { definePlugin, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 
 const bytesPerUnit = { megabytes: 1024 * 1024, kilobytes: 1024, bytes: 1 } as const

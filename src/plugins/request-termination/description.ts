@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import type { Json } from '../../base/json.ts'
 import { parseQuery } from '../../base/query.ts'
 import { loggedSubject } from '../../model/logged-row.ts'
-import type { PluginAnswer, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 
 export async function describeRequest(
   request: PluginRequest,

@@ -1,5 +1,5 @@
 // Edits of the parts of a request, for both models.
-import type { PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { type Editable, type Edits, edit, editableHeaders, isEmpty } from '../../plugin-kit/editing/edits.ts'
 import { bodyReader } from '../../plugin-kit/editing/named-values.ts'
 import { Parameters } from '../../plugin-kit/query.ts'

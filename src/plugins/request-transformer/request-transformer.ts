@@ -6,7 +6,9 @@ import { Fault } from '../../model/fault.ts'
 import { described, record, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Format } from '../../model/schema.ts'
-import { andThen, definePlugin, type PluginHost, type PluginRequest } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import {
   headerNames,

@@ -1,6 +1,8 @@
 // Values with `$(expression)` in them. An expression beyond the subset of lua-expression.ts runs in Lua.
 import { compileLuaTemplate } from '../../lua/lua.ts'
-import { type PluginHost, type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { parseExpression, type Tables } from './lua-expression.ts'
 import type { Value } from './lua-functions.ts'
 

@@ -2,16 +2,10 @@
 import { type Period, type PerPeriod, periods } from '../../base/calendar.ts'
 import { isObject, type JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type {
-  AccessTools,
-  Ask,
-  Counting,
-  Limits,
-  Phases,
-  PluginHeaders,
-  PluginRequest,
-} from '../../plugin-api/plugin.ts'
+import type { Ask, Counting, Limits } from '../../plugin-api/host.ts'
+import type { AccessTools, Phases } from '../../plugin-api/plugin.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
 import { limitsOf } from '../../plugin-kit/limits/limits.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 

@@ -1,6 +1,7 @@
 // Edits of headers and JSON bodies of responses, for both models.
 import type { JsonObject } from '../../base/json.ts'
-import type { Phases, PluginHeaders } from '../../plugin-api/plugin.ts'
+import type { Phases } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders } from '../../plugin-api/request.ts'
 import { type Edits, edit, editableHeaders, isEmpty } from '../../plugin-kit/editing/edits.ts'
 import { JsonMembers, type Scalar } from '../../plugin-kit/editing/json-members.ts'
 import { isJsonType } from '../../plugin-kit/editing/json-type.ts'
@@ -33,7 +34,7 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
   }
 }
 
-/** Encodings that the gateway can decompress (`changeBody` in plugin.ts). */
+/** Encodings that the gateway can decompress (`changeBody` in plugin-api/response.ts). */
 const readable = /^\s*(?:gzip|deflate|br|zstd|identity)\s*(?:;|$)/i
 
 /** Partial bodies and unknown encodings can't be edited. */

@@ -1,5 +1,6 @@
 // Recognizes a request that asks for the end of its session.
-import { type PluginRequest, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 import { JsonMembers } from '../../plugin-kit/editing/json-members.ts'
 import { bodyReader } from '../../plugin-kit/editing/named-values.ts'
 import { queryValues } from '../../plugin-kit/query.ts'

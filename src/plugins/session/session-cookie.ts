@@ -1,7 +1,7 @@
 // The cookies of a session: `session` ends with the browser, `remember` may outlive it.
 import { cookieValues } from '../../base/cookie.ts'
 import type { Random } from '../../base/random.ts'
-import type { PluginHeaders } from '../../plugin-api/plugin.ts'
+import type { PluginHeaders } from '../../plugin-api/request.ts'
 import { keyOf, seal, type Ticket, unseal } from './ticket.ts'
 
 /** Seconds; 0 or null: no limit. */

@@ -3,15 +3,11 @@
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { View } from '../../catalog/catalog.ts'
-import type {
-  AccessTools,
-  PluginAnswer,
-  PluginHeaders,
-  PluginHost,
-  PluginRequest,
-  PluginResponse,
-} from '../../plugin-api/plugin.ts'
+import type { PluginHost } from '../../plugin-api/host.ts'
+import type { AccessTools } from '../../plugin-api/plugin.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer, PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
+import type { PluginResponse } from '../../plugin-api/response.ts'
 import { identifyConsumer, setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { callerOf, consumerOf, isSameCaller } from './caller.ts'

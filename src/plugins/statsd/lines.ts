@@ -6,7 +6,7 @@ import { described, list, number, required, text } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
-import type { LogRecord } from '../../plugin-api/plugin.ts'
+import type { LogRecord } from '../../plugin-api/request.ts'
 import {
   consumerIdentifiers,
   consumerOf,

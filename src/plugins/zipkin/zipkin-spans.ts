@@ -1,7 +1,7 @@
 // The spans of one request or connection in Zipkin's JSON of version 2, with the names and tags that Kong gives them.
 import { isIP } from 'node:net'
 import type { Row } from '../../base/json.ts'
-import type { LogRecord, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import { grpcStatusesOf, isServerFault } from '../../plugin-kit/tracing/grpc-call.ts'
 import { clientCharsMax, shortened } from '../../plugin-kit/tracing/span-receiver.ts'

@@ -1,6 +1,6 @@
 // Requests and responses as the gateway sees them, independent of the protocol version.
 import type { Readable } from 'node:stream'
-import type { PluginAnswer } from '../../plugin-api/plugin.ts'
+import type { PluginAnswer } from '../../plugin-api/request.ts'
 import type { Headers } from './headers.ts'
 
 /** A request as received. Never changed. */

@@ -2,7 +2,7 @@
 import type { TLSSocket } from 'node:tls'
 import type { JsonObject } from '../../base/json.ts'
 import { parseQuery } from '../../base/query.ts'
-import type { RequestTimes } from '../../plugin-api/plugin.ts'
+import type { RequestTimes } from '../../plugin-api/request.ts'
 import { statusOf } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import { readableText } from '../http/readable-text.ts'

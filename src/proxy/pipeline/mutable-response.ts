@@ -1,5 +1,6 @@
 // The response that plugins see and change.
-import type { BodyChange, BodyPipe, PluginResponse } from '../../plugin-api/plugin.ts'
+import type { BodyPipe } from '../../plugin-api/request.ts'
+import type { BodyChange, PluginResponse } from '../../plugin-api/response.ts'
 import { decodeWhole, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
 import { readContentFields, removeContentFields } from '../http/content-fields.ts'
 import type { Headers } from '../http/headers.ts'

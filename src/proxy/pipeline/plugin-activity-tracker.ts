@@ -1,7 +1,8 @@
 // Records which plugin a worker runs, and for which request, in memory that another thread reads when the worker hangs.
 // A record costs three numbers and, once per request, some text: a fraction of a microsecond.
 import type { Row } from '../../base/json.ts'
-import type { Phases, PluginRequest } from '../../plugin-api/plugin.ts'
+import type { Phases } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
 
 const phases = ['open', 'certificate', 'access', 'headers', 'log', 'stop', 'preread', 'rewrite'] as const
 export type Phase = (typeof phases)[number]

@@ -3,7 +3,8 @@
 
 import type { JsonObject, Row } from '../../base/json.ts'
 import { tableOf } from '../../model/stored.ts'
-import type { Phases, Plugin, PluginHost, VaultValues } from '../../plugin-api/plugin.ts'
+import type { PluginHost, VaultValues } from '../../plugin-api/host.ts'
+import type { Phases, Plugin } from '../../plugin-api/plugin.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
 import { completeConfig, fillConfig, findConfigFault, notInstalled } from './stored-config.ts'

@@ -1,7 +1,7 @@
 // The request that plugins see and change before it goes upstream.
 import type { Scheme } from '../../base/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
-import type { BodyLimit, BodyPipe, PluginRequest, ResponseObserver } from '../../plugin-api/plugin.ts'
+import type { BodyLimit, BodyPipe, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
 import { BufferedBody, heldBytesMaxDefault, streamOf } from '../http/buffered-body.ts'
 import { removeContentFields } from '../http/content-fields.ts'
 import { BodyRefused, bodyTooLarge } from '../http/errors.ts'

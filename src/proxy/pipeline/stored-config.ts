@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
 import { findUnusableSetting } from '../../model/unusable-secrets.ts'
-import type { Plugin, VaultValues } from '../../plugin-api/plugin.ts'
+import type { VaultValues } from '../../plugin-api/host.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
 import { trimTable } from '../../tables/trimming.ts'
 
 export interface ConfigFault {

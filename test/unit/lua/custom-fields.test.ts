@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { customFields, recordTextFor } from '../../../src/lua/fields/custom-fields.ts'
 import { Fault } from '../../../src/model/fault.ts'
-import type { PluginHost } from '../../../src/plugin-api/plugin.ts'
+import type { PluginHost } from '../../../src/plugin-api/host.ts'
 import { subsetFields } from '../../support/lua-fields.ts'
 
 const record = {

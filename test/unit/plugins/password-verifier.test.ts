@@ -4,7 +4,8 @@ import type { Row } from '../../../src/base/json.ts'
 import type { LogFields } from '../../../src/base/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { basicauthCredential } from '../../../src/kong08/plugins/basic-auth-credential.ts'
-import { Refusal, type Writer } from '../../../src/plugin-api/plugin.ts'
+import type { Writer } from '../../../src/plugin-api/host.ts'
+import { Refusal } from '../../../src/plugin-api/plugin.ts'
 import { PasswordVerifier } from '../../../src/plugins/basic-auth/password-verifier.ts'
 import {
   dummyHash,

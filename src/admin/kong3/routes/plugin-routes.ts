@@ -2,13 +2,8 @@
 import type { RouterContext } from '@koa/router'
 import { TroopError } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
-import {
-  type AdminHost,
-  type AdminReply,
-  type AdminResponse,
-  type AdminRoute,
-  Refusal,
-} from '../../../plugin-api/plugin.ts'
+import type { AdminHost, AdminReply, AdminResponse, AdminRoute } from '../../../plugin-api/admin.ts'
+import { Refusal } from '../../../plugin-api/plugin.ts'
 import { nameNodes } from '../../server/delivery.ts'
 import { AdminError } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
