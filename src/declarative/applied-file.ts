@@ -1,5 +1,5 @@
-// The datastore's record of the files that a node has applied last. A transaction that applies files replaces it, so of
-// two nodes at once, one has to plan anew.
+// The datastore's record of the files that a node applied last. The transaction that applies files also replaces the
+// record, so if two nodes apply at once, one fails and has to plan again.
 import type { Row } from '../base/json.ts'
 import { RowsChanged } from '../store/errors.ts'
 import type { RowReader, StoreTransaction } from '../store/store.ts'
@@ -8,11 +8,11 @@ import type { Table } from '../tables/define.ts'
 export interface AppliedFile {
   readonly id: string
   readonly version: number
-  /** Null before the first one. */
+  /** Null until files are applied for the first time. */
   readonly digest: string | null
-  /** Name of the node. */
+  /** The name of the node that applied the files. */
   readonly node: string | null
-  /** What such files created and still have, see `Plan.created`. */
+  /** The rows that applied files have created and still declare, as in `Plan.created`. */
   readonly created: readonly string[]
 }
 
@@ -35,13 +35,13 @@ export async function readAppliedFile(rows: RowReader): Promise<AppliedFile> {
 
 /** The files of `start --apply`, as a node is about to apply them. */
 export interface FilesToApply {
-  /** The datastore's record when it was read. Of all rows, only those in `created` are deleted. */
+  /** The record as it was read before planning. The apply may delete only the rows in its `created`. */
   readonly before: AppliedFile
   readonly digest: string
   readonly node: string
 }
 
-/** @throws {RowsChanged} if it is not `before` any more */
+/** @throws {RowsChanged} if another transaction has replaced the record since `before` was read */
 export async function replaceAppliedFile(
   rows: StoreTransaction,
   { before, digest, node }: FilesToApply,

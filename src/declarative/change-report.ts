@@ -1,4 +1,4 @@
-// What a plan changes, field by field, for people and programs. Secrets are masked.
+// Reports the changes of a plan field by field, with secrets masked.
 
 import { isObject, type Json, type Row } from '../base/json.ts'
 import { maskRow } from '../model/masked-row.ts'
@@ -11,7 +11,7 @@ import type { Change, Plan } from './plan.ts'
 
 type Difference = readonly [path: string, old: Json, next: Json]
 
-/** Set by the gateway, or told by the label. */
+/** The report of a new row omits these fields: the gateway sets them, or the label already shows them. */
 const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']
 
 export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {
@@ -31,9 +31,9 @@ export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameO
 }
 
 /**
- * Also masks the values that may hold a secret, such as header values. The real rows tell which fields differ, and the
- * masked ones give the values.
- * @param isReader  as for `maskRow`
+ * Like `reportChange`, but also masks values that may hold a secret, such as header values. The real rows decide which
+ * fields differ, because two masked values would always look equal.
+ * @param isReader  true if the token can only read; see `maskRow`
  */
 export function reportMaskedChange(
   change: Change,
@@ -56,7 +56,7 @@ export function reportMaskedChange(
   return { ...shown, fields: Object.fromEntries(fields) }
 }
 
-/** Ends a path with a mask where it enters a map whose names are masked in the row. */
+/** Cuts a path where it enters a map with masked keys, and ends it with the mask. The full path would reveal a key. */
 function pathIn(masked: Row | undefined, path: string): string {
   const names = path.split('.')
   let value: Json | undefined = masked

@@ -1,4 +1,5 @@
-// A plugin that cannot run on connections closes the stream routes that it is configured for.
+// Warns of plugins that apply to a stream route but cannot run on connections. The route then closes its connections,
+// or runs without the plugin if that is `fault_tolerant`.
 import type { Row } from '../base/json.ts'
 import type { GatewayModel } from '../model/model.ts'
 import { findStreamFault, isStreamRoute } from '../model/stream-plugins.ts'
@@ -7,7 +8,6 @@ import { ValueDoubtful } from './errors.ts'
 import { placeOf } from './places.ts'
 import type { Report } from './report.ts'
 
-/** Warns of each such plugin. */
 export function checkClosedStreams(entries: readonly Entry[], model: GatewayModel, report: Report): void {
   const routes = entries.filter(({ entity, fields }) => entity.name === 'routes' && isStreamRoute(fields))
   if (routes.length === 0) return
@@ -23,7 +23,7 @@ export function checkClosedStreams(entries: readonly Entry[], model: GatewayMode
   }
 }
 
-/** Entries need not have ids yet, so their positions stand in for these. */
+/** Returns a function that turns an entry into a row. Entries may have no id yet, so their index serves as one. */
 function rowMaker(entries: readonly Entry[]): (entry: Entry) => Row {
   const positions = new Map(entries.map((entry, position) => [entry, position]))
   const idOf = (other: Entry | Outside) =>

@@ -1,10 +1,10 @@
-// Compares values by their fields: the order of a set means nothing, and an unset field is null.
+// Compares values according to their field types: sets are unordered, and an absent field equals null.
 import { isObject, type Json, type JsonObject, mapObject, type Row } from '../base/json.ts'
 import { Fault } from '../model/fault.ts'
 import { fillRow } from '../model/row.ts'
 import type { Entity, Field, Fields } from '../model/schema.ts'
 
-/** The columns in which two stored rows differ, besides the time of the last change. */
+/** Returns the columns in which two rows differ, ignoring `updated_at`. */
 export function differingFields(entity: Entity, before: Row, after: Row): readonly string[] {
   const fields = fieldsOf(entity, after)
   return Object.keys(after).filter(
@@ -30,13 +30,13 @@ function ownValue(object: JsonObject, name: string): Json | undefined {
   return Object.hasOwn(object, name) ? object[name] : null
 }
 
-/** The fields of the entity, those of its variant included. */
+/** Returns the fields of the row's variant, such as a particular plugin, or else the entity's own fields. */
 export function fieldsOf({ fields, variants }: Entity, row: Row): Fields {
   const shape = variants?.shapeOf(row[variants.by] ?? null)
   return shape === undefined || shape instanceof Fault ? fields : shape.fields
 }
 
-/** Equal for equal values, in whatever order members of sets and objects are. */
+/** Serializes a value so that equal values give equal strings, regardless of the order in sets and objects. */
 export function canonicalText(field: Field | undefined, value: Json | undefined): string {
   if (Array.isArray(value)) {
     const texts = value.map((element) => canonicalText(field?.elements, element))
@@ -55,13 +55,13 @@ export function canonicalText(field: Field | undefined, value: Json | undefined)
 
 const usualValues = new WeakMap<Field, Json>()
 
-/** Returns the value that an absent field gets. Imports ask for the same fields many thousand times. */
+/** Returns the default of a field. The result is cached, because an import asks for it many thousand times. */
 function usualValue(field: Field): Json | undefined {
   if (!usualValues.has(field)) usualValues.set(field, fillRow({ field }, {}, () => null).field ?? null)
   return usualValues.get(field)
 }
 
-/** Leaves out the fields that are added when they are absent. */
+/** Omits the fields that have their default value. */
 export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
   return mapObject(row, (value, name) => {
     const field = fields[name]
@@ -70,7 +70,7 @@ export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
   })
 }
 
-/** Records in lists count, too: decK refuses a route whose `sources` have `port: null`. */
+/** Descends into records, including records in lists: decK refuses a route whose `sources` have `port: null`. */
 function withoutInnerDefaults(field: Field | undefined, value: Json): Json {
   if (Array.isArray(value)) return value.map((element) => withoutInnerDefaults(field?.elements, element))
   const isRecord = field?.type === 'record' && field.fields && isObject(value)

@@ -1,4 +1,5 @@
-// Brings entries into the form of rows: present names, defaults, types, references. The rules are those of src/model.
+// Validates entries and completes their fields by the rules of src/model: renames old fields, fills in defaults,
+// converts types and resolves references.
 import { isObject, type Json, type JsonObject, mapObject } from '../base/json.ts'
 import { nearest } from '../base/text.ts'
 import { checkRecord } from '../model/check.ts'
@@ -17,15 +18,15 @@ import { type Member, membersOf, placeOf, textOf } from './places.ts'
 import type { Report } from './report.ts'
 import { keepTexts } from './texts.ts'
 
-/** Stands for the id of another entry, which may not have one yet. */
+/** Validation gets this id for every reference, because the referenced entry may have no id yet. */
 const someId = '00000000-0000-4000-8000-000000000000'
 
 export class Completion {
   readonly #model: GatewayModel
   readonly #report: Report
-  /** By kind, field and value. */
+  /** The entries by id and by name, for resolving references. `nameOf` builds the keys. */
   readonly #known = new Map<string, Entry>()
-  /** Completed fields by input. Large files have the same plugin on many routes, and it is checked once. */
+  /** Completed plugin fields by their input. Large files repeat a plugin on many routes, and it is validated once. */
   readonly #plugins = new Map<string, JsonObject>()
 
   constructor(model: GatewayModel, report: Report, entries: readonly Entry[]) {
@@ -74,14 +75,14 @@ export class Completion {
     this.#report.addFaults(faults, fields, entry.source, labelOf(entry), this.#listsIn(entry.entity))
   }
 
-  /** Names of the lists that an entity can have. */
+  /** Returns the kinds that can be nested in an entity, so that a hint can correct a misspelt list name. */
   #listsIn({ name }: Entity): string[] {
     const refers = ({ fields }: Entity) => Object.values(fields).some(({ reference }) => reference === name)
     const names = [...this.#model.entities.values()].filter(refers).map((entity) => entity.name)
     return names.filter((kind) => configuredKinds(this.#model.entities).includes(kind))
   }
 
-  /** Replaces references by entries, and in the fields by an id. */
+  /** Records the target of each reference in `entry.references`, and returns the fields with `someId` in its place. */
   #resolve(entry: Entry): JsonObject {
     const { entity, fields, references, source } = entry
     const resolved: Record<string, Json> = { ...fields }
@@ -96,7 +97,7 @@ export class Completion {
     return resolved
   }
 
-  /** Files name another entity by its id or name, as a text or in a map. */
+  /** Finds the target of a reference. A file gives its id or name, either as a string or inside a map. */
   #find(kind: string, member: Member): Entry | Outside | undefined {
     const key = this.#model.entities.get(kind)?.key ?? 'id'
     const inner = membersOf(member.value)
@@ -110,7 +111,7 @@ export class Completion {
 
   #warn(entry: Entry, field: string, outside: Outside, member: Member): void {
     const place = { ...placeOf(member), entity: labelOf(entry), field }
-    // Each name is compared with all others.
+    // The hint compares the name with every known name, which would take too long in large files.
     const known = this.#known.size > 1000 ? [] : [...this.#known.values()]
     const names = known.filter(({ entity }) => entity.name === outside.kind).map(nameIn)
     const name = outside.by === 'id' ? undefined : nearest(outside.value, names)
@@ -129,7 +130,7 @@ function nameOf({ kind, by, value }: Outside): string {
   return `${kind} ${by} ${value}`
 }
 
-/** Where the shape is unknown, a misspelt name can be the reason. */
+/** Adds a fault for each unknown field, because a misspelt field name can be why no shape was found. */
 function withUnknown(faults: RecordFaults, { fields }: Entity, given: JsonObject): RecordFaults {
   for (const name of Object.keys(given))
     if (!Object.hasOwn(fields, name)) faults.fields.set(name, new Fault('unknown-field'))
@@ -141,7 +142,7 @@ function withTags(fields: JsonObject, tags: readonly string[]): JsonObject {
   return Array.isArray(own) ? { ...fields, tags: [...own, ...tags] } : fields
 }
 
-/** An option of a write, and no field. */
+/** Validates `ttl` separately, because it is an option of the write and not a field of the entity. */
 function checkTtl(ttl: Json = null, { expires }: Entity): RecordFaults | undefined {
   return expires
     ? checkRecord({ fields: { ttl: integer(0, 100_000_000) } }, { ttl }, { isUpdate: false })
@@ -155,7 +156,7 @@ function checkHash({ isHashed }: Header, { hashed }: Entity, row: JsonObject): R
   return RecordFaults.of({ [hashed.name]: new Fault('plugin', 'must be a hash, as _transform is false') })
 }
 
-/** Leaves out references, and what the gateway has made because it was not given. */
+/** Omits references, and values that validation generated. Such values would differ from the stored ones in every plan. */
 function withoutGenerated(fields: Fields, row: JsonObject, given: JsonObject): JsonObject {
   return mapObject(row, (value, name) => {
     const field = fields[name] as Field
@@ -166,9 +167,9 @@ function withoutGenerated(fields: Fields, row: JsonObject, given: JsonObject): J
   })
 }
 
-/** What files may say in another way than the Admin API. */
+/** By kind: rewrites input that files may contain into the form that the Admin API takes. */
 const adapters: Readonly<Record<string, (given: JsonObject, fields: Fields) => JsonObject>> = {
-  /** Without a value to hash there is nothing to be consistent about. */
+  /** Consistent hashing needs a value to hash, so an upstream without `hash_on` falls back to round-robin. */
   upstreams: (given) =>
     given.algorithm === 'consistent-hashing' && (given.hash_on ?? 'none') === 'none'
       ? { ...given, algorithm: 'round-robin' }
@@ -185,14 +186,17 @@ const adapters: Readonly<Record<string, (given: JsonObject, fields: Fields) => J
   },
 }
 
-/** Of fields in the configurations of plugins, before Kong 3. */
+/** Maps the names that plugin configurations used before Kong 3 to the current names. */
 const formerNames: Readonly<Record<string, string>> = {
   whitelist: 'allow',
   blacklist: 'deny',
   functions: 'access',
 }
 
-/** Before 3.0, a path with other characters than these was a regular expression. */
+/**
+ * Converts paths to format 3.0. Older formats had no `~` prefix: any special character made a path a regular
+ * expression.
+ */
 function withPresentPaths(fields: JsonObject): JsonObject {
   const { paths } = fields
   if (!Array.isArray(paths)) return fields

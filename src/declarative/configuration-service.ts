@@ -1,5 +1,5 @@
-// Plans, applies and exports configuration files for the Admin API. Results are cheap to copy from a child process: the
-// list of changes stays JSON text.
+// Plans, applies and exports configuration files for the Admin API. The list of changes stays serialized as JSON, so a
+// result is cheap to copy from a child process.
 
 import type { JsonObject } from '../base/json.ts'
 import { tableOf } from '../model/stored.ts'
@@ -29,7 +29,7 @@ export interface ConfigurationResult {
 }
 
 export interface ConfigurationService {
-  /** @param isMasked  see masked-files.ts; the same holds for `export` */
+  /** @param isMasked  whether to mask secrets, here and in the exports; see masked-files.ts */
   plan(request: ConfigurationRequest, isMasked?: boolean): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.apply`. */
   apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<ConfigurationResult>
@@ -38,24 +38,27 @@ export interface ConfigurationService {
   export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean, at?: Moment): Promise<string>
   exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile>
   exportApis(): Promise<ConvertedFile>
-  /** The errors of a file in its own form, as Kong reports them. */
+  /** Arranges the errors of a file in the structure of that file, as Kong reports them. */
   errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
 }
 
 export type Ask<T> = (service: ConfigurationService) => Promise<T>
 
 /**
- * Runs one request in a process that ends with it.
- * @param isForReader  the request has a token that can only read, and must not delay the requests of others
+ * Runs one request in a child process, which exits afterwards.
+ * @param isForReader  true if the token can only read; such a request must not delay other requests
  */
 export type RunApart = <T>(ask: Ask<T>, isForReader?: boolean) => Promise<T>
 
-/** Beyond either, the main thread would stand still for more than 50 ms. Below, starting a process takes longer. */
+/**
+ * A request above either limit would block the main thread for more than 50 ms. Below both limits, starting a process
+ * takes longer than the request itself.
+ */
 const charactersMax = 40_000
 const rowsMax = 2000
 
 export interface ServiceOptions extends ConfigurationOptions {
-  /** Undefined to use this thread for all requests. */
+  /** Without this function, every request runs in the calling thread. */
   readonly runApart?: RunApart | undefined
 }
 
@@ -66,12 +69,12 @@ export function createRun(options: ServiceOptions) {
   const service = serviceOf(new GatewayConfiguration(options))
   const isLarge = async (characters: number) =>
     characters > charactersMax || (await store.count(...tables)) > rowsMax
-  /** @param characters  see `charactersOf` */
+  /** @param characters  the size of the request's files, from `charactersOf` */
   return async <T>(characters: number, ask: Ask<T>, isForReader = false): Promise<T> =>
     runApart && (await isLarge(characters)) ? runApart(ask, isForReader) : ask(service)
 }
 
-/** Returns the most characters that files can stand for: each alias can repeat all that stands before it. */
+/** Returns an upper bound for the size of files with their YAML aliases expanded. Each alias can double the text. */
 export function charactersOf(files: ConfigurationRequest['files']): number {
   const aliasesIn = (text: string) =>
     text.includes('&') ? (text.match(/[\s[{,:]\*[^\s,\]}]/g)?.length ?? 0) : 0

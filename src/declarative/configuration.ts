@@ -1,4 +1,4 @@
-// Makes the gateway what files say, in one transaction, and writes it as a file.
+// Applies configuration files to the datastore in one transaction, and exports the stored configuration as a file.
 
 import assert from 'node:assert/strict'
 import { codeOf, TroopError } from '../base/errors.ts'
@@ -49,7 +49,7 @@ export interface ConfigurationOptions extends ModelContext {
   readonly apis?: ApiSource
   readonly undoPlanner?: UndoPlanning | undefined
   readonly rewind?: Rewind
-  /** For an import: the logged tables of both models and of plugins, in the order that references need. */
+  /** For `import`: the logged tables of both models and of plugins, with referenced tables first. */
   readonly tables?: readonly Table[]
   /** For `exportCopy`: reads the node's local copy. */
   readonly readCopy?: () => Promise<Snapshot>
@@ -58,11 +58,11 @@ export interface ConfigurationOptions extends ModelContext {
 /** Returns the configuration as it was at an earlier moment. */
 export type Rewind = (present: Snapshot, moment: Moment) => Promise<Snapshot>
 
-/** Another model, which this one can replace. */
+/** The model of Kong 0.8, as a source for migrating its APIs to services and routes. */
 export interface ApiSource {
-  /** Returns the configuration with its warnings. */
+  /** Converts the APIs to rows of this model, and returns the rows with the conversion's warnings. */
   readonly convert: () => Promise<ConvertedRows>
-  /** Returns how many tokens of applications it has copied. */
+  /** Copies the tokens of applications to this model, and returns their number. */
   readonly copyTokens: (rows: StoreTransaction) => Promise<number>
 }
 
@@ -71,10 +71,10 @@ interface ConvertedRows {
   readonly notes: readonly ReportedError[]
 }
 
-/** For each statement. The commit of 20,000 rows takes about 2.5 s of computing. */
+/** The timeout of each SQL statement. Committing 20,000 rows takes about 2.5 s of CPU time. */
 const statementLimitMs = 20_000
 
-/** An import has no bound on its rows, and nobody else writes meanwhile. */
+/** An import may take far longer: it can have any number of rows, and no other writer is waiting. */
 const importLimitMs = 30 * 60_000
 
 export interface Applied<Report = ConfigurationReport> {
@@ -90,7 +90,7 @@ export interface ConvertedFile {
 
 export interface CopiedFile {
   readonly config: string
-  /** Of the local copy. */
+  /** The position of the local copy that was exported. */
   readonly position: Position
 }
 
@@ -122,7 +122,7 @@ interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'
 type Work = (rows: StoreTransaction, writeAll: () => Promise<void>) => Promise<void>
 
 export class GatewayConfiguration {
-  /** The entities that files can have. */
+  /** The names of the entities that a file can declare. */
   readonly kinds: readonly string[]
   readonly #options: ConfigurationOptions
 
@@ -141,7 +141,7 @@ export class GatewayConfiguration {
     return exportGateway({ entities: this.#options.model.entities, stored, tags, format, isMasked })
   }
 
-  /** Like `export`, from the local copy. */
+  /** Like `export`, but reads the node's local copy instead of the datastore. */
   async exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile> {
     const { model, readCopy } = this.#options
     assert(readCopy, 'this process has no local copy')
@@ -154,7 +154,7 @@ export class GatewayConfiguration {
   async exportApis(): Promise<ConvertedFile> {
     const { rows: stored = new Map(), notes = [] } = (await this.#options.apis?.convert()) ?? {}
     const { entities } = this.#options.model
-    // Hashes of passwords can depend on the ids, and services know callers by them.
+    // Consumers keep their ids: password hashes can depend on them, and services identify callers by them.
     const options = { tags: [], format: 'kong', keepsConsumers: true } as const
     return { config: exportGateway({ entities, stored, ...options }), notes }
   }
@@ -184,8 +184,8 @@ export class GatewayConfiguration {
   }
 
   /**
-   * Like `apply`, for a file of any size, and with the rows under `_rows`. The report counts these as created.
-   * @param isForced  whether the datastore may have rows already
+   * Like `apply`, but with `importLimits`, and also inserts the rows under `_rows`, which the report counts as created.
+   * @param isForced  whether to import into a datastore that already has rows
    */
   async import(request: ConfigurationRequest, actor: string, isForced = false): Promise<Applied> {
     const { store, tables = [] } = this.#options
@@ -207,7 +207,7 @@ export class GatewayConfiguration {
       : applied
   }
 
-  /** @param actor  undefined to plan the undo and write nothing */
+  /** @param actor  undefined for a dry run, which plans the undo and writes nothing */
   async undo(request: UndoRequest & UndoRange, actor?: string): Promise<Applied<UndoReport>> {
     const { undoPlanner } = this.#options
     assert(undoPlanner, 'an undo needs the log')
@@ -224,7 +224,7 @@ export class GatewayConfiguration {
     return { ...applied, report: { ...applied.report, undoes, openings } }
   }
 
-  /** @param work  the whole transaction, if it has more than `writes` */
+  /** @param work  the body of the transaction, for a caller that writes more than `writes` */
   async #commit(
     made: ReportedPlan,
     writes: readonly Change[],
@@ -237,7 +237,7 @@ export class GatewayConfiguration {
     const writeAll = async (rows: StoreTransaction) => {
       if (changes.length > 0) await rows.writeAll(changes, since)
     }
-    // Not after the commit: the nodes need the processor then, and other writes wait for them.
+    // The report is built first: after the commit the nodes need the CPU, and other writes wait for the nodes.
     const planned = this.#report(made)
     try {
       const options = {
@@ -251,7 +251,7 @@ export class GatewayConfiguration {
         options,
       )
       const outcome = changes.length > 0 ? 'saved' : 'unchanged'
-      // There can be millions of tokens, and a plan does not need them.
+      // The written rows are dropped: they can include millions of tokens, and no caller needs them.
       return {
         report: { ...planned, outcome, ...written.stamp },
         written: { ...written, rows: [] },
@@ -269,13 +269,14 @@ export class GatewayConfiguration {
     }
   }
 
-  /** @returns  errors if the files cannot be applied */
+  /** @returns  the plan, or the errors that prevent applying the files */
   async #plan(
     request: ConfigurationRequest,
     { created, isMasked = false, at, isImport = false }: PlanScope,
   ): Promise<MadePlan | ReportedError[]> {
     const { clock, random } = this.#options
-    // An import may run on another machine than the nodes, which have the files that plugins read.
+    // Files that plugins read are not checked in an import, which may run on a machine that lacks them, nor for a token
+    // that can only read.
     const model = isMasked || isImport ? this.#options.model.withoutFileChecks() : this.#options.model
     const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
     const { environment, env, skip_unknown: skipsUnknown } = request
@@ -289,7 +290,7 @@ export class GatewayConfiguration {
     const isSkipped = (error: FileFault) => skipsUnknown && error instanceof NotSupported
     const errors = read.errors.filter((error) => !isSkipped(error))
     if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
-    // The datastore answers the others below.
+    // Two warnings do not apply: the plan looks up outside references in the datastore, and an import writes `_rows`.
     const found = read.warnings.filter(
       (warning) => !(warning instanceof NotInFile || (isImport && warning instanceof RowsLeftOut)),
     )
@@ -339,7 +340,7 @@ export class GatewayConfiguration {
     }
   }
 
-  /** @param at  default: now */
+  /** @param at  the past moment to read; undefined for the present */
   async #read(isMasked: boolean, at?: Moment): Promise<Snapshot> {
     const { model, rewind } = this.#options
     const present = await this.#scan()
@@ -362,7 +363,7 @@ export class GatewayConfiguration {
     return tableOf(this.#options.model.entities.get(kind) as Entity)
   }
 
-  /** Reports a plan that someone reviews. It takes more queries, which a write should not wait for. */
+  /** Reports a plan for review, with warnings of lost tokens. Finding these takes extra queries, so a write skips it. */
   async #preview(plan: ReportedPlan): Promise<ConfigurationReport> {
     const { store, model } = this.#options
     const losses = await describeIssuedLosses(store, model.entities.values(), plan.changes)
@@ -394,7 +395,7 @@ export class GatewayConfiguration {
     }
   }
 
-  /** Why the transaction was refused: others have written since the plan was made. */
+  /** Explains a transaction that failed because the rows changed after planning. Returns undefined for other errors. */
   #explain(error: unknown, writes: readonly Change[]): ReportedError | undefined {
     const hint = 'run the command again for a new plan'
     const code = 'rows-changed'
@@ -489,8 +490,8 @@ export function errorOf(
 }
 
 /**
- * Returns what prevents a plan, with its place in the files.
- * @param file  for a conflict that no entry causes
+ * Turns a conflict into a fault at the line of its entry.
+ * @param file  the file to name if the conflict has no entry
  */
 function conflictFault({ entry, field, message }: Conflict, file: string): FileFault {
   if (!entry) return new FileInvalid(message, { file })

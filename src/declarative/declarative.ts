@@ -1,4 +1,4 @@
-// Reads the files that describe a gateway, in the dialects of Kong and decK. Nothing here asks a datastore.
+// Reads and validates configuration files in the dialects of Kong and decK, without access to a datastore.
 import { nextTurn } from '../base/event-loop.ts'
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import type { GatewayModel } from '../model/model.ts'
@@ -21,7 +21,7 @@ import { checkStandIns } from './stand-ins.ts'
 import { checkUpstreamHosts } from './upstream-hosts.ts'
 import { type FileLimits, type InputFile, nodeLimits, readValues } from './values.ts'
 
-/** Takes about 20 ms. A node has other things to do meanwhile. */
+/** Completing this many entries takes about 20 ms. Reading then yields to the event loop, so the node stays responsive. */
 const entriesAtOnce = 200
 
 export interface ReadOptions {
@@ -34,17 +34,17 @@ export interface ReadOptions {
 }
 
 export interface GatewayFiles {
-  /** All are complete if there are no errors. */
+  /** The entries are complete only if `errors` is empty. */
   readonly entries: readonly Entry[]
   readonly errors: readonly FileFault[]
-  /** Among them references that the datastore has to answer. */
+  /** Includes references to entities outside the files, which only the datastore can resolve. */
   readonly warnings: readonly FileFault[]
-  /** What the errors with the code `not-supported` are about, each use on its own. */
+  /** Every use of an unsupported plugin, vault or list. The `not-supported` errors only summarize these uses. */
   readonly omissions: readonly Omission[]
   readonly otherRows: OtherRows
 }
 
-/** @param files  several are one gateway */
+/** Reads the files as one configuration, so an entity can refer to an entity in another file. */
 export async function readGateway(
   files: readonly InputFile[],
   { model, environment, fillsAll = false, limits = nodeLimits }: ReadOptions,
@@ -87,7 +87,7 @@ export async function readGateway(
   }
 }
 
-/** @returns  nothing for a file that is not about a gateway */
+/** Returns the top-level map of a file. Reports a fault and returns an empty list if the file is unusable. */
 function readRoot(
   file: InputFile,
   kinds: readonly string[],
@@ -112,7 +112,7 @@ const settings = 'holds the settings of a node, not services and routes'
 const settingNames =
   /_listen(_ssl)?$|^(nginx|postgres|database|cassandra|cluster|workers|working_dir|custom_plugins)$/
 
-/** Says what a file is instead: others are called kong.yml as well. */
+/** Describes a file that is no gateway configuration, or returns undefined. Other files are often named kong.yml, too. */
 function otherPurpose(root: Json, kinds: readonly string[]): string | undefined {
   if (root === null) return 'is empty'
   if (!isObject(root)) return 'must have names at its top, such as "services:"'

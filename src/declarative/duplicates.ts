@@ -1,4 +1,4 @@
-// Finds what may exist once and occurs twice, before a datastore refuses it without a line.
+// Reports entries that share an id or a unique value. The datastore would refuse them too, but could not name the line.
 import type { Json } from '../base/json.ts'
 import { type Entry, labelOf } from './entry.ts'
 import { FileInvalid } from './errors.ts'

@@ -1,13 +1,13 @@
-// Ids of entities that a file names but gives no id. They are derived as by Kong, so the same file gives the same ids on
-// every gateway (RFC 9562, version 5).
+// Derives ids for entities that have a name but no id in the file. As in Kong, they are version 5 UUIDs (RFC 9562), so
+// the same file gives the same ids on every gateway.
 import { hash } from 'node:crypto'
 
 const root = Buffer.from('fd02801f09574a15a55ac8d9606f30b5', 'hex')
 
-/** By entity. */
+/** Caches the UUID namespace of each entity. */
 const namespaces = new Map<string, Buffer>()
 
-/** @param key  unique within the entity, e.g. the name of a service */
+/** @param key  a value that is unique among the entity's rows, such as the name of a service */
 export function deriveId(entity: string, key: string): string {
   const namespace = namespaces.get(entity) ?? uuid5(root, entity)
   namespaces.set(entity, namespace)

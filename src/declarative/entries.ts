@@ -1,4 +1,4 @@
-// Makes one list of what stands in lists of files and of entities. From here on there is one form, whatever the dialect.
+// Flattens the top-level and nested lists of files into one list of entries, which has the same form for every dialect.
 
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { misspelt } from '../base/text.ts'
@@ -11,7 +11,7 @@ import { type Member, mapOf, membersOf, merge } from './places.ts'
 import type { Report } from './report.ts'
 import { type FileLimits, importHint } from './values.ts'
 
-/** Entities of Kong and decK that the model lacks, or that plugins make. */
+/** Lists of Kong and decK that a file cannot declare here: the model lacks the entity, or only plugins create its rows. */
 export const otherKinds: readonly string[] = [
   'oauth2_tokens',
   'oauth2_authorization_codes',
@@ -26,7 +26,10 @@ export const otherKinds: readonly string[] = [
   'workspaces',
 ]
 
-/** For people, for `#withDefaults`, and for Kong 1. */
+/**
+ * Keys that are not fields: `_comment` and `_ignore` are notes, `#withDefaults` reads `_config`, and `run_on` is Kong
+ * 1's.
+ */
 const remarks = ['_comment', '_ignore', '_config', 'run_on']
 
 export class EntryCollector {
@@ -35,7 +38,7 @@ export class EntryCollector {
   readonly #report: Report
   readonly #entitiesMax: number
   readonly #entities: ReadonlyMap<string, Entity>
-  /** For each entity those that can stand in it, with the field that refers to it. */
+  /** By kind: the kinds that can be nested in it, each with its field that refers to the parent. */
   readonly #children: ReadonlyMap<string, ReadonlyMap<string, string>>
 
   constructor(model: GatewayModel, report: Report, { entitiesMax }: FileLimits) {
@@ -63,7 +66,7 @@ export class EntryCollector {
     header: Header,
     parent?: readonly [field: string, parent: Entry],
   ): void {
-    // One more than can be: the others are not looked at.
+    // The first entity over the limit reports the error. Later entities are skipped, so the error appears only once.
     if (this.entries.length > this.#entitiesMax) return
     if (this.entries.length === this.#entitiesMax)
       this.#report.add(item, `more than ${this.#entitiesMax} entities`, importHint)
@@ -74,7 +77,7 @@ export class EntryCollector {
       const meant = misspelt(name, entity.variants.names ?? [])
       const member = membersOf(source.value).get('name') ?? source
       const group = entity.name as 'plugins' | 'vaults'
-      // An error that cannot be skipped: a route must not lose its authentication by a typing mistake.
+      // `--skip-unknown` must not skip a misspelt plugin, or a typo could remove a route's authentication.
       if (meant) this.#report.add(member, `no plugin is called ${name}`, `did you mean ${meant}?`)
       else this.omissions.push({ group, name, source, parent: parent?.[1] })
       return
@@ -92,7 +95,7 @@ export class EntryCollector {
     entry.fields = Object.fromEntries(fields)
   }
 
-  /** decK's way to share fields: `_info.defaults` by kind, and `_plugin_configs` by name. */
+  /** Merges in decK's shared fields: `_plugin_configs` by name, then `_info.defaults` by kind. Own fields win. */
   #withDefaults(kind: string, own: JsonObject, { defaults, pluginConfigs }: Header): JsonObject {
     const name = membersOf(own).get('_config')
     const config = name && membersOf(pluginConfigs).get(name.value as string)

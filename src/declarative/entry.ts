@@ -1,4 +1,4 @@
-// An entity of a file.
+// An entry is an entity as a file declares it. This file has its types, and the labels that messages use for it.
 import type { JsonObject, Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Entity } from '../model/schema.ts'
@@ -7,13 +7,16 @@ import type { Member } from './places.ts'
 
 export interface Entry {
   readonly entity: Entity
-  /** As they were read, then all fields but references. What the gateway makes, such as ids, is absent unless given. */
+  /**
+   * The fields as they were read, until `Completion` replaces them with all fields except references. Generated values,
+   * such as ids, are absent unless the file gives them.
+   */
   fields: JsonObject
-  /** By field. */
+  /** The target of each reference, by field name. */
   readonly references: Map<string, Entry | Outside>
-  /** The map that it was read from, with its place. */
+  /** The map that the entry was read from, with its place in the file. */
   readonly source: Member
-  /** Of its file. */
+  /** The header of the entry's file. */
   readonly header: Header
 }
 
@@ -22,19 +25,19 @@ export interface Omission {
   readonly group: 'plugins' | 'vaults' | 'lists'
   readonly name: string
   readonly source: Member
-  /** The entity that it stands in. */
+  /** The entry that the omitted entity is nested in. */
   readonly parent: Entry | undefined
 }
 
-/** A row that is not in the files: the datastore has to know it. */
+/** A reference to a row that the files do not declare, and that must therefore exist in the datastore. */
 export interface Outside {
   readonly kind: string
-  /** `id`, or the unique field. */
+  /** The field that `value` is looked up in: `id`, or the entity's unique key. */
   readonly by: string
   readonly value: string
 }
 
-/** What people know an entity by, in a file or in the datastore. */
+/** The parts of an entry or a stored row that its label is built from. */
 export interface Labelled {
   readonly entity: Entity
   readonly fields: JsonObject
@@ -43,7 +46,7 @@ export interface Labelled {
 
 const singularOf = memoize(({ name }: Entity) => name.replace(/s$/, '').replaceAll('_', ' '))
 
-/** As people call it: `route orders-write`, `plugin cors on service orders`. Keys are secrets. */
+/** Returns a label for messages: `route orders-write`, `plugin cors on service orders`. It never shows a secret key. */
 export function labelOf({ entity, fields, references }: Labelled): string {
   const key = entity.name === 'plugins' ? 'name' : (entity.key ?? entity.keyWithin ?? 'id')
   const name = entity.secrets?.includes(key) ? undefined : fields[key]
@@ -57,7 +60,7 @@ export function labelOf({ entity, fields, references }: Labelled): string {
   return `${subject} ${entity.name === 'plugins' ? 'on' : 'of'} ${parents.join(' and ')}`
 }
 
-/** Whether each row belongs to one consumer. Files have such rows within that consumer. */
+/** Whether each row belongs to one consumer. Files nest such rows in that consumer. */
 export function isCredential({ fields }: Entity): boolean {
   return fields.consumer?.required === true
 }
@@ -67,7 +70,10 @@ export const randomFields = memoize(({ fields }: Entity) =>
   Object.keys(fields).filter((name) => fields[name]?.auto && !fields[name].timestamp && !fields[name].uuid),
 )
 
-/** Leaves out keys and secrets that were generated for a new row: each plan has others, so people must not copy them. */
+/**
+ * Sets the keys and secrets that were generated for a new row to null. Every plan generates different ones, so a user
+ * who copied them from a report would get values that are never stored.
+ */
 export function withoutRandomValues({ entity, fields }: Entry, row: Row): Row {
   const generated = randomFields(entity).filter((name) => name in row && fields[name] == null)
   return generated.length === 0

@@ -1,4 +1,4 @@
-// Of routes with the same conditions, one takes all requests. The plugins of the others then never run.
+// Warns of routes with identical conditions. One of them takes all requests, so the plugins of the others never run.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { type Entry, labelOf } from './entry.ts'
 import { ValueDoubtful } from './errors.ts'
@@ -7,12 +7,12 @@ import type { Report } from './report.ts'
 
 const conditions = ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression']
 
-/** Warns of each route that has the conditions of an earlier one. */
+/** Reports the later route of each pair that also shares a protocol. */
 export function checkEqualRoutes(entries: readonly Entry[], report: Report): void {
   const firsts = new Map<string, Entry>()
   for (const route of entries.filter(isServedRoute)) {
     const compared = conditions.map((name) => comparable(route.fields[name] ?? null)).join('\n')
-    // Such a route has an error of its own.
+    // A route without conditions already fails validation.
     if (compared.trim() === '') continue
     const keys = [route.fields.protocols ?? []].flat().map((protocol) => `${protocol}\n${compared}`)
     const earlier = keys.map((key) => firsts.get(key)).find((entry) => entry !== undefined)
@@ -26,7 +26,7 @@ function isServedRoute({ entity, references }: Entry): boolean {
   return entity.name === 'routes' && !(service && 'entity' in service && service.fields.enabled === false)
 }
 
-/** The order of values does not matter to a match, and an empty list is no condition. */
+/** Serializes a condition for comparison. The order of values does not affect matching, and an empty list equals null. */
 function comparable(value: Json): string {
   if (value === null) return ''
   if (Array.isArray(value)) return value.map(comparable).sort().join()

@@ -1,14 +1,15 @@
-// What is wrong in a file, each with its place. Callers skip some, and warn of others.
+// The faults of a configuration file, each with its place. The class decides whether a fault is fatal, skippable or a
+// warning.
 
 import { TroopError } from '../base/errors.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
 
 export interface FaultPlace {
   readonly file: string
-  /** Absent for the file as a whole, which the message then names. */
+  /** Absent if the fault concerns the whole file. The message must then name the file. */
   readonly line?: number
   readonly column?: number
-  /** As people call it: `route orders-write`. */
+  /** The entity's label, such as `route orders-write`. */
   readonly entity?: string
   /** For example `paths[1]`. */
   readonly field?: string
@@ -33,7 +34,7 @@ export abstract class FileFault extends TroopError {
   }
 }
 
-/** For example `kong.yml:14: service orders, port: expected an integer`, always on one line. */
+/** Formats a fault as `kong.yml:14: service orders, port: expected an integer`. Escapes keep it on one line. */
 export function describeFault({ file, line, entity, field, message }: ReportedError): string {
   const subject = [entity, field].filter(Boolean).join(', ')
   const text =
@@ -47,31 +48,31 @@ export class FileInvalid extends FileFault {
   }
 }
 
-/** The rest can be applied without it. */
+/** The file uses a plugin, vault or list that this gateway lacks. `--skip-unknown` applies the rest of the file. */
 export class NotSupported extends FileFault {
   constructor(message: string, place: FaultPlace, hint?: string) {
     super('not-supported', message, place, hint)
   }
 }
 
-/** What may be meant, and can be applied. */
+/** A likely mistake that may be intended, so it does not prevent applying the file. */
 export abstract class FileWarning extends FileFault {}
 
-/** The gateway may have what the file lacks. */
+/** The target of a reference is not in the files. This is only a warning, because the datastore may have it. */
 export class NotInFile extends FileWarning {
   constructor(message: string, place: FaultPlace, hint?: string) {
     super('not-in-file', message, place, hint)
   }
 }
 
-/** Requests would look for the host in DNS. */
+/** A service's host resembles the name of an upstream. If it is a typo, requests would look the host up in DNS. */
 export class HostSuspicious extends FileWarning {
   constructor(host: string, place: FaultPlace, upstream: string) {
     super('host-suspicious', `${host} is no upstream of these files`, place, `did you mean ${upstream}?`)
   }
 }
 
-/** The route would match other requests than intended. */
+/** A path looks like a pattern but is matched literally, so the route would not match the intended requests. */
 export class PathLiteral extends FileWarning {
   constructor(path: string, place: FaultPlace, meant: string) {
     const remedy = meant.startsWith('~')
@@ -81,14 +82,14 @@ export class PathLiteral extends FileWarning {
   }
 }
 
-/** The value is valid, but will not do what its author means. */
+/** A value is valid, but probably does not do what its author intends. */
 export class ValueDoubtful extends FileWarning {
   constructor(message: string, place: FaultPlace) {
     super('value-doubtful', message, place)
   }
 }
 
-/** Would be stored as it is, as a password for instance. */
+/** A variable such as `$X` was not filled. Its name would be stored as the value, even as a password. */
 export class NotFilled extends FileWarning {
   constructor(variable: string, place: FaultPlace) {
     super('not-filled', `${variable} stays as it is`, place, '--env fills it from the environment')

@@ -1,5 +1,5 @@
-// Writes the stored rows as a file that Kong, decK and Troop read. Fields with their default are left out, and ids of what
-// has a name, so the same configuration gives the same bytes.
+// Exports the stored rows as a file that Kong, decK and Troop can read. The file omits default values and the ids of
+// named entities, so the same configuration gives the same bytes.
 
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import { loadYaml } from '../base/packages.ts'
@@ -14,29 +14,35 @@ import { type OtherRows, sectionOf } from './other-rows.ts'
 export interface ExportOptions {
   readonly entities: ReadonlyMap<string, Entity>
   readonly stored: StoredRows
-  /** Only rows that have all of them. */
+  /** Only rows that have all these tags are exported. */
   readonly tags: readonly string[]
-  /** decK refuses a field that Kong knows, and texts for some references. */
+  /** decK needs its own format: it refuses Kong's `_transform`, and some references unless they are maps. */
   readonly format: 'kong' | 'deck'
-  /** Whether consumers have their ids in the file. Otherwise only those have that others mention. */
+  /** Whether every consumer keeps its id. Otherwise a named consumer keeps it only if a plugin or a hash depends on it. */
   readonly keepsConsumers?: boolean
   /** Whether the rows have masks in place of their secrets. */
   readonly isMasked?: boolean
-  /** Whether the file is to replace a lost database. It then has the certificates of acme, and all ids and times of creation. */
+  /**
+   * Whether the file is to restore a lost database. It then includes acme's certificates, all ids and all creation
+   * times.
+   */
   readonly isBackup?: boolean
   readonly otherRows?: OtherRows
 }
 
-/** decK refuses some of them without the default values, and takes these for changes of the others. */
+/** These kinds keep their default values. Without them, decK refuses some of the rows and sees a change in the others. */
 const complete = ['jwt_secrets', 'oauth2_credentials']
 
-/** decK takes the service of a route and the set of a key only as a map with its name or id. */
+/** decK accepts the service of a route and the set of a key only as a map with a name or an id. */
 const referringByMap = ['routes', 'keys']
 
-/** Set by the gateway when a row is made. */
+/** The gateway sets these fields when it writes a row, so they are not exported as configuration. */
 const timeFields = ['created_at', 'updated_at', 'expires_at']
 
-/** Parents that have a list of these in the file, if a row belongs to one of them alone. Credentials stand in their consumer. */
+/**
+ * By kind: the references under which a row is nested, if exactly one of them is set. Credentials nest in their
+ * consumer.
+ */
 const parentFields: Readonly<Record<string, readonly string[]>> = {
   snis: ['certificate'],
   targets: ['upstream'],
@@ -60,7 +66,7 @@ export function exportGateway(options: ExportOptions): string {
   )
   const written = new Map<Row, Record<string, Json>>()
   const lists: Record<string, Json[]> = {}
-  // Configurations of plugins may name a consumer by its id.
+  // A plugin's configuration may refer to a consumer by id, and that consumer must keep its id.
   const configurations = (stored.get('plugins') ?? []).map(({ config }) => JSON.stringify(config)).join()
 
   const withOwnHash = new Set(kinds.flatMap((kind) => hashOwners(entities.get(kind), stored.get(kind))))
@@ -114,12 +120,12 @@ export function exportGateway(options: ExportOptions): string {
   }
   const header = {
     _format_version: '3.0',
-    // Troop refuses the file for this name, and so do Kong and decK, which do not know it.
+    // This key makes Troop, Kong and decK refuse the file, so the masks cannot be applied as secrets.
     ...(isMasked && { _secrets_masked: true }),
     ...(format === 'kong' && { _transform: false }),
     ...(format === 'deck' && tags.length > 0 && { _info: { select_tags: [...tags] } }),
   }
-  // An apply would refuse these secrets without a mark, and a backup has to be restorable.
+  // Secrets that look like placeholders are tagged `!!str`. Otherwise Troop would refuse to restore its own export.
   const marked = [...chosen].flatMap(([kind, rows]) =>
     rows.flatMap((row) => findPlaceholderSecrets(entities.get(kind) as Entity, row)),
   )
@@ -131,10 +137,10 @@ export function exportGateway(options: ExportOptions): string {
 
 const placeholderStart = '${{'
 
-/** @param marked  texts that get the tag `!!str`, which says that they are meant as they stand */
+/** @param marked  strings that get the tag `!!str`, which declares that they are meant literally */
 function yamlOf(file: JsonObject, marked: ReadonlySet<unknown>): string {
   const { Document, visit } = loadYaml()
-  // Readers of YAML 1.1 take `on` and `1:30` for other things than texts.
+  // Version 1.1 quotes strings such as `on` and `1:30`, which YAML 1.1 parsers would read as a boolean and a number.
   const document = new Document(file, { version: '1.1', aliasDuplicateObjects: false })
   visit(document, {
     Scalar(_, scalar) {
@@ -142,18 +148,21 @@ function yamlOf(file: JsonObject, marked: ReadonlySet<unknown>): string {
       if (marked.has(scalar.value)) scalar.tag = 'tag:yaml.org,2002:str'
     },
   })
-  // Readers look for placeholders before they parse the YAML, so an escape hides a text that looks like one.
+  // Placeholders are found before the YAML is parsed, so escaping the `$` keeps a literal `${{` from being filled.
   return document.toString({ lineWidth: 0 }).replaceAll(placeholderStart, '\\x24{{')
 }
 
-/** Returns the consumers whose hashes would be worth nothing with another id. */
+/**
+ * Returns the ids of consumers that have a hash which depends on the id. With another id, the secret would stop
+ * working.
+ */
 function hashOwners(entity: Entity | undefined, rows: readonly Row[] = []): (Json | undefined)[] {
   const { name = '', dependsOnConsumer } = entity?.hashed ?? {}
   const owned = dependsOnConsumer ? rows.filter((row) => dependsOnConsumer(String(row[name]))) : []
   return owned.map(({ consumer }) => consumer)
 }
 
-/** What is neither a reference nor a time, the name first. */
+/** Returns the fields of a row except its id, references and times, with the name first. */
 function own(entity: Entity, row: Row): Row {
   const names = Object.keys(entity.fields).filter(
     (name) => name !== 'id' && !timeFields.includes(name) && !entity.fields[name]?.reference && name in row,
@@ -163,7 +172,7 @@ function own(entity: Entity, row: Row): Row {
 }
 
 function withUrl(fields: JsonObject, { protocol, host, port, path }: Row): JsonObject {
-  // Some parsers of URLs change capital letters.
+  // A host with capital letters is not written as a URL, because some URL parsers would lowercase it.
   const isPlain =
     /^https?$/.test(String(protocol)) && /^[a-z\d_.-]+$/.test(String(host)) && !/[?#]/.test(String(path))
   if (!isPlain) return fields
@@ -173,7 +182,7 @@ function withUrl(fields: JsonObject, { protocol, host, port, path }: Row): JsonO
   return { ...(name !== null && { name }), url, ...others }
 }
 
-/** With the time of creation, from which a `ttl` counts. */
+/** Returns the `ttl` of an expiring row together with `created_at`, from which the `ttl` counts. */
 function expiryOf({ expires_at = null, created_at }: Row): JsonObject {
   if (expires_at === null) return {}
   return { created_at: created_at as number, ttl: Math.round(Number(expires_at) / 1000 - Number(created_at)) }

@@ -1,4 +1,4 @@
-// What a file says about itself, beside its entities.
+// Reads the header of a file: the top-level keys that are not lists of entities, such as `_format_version`.
 import { isObject, type JsonObject } from '../base/json.ts'
 import { checkRecord } from '../model/check.ts'
 import { Fault } from '../model/fault.ts'
@@ -12,9 +12,9 @@ import { keepTexts } from './texts.ts'
 
 export interface Header {
   readonly version: string
-  /** All entities of the file have them. */
+  /** The file's `select_tags`, which are added to each of its entities. */
   readonly tags: readonly string[]
-  /** Whether secrets that are stored as hashes are hashes in the file, too. */
+  /** Whether the file already has hashes for the secrets that are stored hashed (`_transform: false`). */
   readonly isHashed?: boolean
   readonly defaults: JsonObject
   readonly pluginConfigs: JsonObject
@@ -39,15 +39,15 @@ export const headerFields: Fields = {
   _plugin_configs: map,
   _workspace: text({ eq: 'default', fault: new Fault('plugin', 'this gateway has no other than default') }),
   _konnect: map,
-  // See other-rows.ts.
+  // other-rows.ts reads this section.
   _rows: map,
-  // The id of a cluster of Kong's.
+  // Kong exports its cluster id here. The list is accepted and ignored.
   parameters: { type: 'array' },
 }
 
 /**
- * @param root   with what other files add
- * @param kinds  what else can stand at the top
+ * @param root   the file's top-level map, merged with the maps of the other files
+ * @param kinds  the names of the entity lists, which are not part of the header
  */
 export function readHeader(root: Member, kinds: readonly string[], report: Report): Header {
   const own = root.value as JsonObject

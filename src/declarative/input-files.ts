@@ -1,4 +1,4 @@
-// Finds the files that describe a gateway: single ones, in folders, or on standard input.
+// Finds and reads configuration files: named files, the files in a folder, or standard input.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -9,7 +9,7 @@ import { FileInvalid, FileMissing } from './errors.ts'
 import { variablesIn } from './placeholders.ts'
 
 export interface NamedFile {
-  /** As it was given, or found in a folder that was. */
+  /** The path as the user gave it. For a file in a folder, it begins with the folder as given. */
   readonly name: string
   readonly bytes: Uint8Array
 }
@@ -35,15 +35,16 @@ export function inlineFiles(text: string | undefined): readonly NamedFile[] {
   return text === undefined ? [] : [{ name: 'apply_text', bytes: Buffer.from(text) }]
 }
 
-/** `kong.yml`, `3 files` */
+/** Names the files in a message: `kong.yml` or `3 files`. */
 export function nameAll(files: readonly NamedFile[]): string {
   return files.length === 1 ? (files[0] as NamedFile).name : `${files.length} files`
 }
 
 /**
- * Returns the texts and the variables that they name. Others are no business of the gateway.
- * @param env  whether `$X` is a variable, too
- * @throws {FileInvalid}
+ * Returns the texts of the files and the environment variables that they use. Other variables are not sent to the
+ * gateway.
+ * @param env  whether `$X` also counts as a variable
+ * @throws {FileInvalid} if a file is neither UTF-8 nor UTF-16
  */
 export function contentsOf(
   files: readonly NamedFile[],
@@ -64,7 +65,7 @@ function textOf(name: string, bytes: Uint8Array): string {
   return text
 }
 
-/** In a folder, all files below it that can describe a gateway, in the order of their names. */
+/** Expands a folder to the YAML and JSON files below it, sorted by name. Hidden files and folders are skipped. */
 async function findFiles(name: string, dir: string): Promise<string[]> {
   if (name === '-') return [name]
   const path = resolve(dir, name)

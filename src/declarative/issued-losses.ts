@@ -1,11 +1,11 @@
-// Rows that plugins have issued, such as tokens, are in no file and therefore in no plan. Postgres still deletes them with the
-// row that they refer to, so the plan has to warn of that.
+// Warns when a plan would delete rows that plugins have issued, such as tokens. Files and plans do not list these rows,
+// but Postgres deletes them with the row that they refer to.
 import type { Entity } from '../model/schema.ts'
 import { tableOf } from '../model/stored.ts'
 import type { RowReader } from '../store/store.ts'
 import { type Change, referencesOf } from './plan.ts'
 
-/** Limit of deleted rows that are examined for one reference. Each costs a query, and can add a line to the report. */
+/** The most deletions that are examined per reference. Each costs a query, and can add a line to the report. */
 const examinedMax = 50
 
 /** Returns a sentence for each deletion that takes issued rows with it. */

@@ -1,16 +1,19 @@
-// Reads the YAML that plain-yaml.ts leaves to the library, and says why a text is not YAML.
+// Parses YAML with the library when plain-yaml.ts gives up, and explains syntax errors.
 import type { CST, Scalar } from 'yaml'
 import { loadYaml } from '../base/packages.ts'
 import { FileInvalid } from './errors.ts'
 import { placeOf, type TextFile } from './places.ts'
 import { type Pair, type SyntaxNode, scalarAt, typeTags } from './syntax.ts'
 
-/** More than any entity needs. The library computes for seconds and fails at some thousand. */
+/** No entity is nested this deeply. At a few thousand levels, the library computes for seconds and then fails. */
 const levelsMax = 100
 
 export const quoteStars = 'put a text that begins with * in quotes'
 
-/** What people did not mean to write, where the library's message does not say it. */
+/**
+ * Hints for common mistakes that the library's message does not explain. Patterns see that message, then the file's
+ * text.
+ */
 const causes: readonly (readonly [RegExp, string])[] = [
   [/^Tabs are/, 'indent with blanks, not with tabs'],
   [/^Alias /, quoteStars],
@@ -19,7 +22,7 @@ const causes: readonly (readonly [RegExp, string])[] = [
   [/^\s*\/\//m, 'a comment begins with #'],
   [/[:-]\u00a0/, 'the file has no-break spaces: replace them by blanks'],
   [/^Implicit keys[\s\S]*^ *(?:- )?[a-z_]+:[^\s/]/m, 'put a blank after each colon'],
-  // Kong's parser, libyaml, does not ask for this indentation.
+  // Kong's parser, libyaml, does not require this indentation, so a file that Kong reads can fail here.
   [
     /^Flow \w+ in block collection/,
     'close the bracket, and indent the lines within it by more than their key',
@@ -27,12 +30,12 @@ const causes: readonly (readonly [RegExp, string])[] = [
   [/^Missing closing .quote/, 'close the quotes, and indent the lines within them by more than their key'],
 ]
 
-/** Kong's parser reads `"text"# note`, and the library goes on correctly after this error. */
+/** This error is ignored: Kong's parser accepts `"text"# note`, and the library still parses it correctly. */
 const harmless = /^Comments must be separated/
 
 /**
- * @returns  the documents with content
- * @throws {FileInvalid}
+ * Returns the root of each document that is not empty.
+ * @throws {FileInvalid} if the text is not YAML, or is nested too deeply
  */
 export function parseLibraryYaml(text: string, file: TextFile): SyntaxNode[] {
   const { Composer, isScalar, Parser } = loadYaml()
@@ -55,7 +58,7 @@ export function parseLibraryYaml(text: string, file: TextFile): SyntaxNode[] {
     .map((root) => convert(root, text))
 }
 
-/** Level by level, since the stack may not suffice. */
+/** Walks the tokens level by level, because recursion could overflow the stack. */
 function isTooDeep(token: CST.Token): boolean {
   let level = [token]
   for (let depth = 0; level.length > 0; depth++) {
@@ -71,7 +74,10 @@ function innerTokens(token: CST.Token): CST.Token[] {
   return token.items.flatMap(({ key, value }) => [key, value].filter((inner) => !!inner))
 }
 
-/** Converts a node of the library. A missing one is an empty scalar, as in `? key` without a value. */
+/**
+ * Converts a node of the library to a `SyntaxNode`. A missing node, such as the value of `? key`, becomes an empty
+ * scalar.
+ */
 function convert(node: unknown, text: string): SyntaxNode {
   const { isAlias, isMap, isScalar, isSeq } = loadYaml()
   if (!isAlias(node) && !isMap(node) && !isSeq(node) && !isScalar(node)) return scalarAt(0, '', true)
@@ -96,7 +102,7 @@ function contentOf(
 ): string {
   if (tag === '!!binary') return String(value)
   const isBlock = type === 'BLOCK_LITERAL' || type === 'BLOCK_FOLDED'
-  // The library adds a line end to a block that ends the file without one.
+  // If a block scalar ends a file that has no final newline, the library adds one, which would change the value.
   const lacksLineEnd =
     isBlock && range?.[1] === text.length && text.slice(text.lastIndexOf('\n')).trim() !== ''
   return lacksLineEnd ? source.replace(/\n$/, '') : source

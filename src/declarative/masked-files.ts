@@ -1,5 +1,5 @@
-// Plans and exports for a token that can only read. Secrets are masked before anything is compared, in the files and in the
-// stored rows alike, so a plan is the same for a right and a wrong guess.
+// Masks secrets in plans and exports for a token that can only read. Both the files and the stored rows are masked
+// before they are compared. Otherwise a plan would reveal whether a guessed secret is right.
 import { isDeepStrictEqual } from 'node:util'
 import { maskRow } from '../model/masked-row.ts'
 import type { Entity } from '../model/schema.ts'
@@ -14,7 +14,7 @@ export function maskStored(entities: ReadonlyMap<string, Entity>, stored: Stored
   return new Map(masked)
 }
 
-/** @returns  how many of them had a secret */
+/** Masks the entries in place, and returns how many of them had a secret. */
 export function maskEntries(entries: readonly Entry[]): number {
   let count = 0
   for (const entry of entries) {

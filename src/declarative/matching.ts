@@ -1,11 +1,11 @@
-// Finds the stored row of each entry of a file, and the id that the entry will have. Kind by kind, parents first, since
-// a child is recognised by its parent's stored id:
+// Matches each entry of a file with its stored row, and chooses the id that the entry will have. Parent kinds go first,
+// because a child is recognised by its parent's stored id. An entry is matched:
 //
-// 1. by the id that the file gives. So two entries can exchange their names.
-// 2. by what is unique: for a plugin its name and what it is for, then the instance name.
-// 3. Entries without a name get an id derived from their fields, and are found by it the next time.
+// 1. by the id in the file, which lets two entries swap their names;
+// 2. by a unique key: for a plugin, its name and scope, then its instance name;
+// 3. if it has no name, by an id derived from its fields, which an earlier apply gave to the row.
 //
-// An id in the file wins over the stored one, since configurations of plugins may refer to it.
+// An id in the file replaces the stored id, because plugin configurations may refer to it.
 
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Entity } from '../model/schema.ts'
@@ -15,17 +15,17 @@ import { canonicalText } from './comparison.ts'
 import { deriveId } from './entity-ids.ts'
 import { type Entry, isCredential, type Outside } from './entry.ts'
 
-/** By the entity's name. Rows as Postgres has them, a reference being an id. */
+/** Rows by kind, in the form that Postgres stores: a reference is a plain id. */
 export type StoredRows = ReadonlyMap<string, readonly Row[]>
 
 export interface Match {
   /** Undefined for a new entity. */
   readonly stored: Row | undefined
-  /** Differs from the stored one if the file gives another. */
+  /** The id after the apply. It differs from the stored id if the file gives another. */
   readonly id: string
 }
 
-/** What tells entries without a unique value apart. Equal ones are counted. For credentials it is their consumer. */
+/** The fields from which an unnamed entry's id is derived. Credentials use their consumer. Equal entries are numbered. */
 const describingFields: Readonly<Record<string, readonly string[]>> = {
   routes: [
     'service',
@@ -43,7 +43,7 @@ const describingFields: Readonly<Record<string, readonly string[]>> = {
   ca_certificates: ['cert_digest'],
 }
 
-/** What ids are derived from that a name alone does not tell apart. */
+/** The fields from which the id is derived, for kinds that a name alone does not identify. */
 const identifyingFields: Readonly<Record<string, readonly string[]>> = {
   plugins: ['name', 'route', 'service', 'consumer'],
   targets: ['upstream', 'target'],
@@ -51,14 +51,14 @@ const identifyingFields: Readonly<Record<string, readonly string[]>> = {
   vaults: ['prefix'],
 }
 
-/** Gives a row to an entry, unless either has another one. */
+/** Matches an entry with a row, unless either is already matched. */
 type Take = (entry: Entry, row: Row | undefined) => void
 
 export class Matching {
   readonly #entities: ReadonlyMap<string, Entity>
   readonly #stored: StoredRows
   readonly #matches = new Map<Entry, Match>()
-  /** New ids of stored rows, by kind and old id. */
+  /** The new ids of stored rows whose id the file changes, by kind and old id. */
   readonly #movedIds = new Map<string, string>()
   readonly #indexes = new Map<string, ReadonlyMap<Json | undefined, Row>>()
 
@@ -78,7 +78,7 @@ export class Matching {
     return this.#movedIds.size > 0
   }
 
-  /** The id that a stored row will have. */
+  /** Returns the id that a stored row will have after the apply. */
   finalId(kind: string, storedId: string): string {
     return this.#movedIds.get(`${kind} ${storedId}`) ?? storedId
   }
@@ -110,7 +110,7 @@ export class Matching {
     this.#chooseIds(kind, entries, derived, free, found)
   }
 
-  /** A masked key tells no row from another, so such a credential stands for any of its consumer that is left. */
+  /** A masked key cannot identify a row, so such a credential matches any unmatched credential of its consumer. */
   #matchMaskedKeys(
     kind: string,
     entries: readonly Entry[],
@@ -132,7 +132,7 @@ export class Matching {
     }
   }
 
-  /** By their text, and renewed ones by the server names that they are for. */
+  /** Matches certificates by their PEM text. A renewed certificate has a new text, so its SNIs identify the row. */
   #matchCertificates(
     entries: readonly Entry[],
     snis: readonly Entry[],
@@ -149,7 +149,7 @@ export class Matching {
       return row && certificate && 'entity' in certificate ? [[certificate, row] as const] : []
     })
     const isSame = (entry: Entry, row: Row | undefined) => row?.cert === entry.fields.cert
-    // The same certificate may be stored several times.
+    // The same certificate may be stored several times, so a row that also has the SNI or the derived id goes first.
     for (const [entry, row] of named) if (isSame(entry, row)) take(entry, row)
     for (const entry of entries) {
       const row = free.get(derived.get(entry) ?? '')
@@ -164,7 +164,10 @@ export class Matching {
     for (const [entry, row] of named) take(entry, row)
   }
 
-  /** For entries without an id in the file or a stored row. Another one may have the derived id. */
+  /**
+   * Derives ids for entries that have none in the file, except named entries that are already matched. A derived id may
+   * be in use, which `#chooseIds` resolves.
+   */
   #deriveIds(entries: readonly Entry[], found: ReadonlyMap<Entry, Row>): ReadonlyMap<Entry, string> {
     const counts = new Map<string, number>()
     const derived = entries.flatMap((entry) => {
@@ -209,7 +212,7 @@ export class Matching {
     if (stored && stored.id !== id) this.#movedIds.set(`${entry.entity.name} ${stored.id}`, id)
   }
 
-  /** What Kong derives the id from; undefined for an entity that it gives a random one. */
+  /** Returns the string from which Kong derives the entry's id, or undefined if Kong would choose a random id. */
   #nameOf(entry: Entry): string | undefined {
     const { entity, fields, source } = entry
     const kind = entity.name
@@ -229,18 +232,18 @@ export class Matching {
     const values = describing.map((field) =>
       canonicalText(entity.fields[field], this.referenceOf(entry, field) ?? fields[field]),
     )
-    // A key that is generated must not take the place of one that was given.
+    // The prefix keeps a credential with a generated key from taking the row of a credential whose key was given.
     return `${fields[entity.key ?? 'key'] ? 'given:' : ''}${values.join()}`
   }
 
-  /** As the datastore has it now. */
+  /** Returns a field's value for comparison with stored rows, so a reference is the id that is stored now. */
   #valueOf(entry: Entry, field: string): Json | undefined {
     return entry.entity.fields[field]?.type === 'foreign'
       ? this.#storedReference(entry, field)
       : entry.fields[field]
   }
 
-  /** The stored id of the other entity; its new one if it is not stored yet. */
+  /** Returns the stored id of the referenced entity, or its new id if it is not stored yet. */
   #storedReference(entry: Entry, field: string): string | undefined {
     const other = entry.references.get(field)
     if (other === undefined) return undefined
@@ -251,7 +254,7 @@ export class Matching {
     return this.#index(other).get(other.value)?.id as string | undefined
   }
 
-  /** The stored rows by the field that a reference names. */
+  /** Indexes the stored rows of a kind by the field that an outside reference uses. */
   #index({ kind, by }: Outside): ReadonlyMap<Json | undefined, Row> {
     const name = `${kind} ${by}`
     const known = this.#indexes.get(name)
@@ -266,19 +269,25 @@ export class Matching {
   }
 }
 
-/** Returns what the id of a credential is derived from. A generated value can change, and an id must not give a secret away. */
+/**
+ * Returns the fields from which a credential's id is derived. Returns undefined if one is generated or secret: a
+ * generated value can change, and an id must not reveal a secret.
+ */
 function namingFieldsOf({ key, uniqueTogether, fields, secrets }: Entity): readonly string[] | undefined {
   const names = key === undefined ? uniqueTogether?.[0] : [key]
   return names?.some((name) => fields[name]?.auto || secrets?.includes(name)) ? undefined : names
 }
 
-/** Groups of fields whose values no two rows share, besides the id. */
+/** Returns the groups of fields that are unique among an entity's rows, not counting the id. */
 export function uniqueKeys({ fields, uniqueTogether = [] }: Entity): readonly (readonly string[])[] {
   const alone = Object.keys(fields).filter((field) => fields[field]?.unique)
   return [...uniqueTogether, ...alone.map((field) => [field])]
 }
 
-/** @returns  undefined for an unset or masked value, which is not unique; only plugins have unset ones beside a name */
+/**
+ * Serializes the values of a unique key. Returns undefined if a value is masked or the only value is unset, since rows
+ * may share these. Within a group, an unset value counts: a plugin without a route or service is still unique.
+ */
 export function keyOf(values: readonly (Json | undefined)[]): string | undefined {
   if (values.includes(mask)) return undefined
   return values.length === 1 && values[0] == null ? undefined : JSON.stringify(values)

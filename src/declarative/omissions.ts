@@ -1,5 +1,5 @@
-// Names what the files have and this gateway lacks. If `--skip-unknown` leaves it out, the routes that then run without it
-// are named too: a plugin of another gateway may be what guards them.
+// Reports the plugins, vaults and lists that the files use and this gateway lacks. If `--skip-unknown` omits them, the
+// warning also names the affected routes, because an omitted plugin may be their only guard.
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
 import type { Entry, Omission } from './entry.ts'
@@ -21,14 +21,17 @@ function refusalOf(omissions: readonly Omission[]): FileFault {
   return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, place)
 }
 
-/** `opa (2 times) and saml` */
+/** Lists names with their counts: `opa (2 times) and saml`. */
 function listTimes(names: ReadonlyMap<string, readonly unknown[]>): string {
   return joinWithAnd(
     [...names].map(([name, { length }]) => (length === 1 ? name : `${name} (${length} times)`)),
   )
 }
 
-/** Returns one warning for each name and file. The plan also knows the stored routes that the files do not have. */
+/**
+ * Returns one warning per name and file. The routes come from the plan, so they include stored routes outside the
+ * files.
+ */
 export function describeOmissions(omissions: readonly Omission[], plan: Plan): FileFault[] {
   if (omissions.length === 0) return []
   const finder = new RouteFinder(plan)
@@ -55,7 +58,7 @@ function routesRun(routes: readonly FinalRow[]): string {
   return routes.length === 1 ? `route ${names} runs` : `routes ${names} run`
 }
 
-/** A route without a name is known by its line, or else by its id. */
+/** Names a route in a message. An unnamed route is identified by its line, or by its id if no file declares it. */
 function nameOf({ row, entry }: FinalRow): string {
   if (typeof row.name === 'string') return row.name
   if (!entry) return String(row.id)
@@ -68,7 +71,7 @@ class RouteFinder {
   readonly #all: readonly FinalRow[]
   readonly #byId: ReadonlyMap<Json | undefined, readonly FinalRow[]>
   readonly #byService: ReadonlyMap<Json | undefined, readonly FinalRow[]>
-  /** By entry, and by kind with id or name. */
+  /** The planned rows, keyed by their entry, by kind and id, and by kind and name. */
   readonly #rows = new Map<Entry | string, Row>()
 
   constructor(plan: Plan) {
@@ -84,7 +87,7 @@ class RouteFinder {
     }
   }
 
-  /** Returns the routes whose requests the omitted entity would concern. */
+  /** Returns the routes whose requests the omitted entity would have affected. */
   routesOf({ group, name, source, parent }: Omission): readonly FinalRow[] {
     if (group === 'plugins') return this.#within(this.#scopeOf(source, parent))
     if (group === 'vaults') return this.#referringTo(textOf(membersOf(source.value).get('prefix')))
@@ -102,7 +105,7 @@ class RouteFinder {
     }
   }
 
-  /** Returns the fields of a plugin's row that say where it runs, or undefined if it names what does not exist. */
+  /** Returns a plugin's `enabled`, `route` and `service`, or undefined if its route or service does not exist. */
   #scopeOf({ value }: Member, parent: Entry | undefined): JsonObject | undefined {
     const members = membersOf(value)
     const scope: Record<string, Json> = { enabled: members.get('enabled')?.value ?? true }

@@ -1,6 +1,6 @@
-// The section `_rows` of a file that replaces a lost database. It has the rows for which files have no form: APIs of Kong 0.8
-// with their consumers and plugins, tokens, and sessions. Each row is a line of JSON, as Postgres had it. Nothing validates
-// these rows, so only an import writes them, and never the Admin API.
+// Reads and writes `_rows`, the section of a backup with the rows that files cannot otherwise express: Kong 0.8's APIs
+// with their consumers and plugins, tokens, and sessions. Each row is a line of JSON, as Postgres stored it. Nothing
+// validates these rows, so only an import writes them, and never the Admin API.
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import type { StoreTransaction } from '../store/store.ts'
 import type { Table, TableField } from '../tables/define.ts'
@@ -9,13 +9,13 @@ import { RowsLeftOut } from './errors.ts'
 import { type Member, membersOf, placeOf } from './places.ts'
 import type { Report } from './report.ts'
 
-/** By table. No list is empty. */
+/** Rows by table name. A table without rows is absent. */
 export type OtherRows = ReadonlyMap<string, readonly Row[]>
 
 const rowsAtOnce = 2000
 
 export function sectionOf(rows: OtherRows): JsonObject {
-  // Without a dollar sign, no text can pass for a placeholder.
+  // Dollar signs are escaped, so that no value is mistaken for a placeholder when the file is read.
   const lineOf = (row: Row) => JSON.stringify(row).replaceAll('$', '\\u0024')
   const tables = [...rows].map(([table, list]) => [table, list.map(lineOf)])
   return tables.length > 0 ? { _rows: Object.fromEntries(tables) } : {}
@@ -26,7 +26,7 @@ export function countOtherRows(rows: OtherRows): string {
   return [...rows].map(([table, { length }]) => `${length} of ${table}`).join(', ')
 }
 
-/** @param report  gets a warning for each file that has such rows */
+/** Collects the `_rows` of all files, and adds a `RowsLeftOut` warning for each file that has any. */
 export function readOtherRows(roots: readonly Member[], report: Report): OtherRows {
   const all = new Map<string, readonly Row[]>()
   for (const root of roots) {
@@ -65,7 +65,7 @@ function parseRow(line: Json): Row | undefined {
 
 /**
  * Inserts the rows whose ids the datastore lacks, and returns their number.
- * @param tables  in the order that references need
+ * @param tables  with referenced tables first, or a foreign key would fail
  */
 export async function insertOtherRows(
   transaction: StoreTransaction,
@@ -95,7 +95,10 @@ async function readIds(transaction: StoreTransaction, table: Table): Promise<Rea
   return ids
 }
 
-/** A table can have columns that its entity does not declare. Postgres converts them, so their type does not matter. */
+/**
+ * Adds the columns that the rows have and the entity does not declare. Postgres converts the values, so any type will
+ * do.
+ */
 function withColumnsOf(table: Table, rows: readonly Row[]): Table {
   const undeclared: TableField = { type: 'string' }
   const columns = new Set(rows.flatMap((row) => Object.keys(row)))

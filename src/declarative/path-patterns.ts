@@ -1,4 +1,5 @@
-// Files of Kong 3 mark regular expressions by `~`. Many people write them as before, and such a route matches nothing.
+// Since Kong 3, a regular expression in a path needs the prefix `~`. Many users forget it, and the route matches
+// nothing.
 import { type Entry, labelOf } from './entry.ts'
 import { PathLiteral } from './errors.ts'
 import { findMember, placeOf } from './places.ts'
@@ -6,7 +7,7 @@ import type { Report } from './report.ts'
 
 const pattern = /[*\\^|]|\[.*\]|\$$/
 
-/** Warns of paths that look like patterns and are compared letter by letter. */
+/** Warns of paths that look like patterns but are matched literally. */
 export function checkPathPatterns(entries: readonly Entry[], report: Report): void {
   for (const entry of entries) {
     if (entry.entity.name !== 'routes' || !Array.isArray(entry.fields.paths)) continue

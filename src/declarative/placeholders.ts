@@ -1,16 +1,17 @@
-// Values from the environment: `${{ env "DECK_X" }}`, and `$X` and `${X}` if they are asked for. They are filled in after
-// the YAML is read, so that quotes and line ends in a value do no harm. Until then a mark of the same length stands there.
+// Fills placeholders from the environment: `${{ env "DECK_X" }}`, and on request `$X` and `${X}`. Values are inserted
+// after parsing, so their quotes and newlines cannot break the YAML. Until then, a mark of the same length replaces
+// each placeholder, which keeps the columns of errors right.
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
 const ofDeck = /\$\{\{([^}\n]*)\}\}/
 const ofShell = /\$\{[A-Za-z_]\w*\}|\$[A-Za-z_]\w*/
 
-/** For private use, and as long as the shortest placeholder, `$X`. */
+/** Marks begin with a private-use code point. It takes two UTF-16 units, like the shortest placeholder, `$X`. */
 const firstMark = 0x10_0000
 const marks = /[\u{100000}-\u{10fffd}]\ue000*/gu
 
-/** Variables that a text needs. */
+/** Returns the names of the environment variables that a text uses. */
 export function variablesIn(text: string, fillsAll: boolean): readonly string[] {
   return (text.match(patternOf(fillsAll)) ?? []).flatMap((placeholder) => nameIn(placeholder) ?? [])
 }
@@ -24,13 +25,13 @@ export class Placeholders {
   readonly #pattern: RegExp
   readonly #found: string[] = []
 
-  /** @param fillsAll  `$X` and `${X}` too */
+  /** @param fillsAll  whether to fill `$X` and `${X}` as well as decK's placeholders */
   constructor(environment: Environment, fillsAll: boolean) {
     this.#environment = environment
     this.#pattern = patternOf(fillsAll)
   }
 
-  /** Puts marks in place of placeholders. */
+  /** Replaces each placeholder with a mark, which `fill` resolves after parsing. */
   mark(text: string): string {
     return text.replace(this.#pattern, (placeholder) => {
       const known = this.#found.indexOf(placeholder)
@@ -39,7 +40,10 @@ export class Placeholders {
     })
   }
 
-  /** @param refuse  is told what is wrong with a placeholder, which then stays */
+  /**
+   * Replaces the marks with their values.
+   * @param refuse  called for a malformed placeholder or an unset variable; the placeholder then stays in the text
+   */
   fill(text: string, refuse: (reason: string, hint?: string) => void): string {
     if (this.#found.length === 0) return text
     return text.replace(marks, (mark) => {
@@ -55,7 +59,10 @@ export class Placeholders {
   }
 }
 
-/** Quotes are escaped in JSON. What follows a `|` tells decK how to put a value into YAML. */
+/**
+ * Returns the variable that a placeholder names. Its quotes may be escaped, as in a JSON file. Filters after `|` are
+ * ignored: they only tell decK how to put the value into YAML.
+ */
 function nameIn(placeholder: string): string | undefined {
   const inner = ofDeck.exec(placeholder)?.[1]
   if (inner === undefined) return /\w+/.exec(placeholder)?.[0]

@@ -1,4 +1,4 @@
-// Remembers where the members of maps and lists were written, so that the syntax tree can go.
+// Records where each member of a map or list was written, so errors can name a line after the syntax tree is freed.
 import { isObject, type Json, type JsonObject, setMember } from '../base/json.ts'
 import type { LineIndex } from './line-index.ts'
 
@@ -13,16 +13,16 @@ export interface Place {
   readonly column: number
 }
 
-/** A value with its place. */
+/** A value with its place in a file. */
 export interface Member {
   readonly value: Json
   readonly file: TextFile
   readonly offset: number
-  /** The text of a value that is none, for fields that hold texts: `0123`, `1.10`, `on`. */
+  /** The source text of a scalar that was not read as a string, such as `1.10` or `on`. String fields use this text. */
   readonly written?: string | undefined
-  /** Whether part of it comes from the environment, and may be a secret. */
+  /** Whether part of the value comes from the environment. It may then be a secret, which messages must not quote. */
   readonly isFilled?: boolean
-  /** See `ScalarNode`. */
+  /** See `ScalarNode.isPlain`. */
   readonly isPlain?: boolean
   readonly tag?: string | undefined
 }
@@ -31,10 +31,10 @@ type Members = ReadonlyMap<string | number, Member>
 
 const noMembers: Members = new Map()
 
-/** Beside the maps and lists, so that these are plain values. */
+/** The places are kept outside the maps and lists, so that these remain plain JSON values. */
 const membersByContainer = new WeakMap<object, Members>()
 
-/** Makes a map of `members`, whose names are texts. */
+/** Builds a plain object from `members`, and records their places for `membersOf`. */
 export function mapOf(members: Members): JsonObject {
   const map: Record<string, Json> = {}
   for (const [name, { value }] of members) setMember(map, String(name), value)
@@ -64,20 +64,23 @@ export function merge(own: JsonObject, base: JsonObject, isDeep = false): JsonOb
   return mapOf(members)
 }
 
-/** The member at `path`, or the last one on the way to it. */
+/** Returns the member at `path`, or its deepest ancestor if the path does not exist. */
 export function findMember(container: Json, path: readonly (string | number)[]): Member | undefined {
   const [name, ...rest] = path
   const member = name === undefined ? undefined : membersOf(container).get(name)
   return member && (findMember(member.value, rest) ?? member)
 }
 
-/** Returns a text, a number or a boolean as it was written. */
+/** Returns a string, number or boolean as it was written, and undefined for any other value. */
 export function textOf(member: Member | undefined): string | undefined {
   if (!member || member.value === null) return undefined
   return typeof member.value === 'string' ? member.value : member.written
 }
 
-/** Whether two members hold the same, written in the same way: `1.10` is another text than `1.1`. */
+/**
+ * Whether two members have the same value and spelling. `1.10` and `1.1` differ, since a string field keeps the
+ * spelling.
+ */
 export function isSame(one: Member, other: Member | undefined): boolean {
   if (!other || one.tag !== other.tag || one.written !== other.written) return false
   if (typeof one.value !== 'object' || one.value === null) return one.value === other.value

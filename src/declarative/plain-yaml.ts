@@ -1,13 +1,14 @@
-// Reads the YAML that programs write and most people too, JSON included. For a file of 16 MB, the library takes up to ten
-// times as long (34 s) and four times the memory (1.4 GB). It reads all other files, and finds the errors.
+// A fast parser for the subset of YAML that programs and most people write, including JSON. For a file of 16 MB, the
+// library takes up to ten times as long (34 s) and four times the memory (1.4 GB). Files with other syntax or with
+// errors fall back to library-yaml.ts.
 import { type Pair, type ScalarNode, type SyntaxNode, scalarAt } from './syntax.ts'
 
-/** Thrown where the library has to decide: at tags, anchors, texts over several lines, errors and so on. */
+/** Thrown at any syntax that is left to the library, such as tags, anchors, multi-line scalars and errors. */
 class OtherSyntax extends Error {}
 
 const levelsMax = 50
 
-/** Blanks and comments, up to the next line. */
+/** Matches trailing spaces and a comment, up to the start of the next line. */
 const lineEnd = / *(?: #[^\n]*)?(?:\n|$)/y
 const blankLine = / *\n/y
 const emptyLines = /(?: *(?:#[^\n]*)?\n)*/y
@@ -19,7 +20,7 @@ const literalStart = /\|-?\n(?= *[^ \n])/y
 const escaped = /"(?:[^"\\\p{Cc}]|\\(?:["\\/bfnrt]|u[\da-fA-F]{4}))*"/uy
 const quoted = /'(?:[^'\p{Cc}]|'')*'/uy
 
-/** Texts without quotes. A colon before a blank ends them, and so does a # after one. */
+/** Matches an unquoted scalar, which ends at a colon before a space or at a # after a space. */
 const plain = plainText('')
 const plainInFlow = plainText(',[\\]{}')
 
@@ -29,7 +30,7 @@ function plainText(others: string): RegExp {
   return new RegExp(`(?:${first})(?:${inner}|:(?=[^\\s${others}])|(?<=\\S)#)*`, 'uy')
 }
 
-/** @returns  undefined if only the library can tell */
+/** @returns  undefined if the text is outside the subset, and the library has to parse it */
 export function parsePlainYaml(text: string): SyntaxNode | undefined {
   try {
     return new PlainParser(text).parse()
@@ -42,7 +43,7 @@ export function parsePlainYaml(text: string): SyntaxNode | undefined {
 class PlainParser {
   readonly #text: string
   #at = 0
-  /** Of the current line, or of what stands behind its last `- `; -1 at the end. */
+  /** The indentation of the current line, or the column after its last `- `. It is -1 at the end of the text. */
   #column = 0
   #levels = 0
 
@@ -89,7 +90,7 @@ class PlainParser {
       const start = this.#at
       const key = this.#isItem() ? undefined : this.#scalar(plain)
       if (!key || !this.#skip(keyEnd)) {
-        // A text, or an error.
+        // No key begins here. On the first line, the block may be a single value; on a later line, it is an error.
         this.#at = start
         if (pairs.length === 0) return undefined
         throw new OtherSyntax()
@@ -111,7 +112,7 @@ class PlainParser {
     return isWithin ? this.#block() : scalarAt(start, '', true)
   }
 
-  /** The lines that are indented by more than `column`. */
+  /** Reads a literal block (`|`): the lines that are indented by more than `column`. */
   #literal(column: number, isStripped: boolean): string {
     const start = this.#at
     const indent = ' '.repeat(this.#blanks())
@@ -133,7 +134,7 @@ class PlainParser {
     return this.#take(restOfLine)
   }
 
-  /** A value that ends with its line. */
+  /** Reads a scalar or a flow collection that ends on the current line. */
   #inline(): SyntaxNode {
     const node = this.#isNext('{') || this.#isNext('[') ? this.#flow(indentation) : this.#scalar(plain)
     if (!node) throw new OtherSyntax()
@@ -141,7 +142,7 @@ class PlainParser {
     return node
   }
 
-  /** @param blanks  what may stand between the parts */
+  /** Reads a value in flow style. `blanks` matches the whitespace that may separate its tokens. */
   #flow(blanks: RegExp): SyntaxNode {
     const start = this.#at
     const isMap = this.#isNext('{')
@@ -216,7 +217,7 @@ class PlainParser {
     else if (this.#column === 0 && this.#skip(documentMark)) throw new OtherSyntax()
   }
 
-  /** Skips blanks, and returns their number. */
+  /** Skips spaces, and returns their number. */
   #blanks(): number {
     const start = this.#at
     while (this.#isNext(' ')) this.#at++

@@ -1,5 +1,5 @@
-// Compares the entries of a file with the stored rows: what has to be written so that the gateway is as the file says, and
-// what prevents it. Nothing here writes.
+// Compares the entries of files with the stored rows. The result lists the writes that make the datastore match the
+// files, and the conflicts that prevent them. Planning writes nothing.
 import { blankObject, isObject, type Json, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Random } from '../base/random.ts'
@@ -18,13 +18,16 @@ import { keyOf, Matching, type StoredRows, uniqueKeys } from './matching.ts'
 import { findUnservedPlugins } from './protocols.ts'
 import { RowLabels } from './row-labels.ts'
 
-/** What the file manages: rows that it does not have are deleted. Without either, nothing is. */
+/**
+ * Selects the rows that the files manage. A managed row is deleted if the files lack it; an empty scope deletes
+ * nothing.
+ */
 export interface Scope {
-  /** All rows. */
+  /** Manages all rows, except rows that a plugin has issued. */
   readonly prune?: boolean | undefined
-  /** Rows that have all these tags. All entries of the file get them. */
+  /** Manages the rows that have all these tags, and adds the tags to every entry. Overrides `prune`. */
   readonly tags?: readonly string[] | undefined
-  /** Of all rows, only these: what the files created before, as in `Plan.created`. */
+  /** Manages only the rows that the files created earlier, as in `Plan.created`. Overrides `prune` and `tags`. */
   readonly created?: readonly string[] | undefined
 }
 
@@ -40,43 +43,43 @@ export interface PlanOptions {
 export interface Change {
   readonly action: 'create' | 'update' | 'delete'
   readonly kind: string
-  /** As people call it: `plugin cors on route refunds`. */
+  /** The row's label, such as `plugin cors on route refunds`. */
   readonly label: string
-  /** As stored now. With another id than `after`, the row is replaced. */
+  /** The row as it is stored now. If `after` has another id, the row is replaced. */
   readonly before?: Row
   readonly after?: Row
-  /** Columns that differ. */
+  /** The columns that an update changes. */
   readonly fields: readonly string[]
-  /** That of the file, if it has the row. */
+  /** The entry that declares the row, if the files have one. */
   readonly entry?: Entry
 }
 
-/** Why the file cannot be applied to this gateway. */
+/** A reason why the files cannot be applied to the stored rows. */
 export interface Conflict {
-  /** Undefined if the file lacks the entity. */
+  /** Undefined if the conflict concerns a stored row that the files do not declare. */
   readonly entry?: Entry
   readonly field?: string
   readonly message: string
 }
 
 export interface Plan {
-  /** The entities that files can have, in the order that references need. */
+  /** The kinds that files can declare, with referenced kinds first. */
   readonly kinds: readonly string[]
   readonly changes: readonly Change[]
   /** Rows that change only because a row that they refer to gets another id. */
   readonly followers: readonly Change[]
-  /** Entries that are stored as the file has them. */
+  /** The number of entries that already equal their stored rows. */
   readonly kept: number
   readonly conflicts: readonly Conflict[]
-  /** Entries that are new, or were created by the files before: `services <id>`. */
+  /** The entries that are new or that the files created earlier, each as `services <id>`. */
   readonly created: readonly string[]
-  /** What people call a row that others refer to; its id if it has no name. */
+  /** Returns the name of a referenced row, or its id if it has no name that can be shown. */
   readonly nameOf: (kind: string, id: string) => string
-  /** The rows of a kind that the gateway has afterwards. */
+  /** Returns the rows of a kind as they will be after the apply. */
   readonly rowsOf: (kind: string) => readonly FinalRow[]
 }
 
-/** All that has to be written, rows that others refer to first. */
+/** Returns all writes of a plan, including its followers, with referenced kinds first. */
 export function writesOf({ kinds, changes, followers }: Plan): readonly Change[] {
   const byKind = Map.groupBy([...changes, ...followers], ({ kind }) => kind)
   return kinds.flatMap((kind) => byKind.get(kind) ?? [])
@@ -96,7 +99,7 @@ class Planner {
   readonly #matching: Matching
   readonly #before: RowLabels
   readonly #after: RowLabels
-  /** By kind. */
+  /** The rows as they will be after the apply, by kind. */
   readonly #final = new Map<string, readonly FinalRow[]>()
   readonly #changes: Change[] = []
   readonly #followers: Change[] = []
@@ -171,7 +174,7 @@ class Planner {
       return
     }
     this.#checkOwner(entry, before)
-    // With the new ids of others, which are no change of this row.
+    // References are first moved to their new ids, so a parent's new id is not reported as a change of this row.
     const followed = this.#follow(kind, before)
     const fields = differingFields(this.#entity(kind), followed, after)
     if (fields.length > 0) this.#changes.push({ ...this.#update(kind, before, after, fields), entry })
@@ -192,7 +195,7 @@ class Planner {
     return { action: 'update', kind, label: this.#before.of(kind, before), before, after: row, fields }
   }
 
-  /** The row that an entry becomes, as Postgres has it. */
+  /** Builds the row that Postgres will store for an entry. Generated values are kept from the stored row. */
   #rowOf(entry: Entry): Row {
     const { entity, fields } = entry
     const { stored, id } = this.#matching.of(entry)
@@ -234,7 +237,7 @@ class Planner {
     return id ?? null
   }
 
-  /** A row that stays, referring to the new ids of others. Returns `row` itself if none has one. */
+  /** Points a row's references at the new ids of their targets. Returns `row` itself if no target's id changes. */
   #follow(kind: string, row: Row): Row {
     if (!this.#matching.hasMovedIds) return row
     const moved = referencesOf(this.#entity(kind)).flatMap(([name, other]) => {
@@ -248,7 +251,7 @@ class Planner {
 
   #isManaged(kind: string, row: Row): boolean {
     const { prune, tags, created } = this.#options.scope
-    // Expired rows go by themselves.
+    // Expired rows are removed automatically, so a plan does not delete them.
     if (this.#isExpired(row)) return false
     if (created) return this.#createdBefore.has(`${kind} ${row.id}`)
     return tags?.length ? hasAll(row, tags) : prune === true && !isIssuedRow(this.#entity(kind), row)
@@ -258,7 +261,7 @@ class Planner {
     return expires_at !== null && Number(expires_at) <= this.#options.nowMs
   }
 
-  /** Teams that share a gateway tell their rows by tags. A row without any may be adopted. */
+  /** Refuses to overwrite a row with other tags, since it may belong to another team. An untagged row may be adopted. */
   #checkOwner(entry: Entry, row: Row): void {
     const { tags } = this.#options.scope
     const own = (row.tags ?? []) as readonly string[]
@@ -291,7 +294,7 @@ class Planner {
     return { ...(entry && { entry }), ...(field && { field }), message }
   }
 
-  /** Rows that stay would go with the deleted ones that they refer to, or prevent the deletion. */
+  /** Reports remaining rows that refer to a deleted row. Postgres would either delete them too or refuse the deletion. */
   #findLostReferences(): void {
     const deleted = new Map(this.#deletions.map((change) => [`${change.kind} ${change.before?.id}`, change]))
     if (deleted.size === 0) return
@@ -318,7 +321,7 @@ class Planner {
   }
 }
 
-/** Fields that name rows of other entities. Lists of ids are called like the entity. */
+/** Returns the fields that refer to other entities. A field with a list of ids has the name of the entity it refers to. */
 export function referencesOf({ fields }: Entity): readonly (readonly [field: string, other: string])[] {
   return Object.entries(fields).flatMap(([name, { reference, elements }]) => {
     const other = reference ?? (elements?.uuid ? name : undefined)
@@ -330,11 +333,14 @@ export function idsIn(value: Json | undefined): readonly string[] {
   return [value ?? []].flat() as readonly string[]
 }
 
-/** A `ttl` counts from the creation, so applying a file again does not prolong it. */
+/**
+ * Returns the expiry in milliseconds. A `ttl` counts from the row's creation, so applying a file again does not extend
+ * it.
+ */
 function expiryOf(createdAt: number, ttl: Json | undefined, stored: Json | undefined): number | null {
   if (!ttl) return null
   const expiry = (createdAt + Number(ttl)) * 1000
-  // The Admin API counts milliseconds.
+  // The Admin API stores expiries to the millisecond, and files have seconds. A smaller difference is not a change.
   return stored && Math.abs(Number(stored) - expiry) < 1000 ? Number(stored) : expiry
 }
 
@@ -353,7 +359,10 @@ const generatingRecords = memoize((fields: Fields): readonly (readonly [name: st
   ),
 )
 
-/** Adds the values that the gateway makes within records, such as secrets of plugins: those that are stored, else new ones. */
+/**
+ * Fills in generated values inside a record, such as a plugin's secret. Stored values are kept, or each apply would
+ * change them.
+ */
 function withGenerated(fields: Fields, record: Json, stored: Json, generate: () => string): Json {
   if (!isObject(record)) return record
   const before = isObject(stored) ? stored : {}

@@ -1,4 +1,4 @@
-// A plugin runs only for requests by protocols that its route, or some route of its service, has as well.
+// A plugin runs only on protocols that it shares with its route, or with at least one route of its service.
 import type { JsonObject, Row } from '../base/json.ts'
 import { faultText } from '../model/errors.ts'
 import { Fault } from '../model/fault.ts'
@@ -6,7 +6,7 @@ import type { Entry } from './entry.ts'
 
 type Final = Iterable<{ readonly row: Row; readonly entry?: Entry }>
 
-/** Finds plugins of files that no request could use. As in the Admin API, only protocols that were given count. */
+/** Finds plugins that could never run. As in the Admin API, a plugin is checked only if it sets `protocols` explicitly. */
 export function* findUnservedPlugins(
   plugins: Final,
   routes: Final,

@@ -1,4 +1,4 @@
-// Collects the errors of files with their lines, so that all are reported at once.
+// Collects the faults of files with their lines, so that one run reports all of them.
 import { isObject, type Json } from '../base/json.ts'
 import { splitList } from '../base/list.ts'
 import { longerForm, nearest } from '../base/text.ts'
@@ -12,23 +12,23 @@ import { parsePlain } from './texts.ts'
 
 type Path = readonly (string | number)[]
 
-/** Their texts do not say what the value is. It is no secret: those are texts without a rule. */
+/** The messages of these rules omit the value, so the report appends it. Secrets are strings without such a rule. */
 const rulesWithoutValue: readonly FaultRule[] = [
   ...(['type', 'one-of', 'between', 'greater-than', 'starts-with', 'route-path-start'] as const),
 ]
 
-/** Messages quote values, and an alias can stand for megabytes. */
+/** Messages are truncated, because they quote values and an alias can expand to megabytes. */
 const messageCharactersMax = 500
 
-/** What a URL is split into. */
+/** The fields that `url` is split into. Their faults are reported at `url`, which is the key that the file has. */
 const urlParts: readonly (string | number | undefined)[] = ['protocol', 'host', 'port', 'path']
 
 export class Report {
   readonly #faults: FileFault[] = []
 
   /**
-   * In the order of the files. A fault in a value that is used often is told once, and a file that is something else has
-   * no others.
+   * The faults, sorted by file and line. Repeated faults, as from an anchor with many aliases, appear once. If a file
+   * is refused as a whole, its other faults are dropped.
    */
   get faults(): readonly FileFault[] {
     const found = this.#faults
@@ -56,8 +56,9 @@ export class Report {
   }
 
   /**
-   * @param fields  those that there are
-   * @param names   what else can stand there
+   * Reports each fault of a record at the line of its field.
+   * @param fields  the record's fields, from which hints for misspelt names are taken
+   * @param names   other keys that the record may have, such as nested lists
    */
   addFaults(
     faults: RecordFaults,
@@ -112,7 +113,7 @@ function shorten(text: string): string {
   return text.length > messageCharactersMax ? `${text.slice(0, messageCharactersMax).toWellFormed()}…` : text
 }
 
-/** A number in quotes, or a list typed as one value. */
+/** Returns a hint for two common type errors: a list written as one value, and a number or boolean in quotes. */
 function typeHint(fault: Fault, text: string): string | undefined {
   const [expected] = fault.values
   if (expected === 'array' || expected === 'set')

@@ -1,4 +1,4 @@
-// What people call a stored row, as `labelOf` does for an entry.
+// Labels stored rows for messages, as `labelOf` labels entries.
 import type { Json, Row } from '../base/json.ts'
 import type { Entity } from '../model/schema.ts'
 import { foreignFields, type Labelled, labelOf } from './entry.ts'
@@ -8,7 +8,7 @@ export class RowLabels {
   readonly #rowsOf: (kind: string) => readonly Row[]
   readonly #indexes = new Map<string, ReadonlyMap<Json | undefined, Row>>()
 
-  /** @param rowsOf  asked once for each kind that labels refer to */
+  /** @param rowsOf  called once per kind; later changes to its rows are not seen */
   constructor(entities: ReadonlyMap<string, Entity>, rowsOf: (kind: string) => readonly Row[]) {
     this.#entities = entities
     this.#rowsOf = rowsOf

@@ -1,10 +1,11 @@
-// Replaces secrets of a file by the hashes that are stored. An unchanged secret keeps its hash, which differs each time.
+// Replaces the secrets of a file with their hashes. Hashing gives a different result each time, so an unchanged secret
+// keeps its stored hash. Otherwise every plan would show a change.
 import type { Row } from '../base/json.ts'
 import type { SecretHasher } from '../model/secret-hasher.ts'
 import type { Entry } from './entry.ts'
 import type { StoredRows } from './matching.ts'
 
-/** @returns  how many had to be compared or hashed, which takes up to 30 ms each */
+/** @returns  the number of secrets that were compared or hashed, which takes up to 30 ms each */
 export async function hashSecrets(
   entries: readonly Entry[],
   stored: StoredRows,
@@ -27,7 +28,7 @@ export async function hashSecrets(
   return (await Promise.all(hashed)).filter(Boolean).length
 }
 
-/** By id, else by name, as entries are matched. */
+/** Returns a function that finds an entry's stored row by id, or else by name, in the same order as `Matching`. */
 function rowFinder(stored: StoredRows): (entry: Entry) => Row | undefined {
   const rows = new Map<string, Row>()
   return ({ entity: { name, key = 'id', hashed }, fields }) => {

@@ -1,5 +1,5 @@
-// Refuses a text that stands for a value which nobody has put in its place, such as `${KEY}` or `!ENV KEY`, where it would
-// become a secret or open a guard. Elsewhere such a text only gets a warning, from values.ts.
+// Refuses an unfilled placeholder, such as `${KEY}` or `!ENV KEY`, where its text would become a secret or disable a
+// guard. In other fields, values.ts only warns of it.
 import { RecordFaults } from '../model/fault.ts'
 import { chooseShape } from '../model/model.ts'
 import { admits, isPlaceholder, looksLikePlaceholder } from '../model/placeholder-secrets.ts'
@@ -11,23 +11,23 @@ import { type Member, membersOf, placeOf } from './places.ts'
 import type { Report } from './report.ts'
 import { isUnknownTag } from './syntax.ts'
 
-/** A value of an entry, with the way to it. */
+/** A value inside an entry, with its path. */
 interface Value {
   readonly path: readonly (string | number)[]
   readonly member: Member
-  /** Whether it is a field that holds a secret, or a part of one. */
+  /** Whether the value is a secret field or lies inside one. */
   readonly isSecret: boolean
 }
 
-/** People also spell passwords with a dollar sign for the S, as in `$ECRET1` or `$uper_secret`. */
+/** A word after a dollar sign may be a real password with `$` for S, as in `$ECRET1` or `$uper_secret`. */
 const dollarWord = /^\$\w+$/
-/** Names of variables have several words in capitals, or end with what they hold. */
+/** Such a word counts as a variable if it has capitals joined by underscores, or a suffix such as KEY or TOKEN. */
 const variableName = /^\$[A-Z\d]*_[A-Z\d_]+$|(?:KEY|TOKEN|SECRET|PASS|PASSWORD|_key|_token|_password)$/
 
-/** A wrong text in these fields of plugins lets in whom it should keep out, or shares a cached response. */
+/** A wrong value in these plugin fields admits callers that should be refused, or shares a cached response between them. */
 const guardingFields: readonly unknown[] = ['deny', 'trigger', 'vary_headers', 'vary_query_params']
 
-/** A route with a wrong text in these does not match, and a route without its plugins may take the requests. */
+/** A wrong value in these fields keeps a route from matching, so a route without its plugins may take the requests. */
 const conditions: readonly unknown[] = ['hosts', 'paths', 'methods', 'headers', 'snis', 'expression']
 
 const fillIt = 'write $NAME and fill it from the environment with --env or the setting apply_env'
@@ -47,7 +47,7 @@ export function checkStandIns(entries: readonly Entry[], report: Report): void {
   }
 }
 
-/** The messages leave out the text, which may be a real secret after all. */
+/** The messages do not quote the value, because it may be a real secret after all. */
 function placeholderFault(entry: Entry, { value, tag }: Member, place: FaultPlace): FileFault | undefined {
   if (!admits(entry.entity, entry.fields)) return undefined
   const text = String(value).trim()

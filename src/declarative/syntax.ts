@@ -1,4 +1,5 @@
-// The syntax tree of a YAML document. The library's own nodes take as long to create as plain-yaml.ts takes to parse.
+// The syntax tree of a YAML document. The library's node classes are not used, because creating them takes as long as
+// the whole parse in plain-yaml.ts.
 
 interface Placed {
   readonly offset: number
@@ -10,7 +11,7 @@ interface Placed {
 export interface ScalarNode extends Placed {
   readonly kind: 'scalar'
   readonly text: string
-  /** Whether it can stand for a number, a boolean or null: it has neither quotes nor a tag, or one of `typeTags`. */
+  /** Whether the scalar can be a number, a boolean or null: it has neither quotes nor a tag, or has one of `typeTags`. */
   readonly isPlain: boolean
 }
 
@@ -37,12 +38,12 @@ export function scalarAt(offset: number, text: string, isPlain: boolean): Scalar
   return { kind: 'scalar', offset, text, isPlain }
 }
 
-/** These give a scalar the meaning that it has without quotes. */
+/** A scalar with one of these tags is read as if it had no quotes. */
 export const typeTags: readonly string[] = ['!!int', '!!float', '!!bool', '!!null', '!!merge']
 
 const knownTags = [...typeTags, '!', '!!str', '!!binary', '!!timestamp', '!!map', '!!seq']
 
-/** Other tags ask the program that reads the file for something, as `!ENV NAME` does. */
+/** An unknown tag, as in `!ENV NAME`, expects processing that Troop does not do. */
 export function isUnknownTag(tag: string | undefined): boolean {
   return tag !== undefined && !knownTags.includes(tag)
 }

@@ -1,9 +1,12 @@
-// What a text without quotes stands for. In fields that hold texts it stays as it was written: `username: 0123`, `tags: [1.10, on]`.
+// Decides the type of unquoted YAML scalars. String fields keep the spelling: `username: 0123`, `tags: [1.10, on]`.
 import { isObject, type Json, type JsonObject, mapObject } from '../base/json.ts'
 import type { Field, Fields } from '../model/schema.ts'
 import { type Member, membersOf } from './places.ts'
 
-/** @param source  the map that the values of `given` were read from */
+/**
+ * Converts scalars to the types of their fields: string fields get the source text, and number fields get rare numbers.
+ * @param source  the map that the values of `given` were read from
+ */
 export function keepTexts(fields: Fields, given: JsonObject, source: JsonObject = given): JsonObject {
   return keepMembers(given, source, (name) => fields[name])
 }
@@ -29,7 +32,7 @@ function keepText(field: Field | undefined, value: Json, member: Member | undefi
   return keepMembers(value, value, (name) => values ?? fields?.[name] ?? shorthand_fields?.[name])
 }
 
-/** YAML 1.1 has numbers such as `.5`, `60_000` and `0x10`. Only fields for numbers get them: elsewhere they are mostly ids. */
+/** Parses YAML 1.1 numbers such as `.5`, `60_000` and `0x10`. Only number fields do so: elsewhere these are mostly ids. */
 function parseRareNumber(text: string): number | undefined {
   if (!/^[-+]?(?:0x[\da-f_]+|0b[01_]+|[1-9][\d_]*(?:\.[\d_]*)?|\.\d+(?:e[-+]?\d+)?)$/i.test(text))
     return undefined
@@ -44,7 +47,7 @@ const words: ReadonlyMap<string, Json> = new Map<string, Json>([
   ...['false', 'no', 'off'].map((word) => [word, false] as const),
 ])
 
-/** As Kong reads texts without quotes, apart from numbers such as `010` and `12:30`, which stay texts. */
+/** Reads an unquoted scalar as Kong does, except that numbers such as `010` and `12:30` remain strings. */
 export function parsePlain(text: string): Json {
   const word = text.length > 5 ? undefined : words.get(text.toLowerCase())
   if (word !== undefined) return word

@@ -5,14 +5,14 @@ import type { Change, Plan } from './plan.ts'
 
 type Changes = Pick<Plan, 'changes' | 'rowsOf'>
 
-/** Stands for all routes among the ids of routes and services. */
+/** In a set of route and service ids, this value means that every route is affected. */
 const everywhere = '*'
 
 export function touchedRoutes(plan: Changes): TouchedRoute[] {
   const own = plan.changes.filter(({ kind }) => kind === 'routes').flatMap(ownChanges)
   const ownIds = new Set(own.map(({ id }) => id))
   const reached = reachedIds(plan)
-  // The routes of a disabled service take no requests.
+  // A disabled service's routes take no requests, so enabling or disabling it counts as an update of each route.
   const switched = new Set(plan.changes.filter(switchesService).map(({ after }) => after?.id))
   const others = rowsOf(plan, 'routes')
     .filter(({ id }) => !ownIds.has(id as string))
@@ -20,7 +20,7 @@ export function touchedRoutes(plan: Changes): TouchedRoute[] {
   return [...own, ...others.map((route) => touched(route, switched.has(route.service) ? 'update' : null))]
 }
 
-/** Requests are counted by the id of their route, so a route with another id is another route. */
+/** Requests are counted by route id, so a change of id is reported as a deletion and a creation. */
 function ownChanges({ before, after }: Change): TouchedRoute[] {
   if (after && before?.id === after.id) return [touched(after, 'update')]
   return [...(before ? [touched(before, 'delete')] : []), ...(after ? [touched(after, 'create')] : [])]

@@ -1,4 +1,5 @@
-// An undo is a plan like that of a file. The folder `history` makes it from the log, and configuration.ts writes it.
+// The types of an undo plan. src/history builds the plan from the log, and configuration.ts writes it like a file's
+// plan.
 import type { Position } from '../base/stamp.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
 import type { UndoRange, UndoReport } from '../reports/undo.ts'
@@ -11,11 +12,11 @@ export interface Snapshot {
   readonly position: Position
 }
 
-/** Rows that others refer to come first in `changes`. */
+/** `changes` lists referenced rows before the rows that refer to them. */
 export type UndoPlan = Pick<Plan, 'changes' | 'kept' | 'nameOf'> &
   Pick<UndoReport, 'warnings' | 'undoes' | 'openings'>
 
 export interface UndoPlanning {
-  /** @returns  errors if the changes cannot be taken back */
+  /** @returns  the plan, or the errors that prevent the undo */
   plan(range: UndoRange, snapshot: Snapshot): Promise<UndoPlan | ReportedError[]>
 }

@@ -1,14 +1,14 @@
-// A service is joined to its upstream by a text alone, so a misspelt host would only show as a failing lookup in DNS.
+// A service refers to its upstream only by host name, so a typo would otherwise first show as a failed DNS lookup.
 import { nearest } from '../base/text.ts'
 import { type Entry, labelOf } from './entry.ts'
 import { HostSuspicious } from './errors.ts'
 import { membersOf, placeOf } from './places.ts'
 import type { Report } from './report.ts'
 
-/** Pairs of names compared: about 20 ms. */
+/** Comparing this many pairs of names takes about 20 ms. With more pairs, the check is skipped. */
 const pairsMax = 10_000
 
-/** Warns of hosts that resemble an upstream that no service has. */
+/** Warns of each service whose host resembles the name of an unused upstream. */
 export function checkUpstreamHosts(entries: readonly Entry[], report: Report): void {
   const listed = (kind: string) => entries.filter(({ entity }) => entity.name === kind)
   const services = listed('services')

@@ -1,5 +1,5 @@
-// Reads the text of a file, YAML or JSON, into values with their places. The YAML library's own conversion loses places,
-// and refuses harmless files: those with a key or an anchor that is used often.
+// Reads a YAML or JSON file into values with their places. The YAML library's own conversion is not used: it loses the
+// places, and refuses harmless files that use a key or an anchor many times.
 
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { decodeText } from '../base/text.ts'
@@ -21,7 +21,7 @@ import {
 import { parsePlain } from './texts.ts'
 
 export interface InputFile {
-  /** As messages call it. */
+  /** The name that messages use for the file. */
   readonly name: string
   readonly bytes: Uint8Array
 }
@@ -32,31 +32,31 @@ export interface FileLimits {
   readonly valuesMax: number
 }
 
-/** For files that a node reads. */
+/** The limits for files that a running node reads. */
 export const nodeLimits: FileLimits = {
-  // Reading them takes 3 s, and blocks the thread.
+  // Reading this many entities blocks the thread for 3 s.
   entitiesMax: 20_000,
-  // More than so many entities with all fields have.
+  // This size holds `entitiesMax` entities with all their fields.
   bytesMax: 16 * 2 ** 20,
-  // Aliases of aliases can stand for any number of values.
+  // Nested aliases let a small file expand to any number of values.
   valuesMax: 4_000_000,
 }
 
 export const importHint = '"troop config import" writes a larger file to a new database'
 
-/** For an import, which has a process of its own and must take a gateway of any size. */
+/** The limits for an import, which runs in its own process and must accept any number of entities. */
 export const importLimits: FileLimits = {
   entitiesMax: Number.POSITIVE_INFINITY,
   bytesMax: 256 * 2 ** 20,
   valuesMax: 64_000_000,
 }
 
-/** Aliases of a long text can stand for any amount of it. A plan has all of it in one string, which V8 limits to 512 MB. */
+/** Bounds the text that aliases expand to. A plan holds all of it in one string, which V8 limits to 512 MB. */
 const charactersMax = 256 * 2 ** 20
 
 /**
- * @param report  gets the faults that do not keep the rest from being read
- * @throws {FileInvalid}
+ * @param report  receives the faults after which reading can continue
+ * @throws {FileInvalid} if the file cannot be decoded or parsed, or exceeds a limit
  */
 export function readValues(
   { name, bytes }: InputFile,
@@ -79,9 +79,9 @@ export function readValues(
   return new ValueReader(file, placeholders, report, limits).read(root)
 }
 
-/** @returns  the documents with content */
+/** Returns the root of each document that is not empty. */
 function parse(text: string, file: TextFile, { entitiesMax }: FileLimits): SyntaxNode[] {
-  // Many more are refused before they are parsed. Maps in lists can be something else than entities.
+  // This estimate refuses a huge file before the costly parse. Not every map in a list is an entity, hence the factor.
   const maps = text.match(/^ *- [^:\n]+:(?: |$)|[[,]\s*\{/gm) ?? []
   if (maps.length > 3 * entitiesMax)
     throw new FileInvalid(
@@ -93,7 +93,7 @@ function parse(text: string, file: TextFile, { entitiesMax }: FileLimits): Synta
   return plain ? [plain] : parseLibraryYaml(text, file)
 }
 
-/** What an anchor stands for. */
+/** The value of an anchor, with the size that each of its aliases adds to the file. */
 interface Anchored {
   readonly member: Member
   readonly values: number
@@ -106,7 +106,7 @@ class ValueReader {
   readonly #report: Report
   readonly #limits: FileLimits
   readonly #anchors = new Map<string, Anchored>()
-  /** Both count an anchor again for each of its aliases. */
+  /** The size read so far. Both counters count an anchor again for each of its aliases. */
   #values = 0
   #characters = 0
 
@@ -117,7 +117,7 @@ class ValueReader {
     this.#report = report
   }
 
-  /** @param offset  of the key, for values of a map */
+  /** @param offset  where faults are reported; for a value in a map, the offset of its key */
   read(node: SyntaxNode, offset = node.offset): Member {
     const file = this.#file
     if (node.kind === 'alias') {
@@ -159,7 +159,7 @@ class ValueReader {
       else if (key.text === '<<' && key.isPlain) merged.push(...this.#mapsToMerge(member))
       else this.#addMember(members, this.#fill(key), member)
     }
-    // Own values win, then those of the first map.
+    // YAML's merge key: the map's own values win, then the values of earlier merged maps.
     return merged.reduce((own, base) => merge(own, base), mapOf(members))
   }
 
@@ -170,7 +170,7 @@ class ValueReader {
     return all.filter(isObject)
   }
 
-  /** A key that is written twice would lose a value, unless both are the same. */
+  /** Refuses a repeated key, because one value would be lost. If both values are the same, it only warns. */
   #addMember(members: Map<string, Member>, name: string, member: Member): void {
     const earlier = members.get(name)
     members.set(name, member)
@@ -194,7 +194,7 @@ class ValueReader {
 
   #fill({ text: marked, offset }: ScalarNode): string {
     const text = this.#placeholders.fill(marked, (...reason) => this.#refuse(offset, ...reason))
-    // Postgres refuses them.
+    // Postgres cannot store NUL or a lone surrogate.
     if (text.includes('\0') || !text.isWellFormed())
       this.#refuse(offset, 'the text has a character that cannot be stored: NUL or half a surrogate pair')
     return text
