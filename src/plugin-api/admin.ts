@@ -57,7 +57,7 @@ export interface AdminHost {
   readonly clock: Clock
   /** Throws the datastore's own errors. Uncaught, they get the statuses that they have in other routes, such as 409 and 503. */
   readonly writer: Writer
-  /** The memory that the workers have as `PluginHost.responseCache`. */
+  /** @deprecated It belongs to the plugin proxy-cache. */
   readonly responseCache: SharedCache
   /**
    * Calls one of this plugin's `answers` on all nodes, this one included, and waits up to a second for them. A node that

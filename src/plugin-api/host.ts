@@ -16,31 +16,29 @@ export interface PluginHost {
   readonly random: Random
   readonly counters: Counters
   readonly writer: Writer
-  /** The tables of the `gatewayEntities` of all plugins that run beside this one. */
+  /** @deprecated Only the plugin session needs it. */
   readonly tables?: readonly Table[]
   /** Counts for the plugin's `metrics`; undefined where nobody asks for them. */
   readonly series?: SeriesWriter
-  /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */
+  /** @deprecated It belongs to the plugin proxy-cache. */
   readonly responseCache?: SharedCache
   /** As `GET /` of the Admin API shows it; undefined outside of a node. */
   readonly nodeId?: () => string
   /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
   readonly authorities?: string | undefined
-  /** For calls to issuers; undefined without the setting `outgoing_proxy`. */
+  /** For calls that leave the network, with `HttpClient`. Undefined without the setting `outgoing_proxy`. */
   readonly outgoingProxy?: OutgoingProxyOptions | undefined
   /** Returns the row of `ca_certificates` with this id, from memory. It is the same object until the row changes. */
   readonly caCertificate?: (id: string) => Row | null
-  /** The setting `proxy.log_receiver_verify`. */
+  /** @deprecated It is a setting of the shipped logging plugins. */
   readonly verifiesLogReceivers?: boolean
-  /** The setting `proxy.trace_sampling_rate`. */
+  /** @deprecated It is a setting of the shipped tracing plugins. */
   readonly traceSamplingRate?: number
-  /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */
+  /** @deprecated Only the plugin file-log needs it. */
   readonly writeLines?: WriteLines
-  /** True if an upstream of Kong 3's model has this name; undefined outside of a node. */
+  /** @deprecated Only Lua needs it. */
   readonly hasUpstream?: (name: string) => boolean
-  /** The port that clients use, by the port of a listener, from the setting `proxy.port_maps`. */
-  readonly publicPorts?: ReadonlyMap<number, number>
-  /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
+  /** @deprecated Only Lua needs it. */
   readonly lua?: LuaOptions
 }
 

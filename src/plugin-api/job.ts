@@ -16,7 +16,7 @@ export interface JobTools {
   readonly vaults: VaultValues
   /** The certificates of `proxy.upstream_certificate_authority`, in PEM. */
   readonly authorities: string | undefined
-  /** For calls to issuers; undefined without the setting `outgoing_proxy`. */
+  /** For calls that leave the network, with `HttpClient`. Undefined without the setting `outgoing_proxy`. */
   readonly outgoingProxy?: OutgoingProxyOptions | undefined
   /** Asks Postgres for its time, in milliseconds since 1970. Nodes agree on it even if their own clocks differ. */
   datastoreTime(): Promise<number>

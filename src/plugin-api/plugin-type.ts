@@ -8,11 +8,11 @@ import { notForConsumers, record, required, text } from '../model/fields.ts'
 import { isForRoutes, refersToApis } from '../tables/define.ts'
 import { ValidationError } from '../tables/errors.ts'
 import { validate } from '../tables/validate.ts'
-import type { Plugin } from './plugin.ts'
+import type { ShippedPlugin } from './shipped.ts'
 import { entitiesOfTables } from './table-entities.ts'
 import { faultsOf, fieldsOf } from './table-fields.ts'
 
-export function pluginTypeOf(plugin: Plugin): PluginType {
+export function pluginTypeOf(plugin: ShippedPlugin): PluginType {
   const { name, priority, streams, schema, checkFiles, gatewayEntities = [] } = plugin
   const entities = [...gatewayEntities, ...entitiesOfTables(plugin.entities)]
   return {
@@ -25,7 +25,7 @@ export function pluginTypeOf(plugin: Plugin): PluginType {
   }
 }
 
-function derivedSchema(plugin: Plugin): Omit<PluginType, 'name'> {
+function derivedSchema(plugin: ShippedPlugin): Omit<PluginType, 'name'> {
   return {
     fields: {
       ...(isForApisAlone(plugin) && {
@@ -46,13 +46,16 @@ function derivedSchema(plugin: Plugin): Omit<PluginType, 'name'> {
   }
 }
 
-function isForApisAlone({ entities }: Plugin): boolean {
+function isForApisAlone({ entities }: ShippedPlugin): boolean {
   return entities.some(refersToApis) && !entities.some(isForRoutes)
 }
 
 const forApis = 'this plugin stores data for the consumers of APIs, so it works for APIs alone'
 
-function convert({ config: fields, checkConfig }: Plugin, config: JsonObject): JsonObject | RecordFaults {
+function convert(
+  { config: fields, checkConfig }: ShippedPlugin,
+  config: JsonObject,
+): JsonObject | RecordFaults {
   const check = (value: unknown) => {
     const error = checkConfig?.(value as JsonObject)
     return error === undefined ? undefined : { error }

@@ -27,7 +27,7 @@ export interface Plugin {
   readonly authenticates?: string
   /** True if `access`, called with `tools.explain`, changes nothing but the request. `troop explain` then calls it. */
   readonly foresees?: boolean
-  /** True if `log` only adds to the record for other plugins. Without these, no record is made. */
+  /** @deprecated Only shipped plugins need it. Use the phase `logs` to save the making of a record. */
   readonly addsToRecord?: boolean
   /**
    * The plugin's part in the connections of routes for `tcp`, `tls` and `tls_passthrough`: it `guards` them in `preread`, `logs`
@@ -42,33 +42,25 @@ export interface Plugin {
   readonly asksForCertificate?: (config: JsonObject) => readonly string[]
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
-  /** Says why a valid configuration for APIs will not do what its author means. A `schema` has `warn` for that. */
+  /** Says why a valid configuration for APIs will not do what its author means. */
   readonly warnOfConfig?: (config: JsonObject) => string | undefined
   /**
    * Says why this node can't run a stored configuration, such as one of an older version. Requests that it applies to then get
    * 503, and `troop status` names the row. Values of vaults are filled in; a missing one is null.
    */
   readonly checkStored?: (config: JsonObject) => string | undefined
-  /** True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in Kong. */
+  /** @deprecated Troop sets it when it loads a folder with Lua. */
   readonly isLua?: boolean
-  /** True if `rewrite` must run before the route is chosen, as the code of Lua expects. The request then has no route in that phase. */
-  readonly rewritesFirst?: (config: JsonObject) => boolean
-  /** Returns the configuration that the phases get, for a plugin that needs parts of its row in all of them. */
+  /** @deprecated Use `tools.plugin`, which is the row. */
   readonly configOfRow?: (config: JsonObject, row: Row) => JsonObject
-  /** A valid configuration, if the defaults alone are not one. */
+  /** @deprecated Only shipped plugins need it. Give the fields of `config` an `example`. */
   readonly example?: JsonObject
-  /**
-   * How configurations for routes and services are checked: the field `config`, and what differs from other plugins in
-   * `consumer`, `protocols` … (plugin-type.ts). Default: made from the members above.
-   */
+  /** @deprecated Use `config` and `checkConfig`. */
   readonly schema?: Shape
-  /** Checks the files that a valid configuration for routes and services names, on the node that takes the write. */
+  /** @deprecated Only shipped plugins need it. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
   readonly entities: readonly Table[]
-  /**
-   * The entities that a shipped plugin adds to Kong 3's model, in the language of `schema` and in the order that references
-   * need. Those of `entities` that have `credentialFields` join them.
-   */
+  /** @deprecated Use `entities`. */
   readonly gatewayEntities?: readonly Entity[]
   /** Run after the core's migrations, under the plugin's name. Each entity's table gets the trigger `log_changes`. */
   readonly migrations: Readonly<Record<string, Migration>>
@@ -172,25 +164,32 @@ export class Refusal extends Error {
 }
 
 type Optional = 'priority' | 'perConsumer' | 'entities' | 'migrations'
-type Definition<Config> = Omit<Plugin, Optional | 'config' | 'checkConfig' | 'schema' | 'open'> &
-  Partial<Pick<Plugin, Optional>> & {
-    readonly checkConfig?: (config: JsonObject) => string | undefined
-  } & ({ readonly open: (host: PluginHost) => Phases<Config> } | { readonly phases: Phases<Config> })
 
-/** The fields of `config`. */
-type ConfigFields<Schema> = Schema extends {
-  readonly fields: { readonly config: { readonly fields: infer Table extends ShapeFields } }
-}
-  ? Table
-  : never
+/** The argument of `definePlugin`, without `config` and `schema`, from which `Config` is inferred. */
+export type Definition<Config, Kind extends Plugin = Plugin, Host = PluginHost> = Omit<
+  Kind,
+  Optional | 'config' | 'schema' | 'open'
+> &
+  Partial<Pick<Plugin, Optional>> &
+  ({ readonly open: (host: Host) => Phases<Config> } | { readonly phases: Phases<Config> })
 
+/** The configuration that a `schema` describes. */
+export type ConfigOfSchema<Schema> = ValuesOf<
+  Schema extends {
+    readonly fields: { readonly config: { readonly fields: infer Table extends ShapeFields } }
+  }
+    ? Table
+    : never
+>
+
+/** @deprecated Use `config` in place of `schema`. */
+export function definePlugin<const Schema extends Shape>(
+  definition: Definition<ConfigOfSchema<Schema>> & { readonly schema: Schema },
+): Plugin
 /**
  * Validates the name and fills in defaults. Pass `phases`, or `open` for a plugin that holds resources. TypeScript
- * infers the type of the configuration if `config` or `schema` stands before them.
+ * infers the type of the configuration if `config` stands before them.
  */
-export function definePlugin<const Schema extends Shape>(
-  definition: Definition<ValuesOf<ConfigFields<Schema>>> & { readonly schema: Schema },
-): Plugin
 export function definePlugin<const C extends TableFields>(
   definition: Definition<ConfigOf<C>> & { readonly config?: C },
 ): Plugin

@@ -45,7 +45,7 @@ export interface PluginRequest {
   query: string | undefined
   /** Values that replace fields of the service for this request, such as `host` and `port`. APIs ignore them. */
   serviceChanges?: Row | undefined
-  /** Change the request's log record before the first plugin gets it. */
+  /** @deprecated Only shipped plugins need it. */
   recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
   /** Set by a tracing plugin. The access log, the log record and the node's log lines about the request then have its id. */
   trace?: RequestTrace | undefined
@@ -57,7 +57,7 @@ export interface PluginRequest {
   credential: Row | null
   /** Tells apart callers that share a credential, as the users of an application do: each can get other responses. */
   callerToken?: string | undefined
-  /** The token that the plugin jwt has accepted. */
+  /** @deprecated The plugin jwt sets it for Lua. */
   verifiedJwt?: string | undefined
   /** Groups of the caller that an authentication plugin has got from elsewhere, for `acl` on routes. */
   authenticatedGroups: readonly string[] | null

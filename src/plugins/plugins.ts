@@ -1,6 +1,6 @@
 // Lists the plugins for routes and services.
 import { gatewayTables, tableOf } from '../model/stored.ts'
-import type { Plugin } from '../plugin-api/plugin.ts'
+import type { ShippedPlugin } from '../plugin-api/shipped.ts'
 import type { Table } from '../tables/define.ts'
 import { acl } from './acl/acl.ts'
 import { acme } from './acme/acme.ts'
@@ -45,7 +45,7 @@ import { udpLog } from './udp-log/udp-log.ts'
 import { zipkin } from './zipkin/zipkin.ts'
 
 /** For routes and services, with Kong 3's behaviour. The order decides between equal priorities. */
-export const gatewayPlugins: readonly Plugin[] = [
+export const gatewayPlugins: readonly ShippedPlugin[] = [
   preFunction,
   correlationId,
   session,

@@ -2,12 +2,12 @@
 import { isObject, type JsonObject, mapObject } from '../base/json.ts'
 import { maskConfig } from '../model/masked-row.ts'
 import { readersConfig } from '../model/masked-table.ts'
-import type { Plugin } from '../plugin-api/plugin.ts'
+import type { ShippedPlugin } from '../plugin-api/shipped.ts'
 import { maskTable } from '../tables/masks.ts'
 
 /** @param isReader  as for `maskRow` */
 export function maskedConfig(
-  { name, schema, config: fields }: Plugin,
+  { name, schema, config: fields }: ShippedPlugin,
   config: JsonObject,
   isReader = true,
 ): JsonObject {

@@ -5,8 +5,8 @@ import type { Deadline } from '../base/deadline.ts'
 import { LogThrottle } from '../base/log-throttle.ts'
 import { type Logger, silentLogger } from '../base/logger.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import type { PluginHost } from '../plugin-api/host.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
+import type { NodeHost } from '../plugin-api/shipped.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AccessLog } from './access-log/access-log.ts'
 import { heldBytesMaxDefault } from './http/buffered-body.ts'
@@ -51,7 +51,7 @@ export interface ProxyOptions {
   readonly kong08: (chains: PluginChains, product: string) => Kong08Routing
   /** The plugins for those APIs. */
   readonly kong08Plugins: readonly Plugin[]
-  readonly host: PluginHost
+  readonly host: NodeHost
   readonly outbound: Outbound
   /** True sends a PROXY header to the services of stream routes. */
   readonly sendsProxyHeader?: boolean | undefined

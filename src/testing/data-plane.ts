@@ -7,9 +7,10 @@ import { Router } from '../kong08/routing/router.ts'
 import { LocalCounters, localCountersBuffer } from '../node/counters/local-counters.ts'
 import { routePlugins } from '../node/host/plugins.ts'
 import { SeriesTable } from '../node/workers/series-table.ts'
-import type { Counters, PluginHost, Writer } from '../plugin-api/host.ts'
+import type { Counters, Writer } from '../plugin-api/host.ts'
 import { definePlugin, type Plugin } from '../plugin-api/plugin.ts'
 import type { LogRecord } from '../plugin-api/request.ts'
+import type { NodeHost } from '../plugin-api/shipped.ts'
 import { AccessLog, type AccessLogOptions } from '../proxy/access-log/access-log.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'
@@ -54,9 +55,9 @@ export interface DataPlaneOptions {
   /** Writer of plugins. Default: `noWriter`. */
   readonly writer?: Writer | undefined
   /** Decides which servers plugins trust, and how plugins reach them. */
-  readonly trust?: Pick<PluginHost, 'authorities' | 'verifiesLogReceivers' | 'outgoingProxy'> | undefined
+  readonly trust?: Pick<NodeHost, 'authorities' | 'verifiesLogReceivers' | 'outgoingProxy'> | undefined
   /** The settings `lua.*`. */
-  readonly lua?: PluginHost['lua'] | undefined
+  readonly lua?: NodeHost['lua'] | undefined
   /** Default: requests are not logged. */
   readonly accessLog?: Pick<AccessLogOptions, 'format' | 'lines'> | undefined
   /** Adds a TLS listener. */

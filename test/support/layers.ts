@@ -5,7 +5,7 @@ import type { Import } from './sources.ts'
 export type ImportRule = (from: string, imported: Import) => string | undefined
 
 /** The types that plugins are written against, without the code that loads and checks plugins. */
-const pluginInterface = ['plugin', 'request', 'response', 'host', 'admin', 'job'].map(
+const pluginInterface = ['plugin', 'request', 'response', 'host', 'admin', 'job', 'shipped'].map(
   (name) => `plugin-api/${name}.ts`,
 )
 

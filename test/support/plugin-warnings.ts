@@ -2,8 +2,8 @@
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { describeWarning, findWarnings } from '../../src/model/warnings.ts'
-import type { Plugin } from '../../src/plugin-api/plugin.ts'
+import type { ShippedPlugin } from '../../src/plugin-api/shipped.ts'
 
-export function pluginWarnings({ schema }: Plugin, config: JsonObject): string[] {
+export function pluginWarnings({ schema }: ShippedPlugin, config: JsonObject): string[] {
   return findWarnings(schema?.fields ?? {}, { config }, systemClock.now()).map(describeWarning)
 }

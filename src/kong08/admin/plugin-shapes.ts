@@ -1,7 +1,7 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
 import { readersConfig } from '../../model/masked-table.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { ShippedPlugin } from '../../plugin-api/shipped.ts'
 import { isForRoutes, refersToApis, type TableFields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'
 import { plugin } from '../entities/plugin.ts'
@@ -10,7 +10,7 @@ export class PluginShapes {
   readonly table = plugin.name
   readonly #shapes: ReadonlyMap<string, Shape>
 
-  constructor(plugins: readonly Plugin[]) {
+  constructor(plugins: readonly ShippedPlugin[]) {
     this.#shapes = new Map(plugins.map((definition) => [definition.name, shapeOfPlugin(definition)]))
     Object.freeze(this)
   }
@@ -34,7 +34,14 @@ const unknownPluginFields: TableFields = { ...plugin.fields, config: { ...plugin
 
 const forRoutes = 'this plugin stores data for the consumers of routes, so it works for routes alone'
 
-function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example, entities }: Plugin): Shape {
+function shapeOfPlugin({
+  perConsumer,
+  config,
+  checkConfig,
+  warnOfConfig,
+  example,
+  entities,
+}: ShippedPlugin): Shape {
   const fields: TableFields = {
     ...plugin.fields,
     config: {
@@ -62,5 +69,5 @@ function shapeOfPlugin({ perConsumer, config, checkConfig, warnOfConfig, example
 function unknownPlugin(name: string): Shape {
   const { immutable: _, ...nameField } = plugin.fields.name
   const fields = { ...plugin.fields, name: nameField }
-  return { fields, check: () => ({ config: `Plugin "${name}" not found` }) }
+  return { fields, check: () => ({ config: `ShippedPlugin "${name}" not found` }) }
 }

@@ -1,11 +1,12 @@
 // Allows or refuses consumers by their groups.
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { checkGroups, explainGroups, namesOf } from '../../plugins/acl/groups.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { acl as group } from './acl-group.ts'
 import { consumerTable } from './consumer-table.ts'
 
-export const acl = definePlugin({
+export const acl = defineShippedPlugin({
   name: 'acl',
   priority: 950,
   foresees: true,

@@ -1,6 +1,7 @@
 // Authenticates a consumer by user name and password (RFC 7617).
 
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { findLogin } from '../../plugins/basic-auth/login.ts'
@@ -11,7 +12,7 @@ import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
 import { hideCredentialsField } from './shared-fields.ts'
 
-export const basicAuth = definePlugin({
+export const basicAuth = defineShippedPlugin({
   name: 'basic-auth',
   priority: 1000,
   authenticates: 'password',

@@ -1,12 +1,12 @@
 // bot-detection as in Kong 0.9: ordinary client libraries may pass.
 import type { Json, JsonObject } from '../../base/json.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
 import { agentRule, checkAgent, isKnownBot } from '../../plugins/bot-detection/agents.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 import { compileAgentPattern } from './agent-pattern.ts'
 
-export const botDetection = definePlugin({
+export const botDetection = defineShippedPlugin({
   name: 'bot-detection',
   priority: 2500,
   foresees: true,

@@ -1,10 +1,10 @@
 // correlation-id as in Kong 0.8: it runs last, so refused requests have no ID.
 
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { passIds } from '../../plugins/correlation-id/correlation-id.ts'
 import { checkHeaderName } from './shared-fields.ts'
 
-export const correlationId = definePlugin({
+export const correlationId = defineShippedPlugin({
   name: 'correlation-id',
   foresees: true,
   config: {

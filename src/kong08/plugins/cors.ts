@@ -2,8 +2,8 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { parseOrigin } from '../../base/url.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import { isFieldName, isFieldValue } from '../../plugin-kit/header-field.ts'
 import { exposeHeaders, preflightHeaders } from '../../plugins/cors/cors.ts'
@@ -15,7 +15,7 @@ const methods = ['HEAD', 'GET', 'POST', 'PUT', 'PATCH', 'DELETE'] as const
 /** Default of `Access-Control-Allow-Methods`, in the order of Kong 0.8. */
 const anyMethod = 'GET,HEAD,PUT,PATCH,POST,DELETE'
 
-export const cors = definePlugin({
+export const cors = defineShippedPlugin({
   name: 'cors',
   priority: 2000,
   foresees: true,

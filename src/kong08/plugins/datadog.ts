@@ -1,12 +1,12 @@
 // datadog as in Kong 0.8, with tags besides.
 import type { Json } from '../../base/json.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 import { metricFields, metricLines, metricPacking } from './metric-lines.ts'
 
-export const datadog = definePlugin({
+export const datadog = defineShippedPlugin({
   name: 'datadog',
   priority: 1,
   config: {

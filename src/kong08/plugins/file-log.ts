@@ -1,10 +1,10 @@
 // file-log for APIs.
 import type { Json } from '../../base/json.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { faultOfPath } from '../../plugins/file-log/file-log.ts'
 import { writeRecords } from '../../plugins/file-log/record-lines.ts'
 
-export const fileLog = definePlugin({
+export const fileLog = defineShippedPlugin({
   name: 'file-log',
   priority: 1,
   config: {

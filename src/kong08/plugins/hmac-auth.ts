@@ -1,6 +1,7 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
 
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { SignatureVerifier, unverifiable } from '../../plugins/hmac-auth/signature-verifier.ts'
 import { challengeOf, unauthorized } from './challenge.ts'
@@ -8,7 +9,7 @@ import { consumerTable } from './consumer-table.ts'
 import { hmacauthCredential } from './hmac-auth-credential.ts'
 import { hideCredentialsField } from './shared-fields.ts'
 
-export const hmacAuth = definePlugin({
+export const hmacAuth = defineShippedPlugin({
   name: 'hmac-auth',
   priority: 999,
   foresees: true,

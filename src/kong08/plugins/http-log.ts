@@ -1,6 +1,6 @@
 // http-log as in Kong 0.8: one record per request, which is not repeated if the receiver refuses it.
 import type { Json } from '../../base/json.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { HttpSender } from '../../plugin-kit/logging/http-sender.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
 import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
@@ -8,7 +8,7 @@ import type { FieldVerdict } from '../../tables/define.ts'
 import { mask } from '../../tables/masks.ts'
 import { connectionFields } from './receiver-fields.ts'
 
-export const httpLog = definePlugin({
+export const httpLog = defineShippedPlugin({
   name: 'http-log',
   priority: 1,
   config: {

@@ -2,12 +2,13 @@
 
 import { faultOfRange } from '../../base/address-list.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
 import { addressRule } from '../../plugins/ip-restriction/ip-restriction.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 
-export const ipRestriction = definePlugin({
+export const ipRestriction = defineShippedPlugin({
   name: 'ip-restriction',
   priority: 990,
   foresees: true,

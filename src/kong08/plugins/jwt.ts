@@ -1,8 +1,9 @@
 // Authenticates a consumer by a signed JSON Web Token.
 import type { Clock } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { bearerTokens } from '../../plugin-kit/auth/bearer.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { BadToken, type Token } from '../../plugin-kit/auth/token.ts'
@@ -16,7 +17,7 @@ import { consumerTable } from './consumer-table.ts'
 import { jwtSecret, kong08Algorithms } from './jwt-credential.ts'
 import { splitAtBlanks } from './word-list.ts'
 
-export const jwt = definePlugin({
+export const jwt = defineShippedPlugin({
   name: 'jwt',
   priority: 1000,
   foresees: true,

@@ -1,8 +1,9 @@
 // Authenticates a consumer by an API key, given as a query parameter or a header.
 
 import type { View } from '../../catalog/catalog.ts'
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
 import { inHeaders, inQuery, type Key, takeKey } from '../../plugins/key-auth/key-places.ts'
 import { lookupBy } from '../../tables/define.ts'
@@ -13,7 +14,7 @@ import { keyauthCredential } from './key-auth-credential.ts'
 import { hideCredentialsField } from './shared-fields.ts'
 import { splitAtBlanks } from './word-list.ts'
 
-export const keyAuth = definePlugin({
+export const keyAuth = defineShippedPlugin({
   name: 'key-auth',
   priority: 1000,
   foresees: true,

@@ -1,7 +1,8 @@
 // Authenticates requests by user name and password against an LDAP directory.
 import type { Json } from '../../base/json.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
 import { identifyByCredential } from '../../plugin-kit/auth/identity.ts'
 import { isAttributeType, isName } from '../../plugins/ldap-auth/distinguished-name.ts'
@@ -11,7 +12,7 @@ import { challengeOf, unauthorized } from './challenge.ts'
 import { connectionFields, hostField, portField, warnOfHost } from './receiver-fields.ts'
 import { hideCredentialsField } from './shared-fields.ts'
 
-export const ldapAuth = definePlugin({
+export const ldapAuth = defineShippedPlugin({
   name: 'ldap-auth',
   priority: 1000,
   authenticates: 'password',

@@ -1,6 +1,6 @@
 // loggly as in Kong 0.8.
 import type { Json } from '../../base/json.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
@@ -8,7 +8,7 @@ import { faultOfKey, structuredData } from '../../plugins/loggly/loggly.ts'
 import type { FieldVerdict } from '../../tables/define.ts'
 import { hostField, portField, severityFields, timeoutField } from './receiver-fields.ts'
 
-export const loggly = definePlugin({
+export const loggly = defineShippedPlugin({
   name: 'loggly',
   priority: 1,
   config: {

@@ -3,8 +3,9 @@
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { splitList } from '../../base/list.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { andThen, definePlugin, type Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, type Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { identifyOwner, setIdentityHeader } from '../../plugin-kit/auth/identity.ts'
 import { isUsableClient } from '../../plugins/oauth2/client.ts'
 import { EndpointServer } from '../../plugins/oauth2/endpoint-server.ts'
@@ -22,7 +23,7 @@ import { oauth2Token } from './oauth2-token.ts'
 import { hideCredentialsField } from './shared-fields.ts'
 import { splitAtBlanks } from './word-list.ts'
 
-export const oauth2 = definePlugin({
+export const oauth2 = defineShippedPlugin({
   name: 'oauth2',
   priority: 1000,
   authenticates: 'token',

@@ -1,5 +1,5 @@
 // request-size-limiting as in Kong 0.8: the limit is in MiB alone.
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { limitBody, sizeRefusal } from '../../plugins/request-size-limiting/request-size-limiting.ts'
 
 const bytesPerMebibyte = 1024 * 1024
@@ -7,7 +7,7 @@ const bytesPerMebibyte = 1024 * 1024
 /** Kong answers 417 to clients that wait for permission to send the body. */
 const expectationFailed = sizeRefusal(417)
 
-export const requestSizeLimiting = definePlugin({
+export const requestSizeLimiting = defineShippedPlugin({
   name: 'request-size-limiting',
   priority: 950,
   foresees: true,

@@ -1,9 +1,10 @@
 // request-transformer as in Kong 0.8: without templates, names and methods stay.
-import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { editBody, editHeaders, editQuery } from '../../plugins/request-transformer/request-edits.ts'
 import { editFields, editsBy } from './edit-fields.ts'
 
-export const requestTransformer = definePlugin({
+export const requestTransformer = defineShippedPlugin({
   name: 'request-transformer',
   priority: 800,
   foresees: true,

@@ -1,9 +1,9 @@
 // response-transformer as in Kong 0.8: names stay, and new JSON values are texts.
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { transformResponses } from '../../plugins/response-transformer/response-edits.ts'
 import { editFields, editsBy } from './edit-fields.ts'
 
-export const responseTransformer = definePlugin({
+export const responseTransformer = defineShippedPlugin({
   name: 'response-transformer',
   priority: 800,
   foresees: true,

@@ -1,7 +1,8 @@
 // A plugin of Kong 0.8 whose service no longer exists. Its configurations stay valid; it sends nothing and logs a
 // warning.
 
-import { definePlugin, type Plugin } from '../../plugin-api/plugin.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import type { TableFields } from '../../tables/define.ts'
 
 export interface Retired {
@@ -13,7 +14,7 @@ export interface Retired {
 }
 
 export function retiredPlugin({ name, priority, service, config }: Retired): Plugin {
-  return definePlugin({
+  return defineShippedPlugin({
     name,
     priority,
     config,

@@ -5,8 +5,9 @@ import { codeOf } from '../../base/errors.ts'
 import { forwardedScheme } from '../../base/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { definePlugin, type KeyPair } from '../../plugin-api/plugin.ts'
+import type { KeyPair } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import type { FieldVerdict, TableField } from '../../tables/define.ts'
 
 /** Kong 0.8 shows these computed values, so its exported configurations contain them. */
@@ -17,7 +18,7 @@ const computedBefore: TableField = {
   help: 'accepted for Kong 0.8, not stored',
 }
 
-export const ssl = definePlugin({
+export const ssl = defineShippedPlugin({
   name: 'ssl',
   priority: 3000,
   foresees: true,

@@ -1,5 +1,5 @@
 // syslog as in Kong 0.8, with the address of a server besides.
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
@@ -8,7 +8,7 @@ import { hostField, portField, severityFields, timeoutField } from './receiver-f
 /** Node can't write to the datagram socket /dev/log, so the default is the UDP port (RFC 5426). */
 const local = { host: '127.0.0.1', port: 514, timeout: timeoutField.default }
 
-export const syslog = definePlugin({
+export const syslog = defineShippedPlugin({
   name: 'syslog',
   priority: 1,
   config: {

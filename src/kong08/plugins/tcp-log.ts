@@ -1,10 +1,10 @@
 // tcp-log as in Kong 0.8: lines end in CRLF.
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { TcpSender } from '../../plugin-kit/logging/tcp-sender.ts'
 import { connectionFields, hostField, portField } from './receiver-fields.ts'
 
-export const tcpLog = definePlugin({
+export const tcpLog = defineShippedPlugin({
   name: 'tcp-log',
   config: {
     host: { ...hostField, required: true },

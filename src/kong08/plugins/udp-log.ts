@@ -1,10 +1,10 @@
 // udp-log as in Kong 0.8.
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import { hostField, portField, timeoutField } from './receiver-fields.ts'
 
-export const udpLog = definePlugin({
+export const udpLog = defineShippedPlugin({
   name: 'udp-log',
   priority: 1,
   config: {

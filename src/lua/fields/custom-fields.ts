@@ -6,8 +6,8 @@ import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, text } from '../../model/fields.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { recordMember } from '../../plugin-kit/logging/record-member.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
@@ -35,7 +35,7 @@ interface WithCustomFields {
 /** Returns the JSON of a record with the changes that are configured. */
 export type RecordText = (record: LogRecord, config: WithCustomFields, request?: PluginRequest) => string
 
-export function recordTextFor(host: PluginHost): RecordText {
+export function recordTextFor(host: NodeHost): RecordText {
   const failures = new FailureLog(host, 'custom_fields_by_lua failed', (failed) => ({ failed }))
   return (record, { custom_fields_by_lua: fields }, request) => {
     // The other plugins of the request have the same record, so each change makes a copy.

@@ -1,8 +1,8 @@
 // Runs the templates and the `custom_fields_by_lua` that are beyond the subsets which need no runtime.
 import type { Json } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { warnOfLua } from '../check/source-check.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
@@ -13,7 +13,7 @@ export interface LuaExpression<Input extends unknown[], Value> {
   /** Lists the names that Troop lacks. */
   warn(): string | undefined
   /** @throws {LuaError} */
-  run(host: PluginHost, ...input: Input): Value
+  run(host: NodeHost, ...input: Input): Value
 }
 
 export type LuaTemplate = LuaExpression<[request: PluginRequest], string>

@@ -1,8 +1,8 @@
-import type { PluginHost } from '../../plugin-api/host.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { LuaFault } from '../runtime/errors.ts'
 
 /** Lua also runs in the main thread and in commands, which have no more than this. */
-export type ModuleHost = Pick<PluginHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities'>
+export type ModuleHost = Pick<NodeHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities'>
 
 export interface CallIdentity {
   /** Everything that is sent, and its address. */

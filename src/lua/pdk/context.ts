@@ -2,7 +2,8 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { SharedDictionary } from '../../base/shared-dictionary.ts'
-import type { LuaOptions, PluginHost } from '../../plugin-api/host.ts'
+import type { LuaOptions } from '../../plugin-api/host.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { HostFunction } from '../runtime/library.ts'
@@ -24,7 +25,7 @@ export interface LuaOwner {
 }
 
 export interface ThreadServices {
-  readonly host: ModuleHost & Pick<PluginHost, 'nodeId' | 'hasUpstream' | 'publicPorts'>
+  readonly host: ModuleHost & Pick<NodeHost, 'nodeId' | 'hasUpstream' | 'publicPorts'>
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
   readonly runtime: LuaRuntime<PdkContext>

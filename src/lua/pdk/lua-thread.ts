@@ -1,8 +1,9 @@
 // The Lua of one thread: its runtime, and the things that the calls of all plugins share.
 import { memoize } from '../../base/memoize.ts'
 import { SharedDictionary, sharedDictionaryBuffer } from '../../base/shared-dictionary.ts'
-import type { LuaOptions, PluginHost } from '../../plugin-api/host.ts'
+import type { LuaOptions } from '../../plugin-api/host.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { luaLibraries } from '../libraries.ts'
 import { defaultBounds } from '../runtime/budget.ts'
 import { LuaRuntime } from '../runtime/runtime.ts'
@@ -82,7 +83,7 @@ export class LuaThread implements ThreadServices {
 const threads = memoize((_key: object): { thread?: LuaThread } => ({}))
 
 /** All plugins that were opened together share one. */
-export function threadOf(host: PluginHost): LuaThread {
+export function threadOf(host: NodeHost): LuaThread {
   const place = threads(host.lua ?? host.counters)
   place.thread ??= new LuaThread(host)
   return place.thread

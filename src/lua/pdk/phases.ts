@@ -3,10 +3,11 @@
 //   rewrite, access   the phases of the same names
 //   headers           `response` and `header_filter`, and then `body_filter` for each piece of the body
 //   log               `log`
-import type { PluginHost } from '../../plugin-api/host.ts'
+
 import { type AccessTools, andThen, type Phases, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import type { PluginResponse } from '../../plugin-api/response.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import { beforeHead, type LuaOwner, type PdkContext, type RequestPhase } from './context.ts'
 import { type LuaThread, threadOf } from './lua-thread.ts'
@@ -21,7 +22,7 @@ export interface LuaProgram<Config> extends LuaOwner {
   call(runtime: LuaRuntime<PdkContext>, phase: RequestPhase, config: Config, context: PdkContext): unknown
 }
 
-export function luaPhases<Config>(host: PluginHost, program: LuaProgram<Config>): LuaPhases<Config> {
+export function luaPhases<Config>(host: NodeHost, program: LuaProgram<Config>): LuaPhases<Config> {
   const runner = new PhaseRunner(
     threadOf(host),
     { name: program.name, modules: program.modules, logger: host.logger },

@@ -1,7 +1,8 @@
 // The state that the Lua of all plugins keeps for one request, from phase to phase.
 import type { Row } from '../../base/json.ts'
 import type { AccessTools } from '../../plugin-api/plugin.ts'
-import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
+import type { LogRecord } from '../../plugin-api/request.ts'
+import type { NodeRequest } from '../../plugin-api/shipped.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import type { LuaRef } from '../runtime/values.ts'
 import { CallerTables, type TableRuntime } from './caller-tables.ts'
@@ -20,7 +21,7 @@ const tablesLost = "Lua has started again during the request, so the request's t
 
 const states = new PerRequest<RequestState>()
 
-export function stateOf(request: PluginRequest): RequestState {
+export function stateOf(request: NodeRequest): RequestState {
   let state = states.get(request)
   if (!state) {
     state = new RequestState(request)
@@ -30,7 +31,7 @@ export function stateOf(request: PluginRequest): RequestState {
 }
 
 export class RequestState {
-  readonly request: PluginRequest
+  readonly request: NodeRequest
   readonly fields: RequestFields
   /** Set in `rewrite` and `access`. */
   tools: AccessTools | undefined
@@ -48,7 +49,7 @@ export class RequestState {
   #isEvicted = false
   #isKeeping = false
 
-  constructor(request: PluginRequest) {
+  constructor(request: NodeRequest) {
     this.request = request
     this.fields = new RequestFields(request)
   }

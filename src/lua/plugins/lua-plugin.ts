@@ -2,8 +2,8 @@
 import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Field } from '../../model/schema.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
-import type { Phases, Plugin } from '../../plugin-api/plugin.ts'
+import type { Phases } from '../../plugin-api/plugin.ts'
+import type { NodeHost, ShippedPlugin } from '../../plugin-api/shipped.ts'
 import { PdkContext } from '../pdk/context.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { luaPhases } from '../pdk/phases.ts'
@@ -14,10 +14,10 @@ import { PluginSources } from './plugin-sources.ts'
 import { RunningPlugin } from './running-plugin.ts'
 
 /** The newest version of each folder, as a thread keeps the modules that it has imported. */
-const loaded = new Map<string, { readonly version: string; readonly plugin: Plugin }>()
+const loaded = new Map<string, { readonly version: string; readonly plugin: ShippedPlugin }>()
 
 /** @throws the reason why the plugin cannot run */
-export async function loadPlugin(folder: string, version: string): Promise<Plugin> {
+export async function loadPlugin(folder: string, version: string): Promise<ShippedPlugin> {
   const known = loaded.get(folder)
   if (known?.version === version) return known.plugin
   const plugin = pluginOf(await PluginSources.read(folder))
@@ -25,7 +25,7 @@ export async function loadPlugin(folder: string, version: string): Promise<Plugi
   return plugin
 }
 
-function pluginOf(sources: PluginSources): Plugin {
+function pluginOf(sources: PluginSources): ShippedPlugin {
   const description = describePlugin(sources)
   const { name, priority, schema } = description
   return Object.freeze({
@@ -40,7 +40,7 @@ function pluginOf(sources: PluginSources): Plugin {
     entities: [],
     migrations: {},
     configOfRow: (config: JsonObject, row: Row) => configsOf(row)(config),
-    open: (host: PluginHost) => open(host, description, sources),
+    open: (host: NodeHost) => open(host, description, sources),
   })
 }
 
@@ -58,7 +58,7 @@ const configsOf = memoize((row: Row) =>
   ),
 )
 
-function open(host: PluginHost, { name, phases, schema }: PluginDescription, sources: PluginSources): Phases {
+function open(host: NodeHost, { name, phases, schema }: PluginDescription, sources: PluginSources): Phases {
   const owner = { name, logger: host.logger, modules: (module: string) => sources.find(module, name) }
   const runningIn = memoize(
     (runtime: LuaRuntime<PdkContext>) =>

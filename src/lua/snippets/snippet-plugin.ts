@@ -1,8 +1,8 @@
 // The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
 import { Fault } from '../../model/fault.ts'
 import { described, list, notForConsumers, record, required, text } from '../../model/fields.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
-import { definePlugin, type Plugin } from '../../plugin-api/plugin.ts'
+import type { Plugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin, type NodeHost } from '../../plugin-api/shipped.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { maskAll } from '../../tables/masks.ts'
 import { loadSnippets, loadSourceCheck } from '../parts.ts'
@@ -20,7 +20,7 @@ export function snippetPlugin(name: string, priority: number): Plugin {
       description,
     )
   }
-  return definePlugin({
+  return defineShippedPlugin({
     name,
     priority,
     checkStored: ({ certificate }) =>
@@ -64,7 +64,7 @@ function faultOfSnippet(plugin: string, phase: string, source: string): Fault | 
   return reason === undefined ? undefined : new Fault('plugin', `error parsing ${plugin}: ${reason}`)
 }
 
-function lazyPhases(host: PluginHost, name: string): LuaPhases<SnippetConfig> {
+function lazyPhases(host: NodeHost, name: string): LuaPhases<SnippetConfig> {
   let loaded: LuaPhases<SnippetConfig> | undefined
   const phases = () => (loaded ??= loadSnippets().snippetPhases(host, name))
   return {

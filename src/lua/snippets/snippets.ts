@@ -1,7 +1,7 @@
 // Compiles and runs the snippets of pre-function and post-function.
 import { memoize } from '../../base/memoize.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import type { PdkContext, RequestPhase } from '../pdk/context.ts'
 import { type LuaPhases, luaPhases } from '../pdk/phases.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
@@ -23,7 +23,7 @@ export function findSyntaxFault(source: string): string | undefined {
   }
 }
 
-export function snippetPhases(host: PluginHost, name: string): LuaPhases<SnippetConfig> {
+export function snippetPhases(host: NodeHost, name: string): LuaPhases<SnippetConfig> {
   const compiled = memoize((_runtime: LuaRuntime<PdkContext>) =>
     memoize((_config: SnippetConfig): Partial<Record<RequestPhase, LuaRef[]>> => ({})),
   )

@@ -4,13 +4,15 @@ import type { PluginRoute } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
-import type { AdminHost, NodeAnswers } from '../../plugin-api/admin.ts'
+import type { NodeAnswers } from '../../plugin-api/admin.ts'
 import { declaredRoutes } from '../../plugin-api/declared-parts.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { NodeAdminHost } from '../../plugin-api/shipped.ts'
 import { gatewayPlugins } from '../../plugins/plugins.ts'
 import { routePlugins } from '../host/plugins.ts'
 
-export interface PluginHostsDeps extends Pick<AdminHost, 'logger' | 'clock' | 'writer' | 'responseCache'> {
+export interface PluginHostsDeps
+  extends Pick<NodeAdminHost, 'logger' | 'clock' | 'writer' | 'responseCache'> {
   readonly cluster: Pick<Cluster, 'ask' | 'name'>
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
@@ -35,7 +37,7 @@ export function pluginAnswers(hosts: () => PluginHosts): Answers {
 
 export class PluginHosts {
   readonly #deps: PluginHostsDeps
-  readonly #hosts = new Map<string, AdminHost>()
+  readonly #hosts = new Map<string, NodeAdminHost>()
 
   constructor(deps: PluginHostsDeps) {
     this.#deps = deps
@@ -72,7 +74,7 @@ export class PluginHosts {
   }
 
   /** A plugin's host outlasts reloads, so that what the plugin keeps by it does, too. */
-  hostOf(plugin: Plugin): AdminHost {
+  hostOf(plugin: Plugin): NodeAdminHost {
     const isShipped = gatewayPlugins.includes(plugin)
     const key = `${isShipped ? 'shipped' : 'custom'} ${plugin.name}`
     const host = this.#hosts.get(key) ?? this.#createHost(plugin.name, isShipped)
@@ -80,7 +82,7 @@ export class PluginHosts {
     return host
   }
 
-  #createHost(plugin: string, isShipped: boolean): AdminHost {
+  #createHost(plugin: string, isShipped: boolean): NodeAdminHost {
     const { cluster, logger, clock, writer, responseCache } = this.#deps
     return {
       // A node can get a new name while it runs.

@@ -2,7 +2,8 @@
 
 import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { isUuid } from '../../tables/uuid.ts'
@@ -11,7 +12,7 @@ import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'
 
 const lists = ['config.allow', 'config.deny']
 
-export const acl = definePlugin({
+export const acl = defineShippedPlugin({
   name: 'acl',
   priority: 950,
   foresees: true,

@@ -2,7 +2,8 @@
 // challenges. The main threads order and renew (keeper.ts), and load that code once the plugin is configured.
 import { notForConsumers, record, required, to, when } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { acmeAccounts, acmeChallenges, acmeOrders } from './acme-entities.ts'
@@ -13,7 +14,7 @@ const challengePath = /^\/\.well-known\/acme-challenge\/([\w-]{22,256})$/
 
 const letsEncrypt = ['https://acme-v02.api.letsencrypt.org', 'https://acme-staging-v02.api.letsencrypt.org']
 
-export const acme = definePlugin({
+export const acme = defineShippedPlugin({
   name: 'acme',
   priority: 1705,
   streams: 'skips',

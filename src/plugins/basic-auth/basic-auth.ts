@@ -2,7 +2,8 @@
 
 import { described, notForConsumers, record, required, text } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
 import { findCredential } from '../../plugin-kit/auth/authorization.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
@@ -11,7 +12,7 @@ import { basicauthCredentials } from './basicauth-credentials.ts'
 import { findLogin } from './login.ts'
 import { PasswordVerifier } from './password-verifier.ts'
 
-export const basicAuth = definePlugin({
+export const basicAuth = defineShippedPlugin({
   name: 'basic-auth',
   priority: 1100,
   foresees: true,

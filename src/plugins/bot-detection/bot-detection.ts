@@ -2,7 +2,7 @@
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, list, notForConsumers, record, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { compilePattern } from '../../plugin-kit/pattern.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
@@ -11,7 +11,7 @@ import { clientLibraries } from './known-bots.ts'
 
 const patterns = list(text({ is_regex: true, format: linearPattern }), { default: [] })
 
-export const botDetection = definePlugin({
+export const botDetection = defineShippedPlugin({
   name: 'bot-detection',
   priority: 2500,
   foresees: true,

@@ -3,15 +3,15 @@ import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { described, flag, record, required, text } from '../../model/fields.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import type { PluginResponse } from '../../plugin-api/response.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
 
 const usualName = 'Kong-Request-ID'
 
-export const correlationId = definePlugin({
+export const correlationId = defineShippedPlugin({
   name: 'correlation-id',
   // Runs before authentication, so that refused requests have an ID, too.
   priority: 100_001,

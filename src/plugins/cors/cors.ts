@@ -2,8 +2,8 @@
 import { memoize } from '../../base/memoize.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { isFieldName } from '../../plugin-kit/header-field.ts'
 import { decideOrigin } from '../../plugin-kit/origin-decision.ts'
 import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
@@ -11,7 +11,7 @@ import { chooseOrigin, faultOfOrigin, warnOfOrigin } from './origins.ts'
 
 const methods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'] as const
 
-export const cors = definePlugin({
+export const cors = defineShippedPlugin({
   name: 'cors',
   // Runs before authentication: preflights carry no credentials, and browsers hide refusals without CORS headers.
   priority: 2000,

@@ -3,8 +3,8 @@ import type { Random } from '../../base/random.ts'
 import { described, list, number, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import {
   consumerIdentifiers,
   consumerOf,
@@ -91,7 +91,7 @@ const fields = {
 
 type Config = ValuesOf<typeof fields>
 
-export const datadog = definePlugin({
+export const datadog = defineShippedPlugin({
   name: 'datadog',
   priority: 10,
   streams: 'logs',

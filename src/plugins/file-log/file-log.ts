@@ -5,11 +5,11 @@ import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { writeRecords } from './record-lines.ts'
 
-export const fileLog = definePlugin({
+export const fileLog = defineShippedPlugin({
   name: 'file-log',
   priority: 9,
   streams: 'logs',

@@ -1,15 +1,15 @@
 // The phases of file-log, for routes and for APIs.
 import { LineBuffer, type LogTarget } from '../../base/line-buffer.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
 import type { Phases } from '../../plugin-api/plugin.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { LogWriter } from '../../plugin-kit/logging/log-writer.ts'
 
 /** Buffers that a worker keeps, one for each path. Paths pile up as configurations change, and a new buffer costs little. */
 const buffersMax = 256
 
 export function writeRecords<Config extends LogTarget>(
-  host: PluginHost,
+  host: NodeHost,
   textOf: (record: LogRecord, config: NoInfer<Config>, request?: PluginRequest) => string,
 ): Phases<Config> {
   // A host outside of a node has no writer.

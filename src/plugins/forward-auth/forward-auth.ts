@@ -12,8 +12,9 @@ import {
   text,
 } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
 import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
@@ -31,7 +32,7 @@ const copiedName: Format = (value) =>
 const names = (usual: readonly string[]) =>
   list(text({ format: copiedName }), { ...required, default: usual })
 
-export const forwardAuth = definePlugin({
+export const forwardAuth = defineShippedPlugin({
   name: 'forward-auth',
   priority: 1020,
   schema: {

@@ -1,8 +1,8 @@
 // Lets clients of REST call gRPC services, by the options `google.api.http` of a .proto file (https://google.aip.dev/127).
 import { described, record, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import type { PluginResponse } from '../../plugin-api/response.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { CallOutcome, translateHead } from '../../plugin-kit/grpc/call-outcome.ts'
 import { frame, readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import type { JsonMethod } from '../../plugin-kit/grpc/json-methods.ts'
@@ -13,7 +13,7 @@ import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { type Binding, findBinding, readBindings } from './bindings.ts'
 import { requestJson } from './request-json.ts'
 
-export const grpcGateway = definePlugin({
+export const grpcGateway = defineShippedPlugin({
   name: 'grpc-gateway',
   priority: 998,
   streams: 'skips',

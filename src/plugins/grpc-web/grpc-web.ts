@@ -1,7 +1,7 @@
 // Lets browsers call gRPC services: translates gRPC-Web (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
 import { described, record, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { exposeStatus } from '../../plugin-kit/grpc/call-outcome.ts'
 import { readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import { type JsonMethods, readMethods } from '../../plugin-kit/grpc/json-methods.ts'
@@ -13,7 +13,7 @@ import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { removeType, withoutType } from '../../plugin-kit/untyped-answers.ts'
 import { WebCall, type WebFormat } from './web-call.ts'
 
-export const grpcWeb = definePlugin({
+export const grpcWeb = defineShippedPlugin({
   name: 'grpc-web',
   priority: 3,
   streams: 'skips',

@@ -3,8 +3,9 @@ import { hash } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { hmacauthCredentials } from './hmacauth-credentials.ts'
@@ -13,7 +14,7 @@ import { mismatch, type SignatureRules, SignatureVerifier } from './signature-ve
 
 const usualSkewSeconds = 300
 
-export const hmacAuth = definePlugin({
+export const hmacAuth = defineShippedPlugin({
   name: 'hmac-auth',
   priority: 1030,
   foresees: true,

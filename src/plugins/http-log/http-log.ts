@@ -4,7 +4,7 @@ import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, record, required, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import { isFieldValue } from '../../plugin-kit/header-field.ts'
 import { HttpSender } from '../../plugin-kit/logging/http-sender.ts'
@@ -16,7 +16,7 @@ import { fieldName, forAllProtocols, httpUrl } from '../../plugin-kit/schema-fie
 
 const types = ['application/json', 'application/json; charset=utf-8'] as const
 
-export const httpLog = definePlugin({
+export const httpLog = defineShippedPlugin({
   name: 'http-log',
   priority: 12,
   streams: 'logs',

@@ -6,13 +6,14 @@ import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, list, record, text } from '../../model/fields.ts'
 import { ipRange } from '../../model/formats.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
 const ranges = list(text({ format: ipRange }))
 
-export const ipRestriction = definePlugin({
+export const ipRestriction = defineShippedPlugin({
   name: 'ip-restriction',
   priority: 990,
   streams: 'guards',

@@ -4,8 +4,8 @@ import { cookieOf } from '../../base/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { described, flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { type AccessTools, andThen, definePlugin } from '../../plugin-api/plugin.ts'
-import type { PluginRequest } from '../../plugin-api/request.ts'
+import { type AccessTools, andThen } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin, type NodeRequest } from '../../plugin-api/shipped.ts'
 import {
   Authenticator,
   authenticationFields,
@@ -27,7 +27,7 @@ import { verifierOf } from './verifiers.ts'
 const { anonymous, realm } = authenticationFields
 const yearSeconds = 31_536_000
 
-export const jwt = definePlugin({
+export const jwt = defineShippedPlugin({
   name: 'jwt',
   priority: 1450,
   foresees: true,
@@ -81,11 +81,7 @@ export const jwt = definePlugin({
     })
     const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
 
-    const findCredential = (
-      request: PluginRequest,
-      config: TokenConfig,
-      { catalog, vaults }: AccessTools,
-    ) => {
+    const findCredential = (request: NodeRequest, config: TokenConfig, { catalog, vaults }: AccessTools) => {
       const token = readToken(request, config, tokens)
       if (token instanceof Denial) return token
       const claim = config.key_claim_name ?? 'iss'
@@ -137,7 +133,7 @@ function invalid(message: string): Denial {
 
 /** Several places may have the same token, but not different ones: the upstream might read another one. */
 function readToken(
-  request: PluginRequest,
+  request: NodeRequest,
   { uri_param_names, cookie_names, header_names }: TokenConfig,
   tokens: TokenCache,
 ): ReturnType<TokenCache['read']> | Denial {

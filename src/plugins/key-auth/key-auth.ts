@@ -3,8 +3,9 @@
 import { memoize } from '../../base/memoize.ts'
 import { described, flag, header, list, notForConsumers, record, required } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import {
   Authenticator,
   authenticationFields,
@@ -19,7 +20,7 @@ import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
 import { keyauthCredentials } from './keyauth-credentials.ts'
 
-export const keyAuth = definePlugin({
+export const keyAuth = defineShippedPlugin({
   name: 'key-auth',
   priority: 1250,
   foresees: true,

@@ -13,7 +13,8 @@ import {
   when,
 } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'
-import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../plugin-kit/auth/authenticator.ts'
 import { findCredential, withholdScheme } from '../../plugin-kit/auth/authorization.ts'
 import { isFieldName } from '../../plugin-kit/header-field.ts'
@@ -24,7 +25,7 @@ import { LdapAuthenticator } from './ldap-authenticator.ts'
 
 const usualType = 'ldap'
 
-export const ldapAuth = definePlugin({
+export const ldapAuth = defineShippedPlugin({
   name: 'ldap-auth',
   priority: 1200,
   authenticates: 'password',

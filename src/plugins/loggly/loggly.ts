@@ -3,7 +3,7 @@ import type { JsonObject } from '../../base/json.ts'
 import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, record, required, set, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { severityTexts, syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
@@ -12,7 +12,7 @@ import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
 const server = { host: 'logs-01.loggly.com', port: 514 } as const
 
-export const loggly = definePlugin({
+export const loggly = defineShippedPlugin({
   name: 'loggly',
   priority: 6,
   streams: 'logs',

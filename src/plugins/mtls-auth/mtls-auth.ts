@@ -1,12 +1,12 @@
 // Authenticates clients by their TLS certificates.
 import { notForConsumers, record } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { CertificateAuthenticator } from './certificate-authenticator.ts'
 import { mtlsAuthCredentials } from './mtls-auth-credentials.ts'
 import { kongFields, mtlsFields } from './mtls-fields.ts'
 
-export const mtlsAuth = definePlugin({
+export const mtlsAuth = defineShippedPlugin({
   name: 'mtls-auth',
   priority: 1600,
   foresees: true,

@@ -16,8 +16,9 @@ import {
   when,
 } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
-import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import {
   type AuthenticationConfig,
   Authenticator,
@@ -51,7 +52,7 @@ const grants = [
   'enable_password_grant',
 ] as const
 
-export const oauth2 = definePlugin({
+export const oauth2 = defineShippedPlugin({
   name: 'oauth2',
   priority: 1400,
   authenticates: 'token',

@@ -5,7 +5,7 @@ import { described, integer, list, notForConsumers, record, required, text } fro
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Field, Format } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { forHttp, httpUrl } from '../../plugin-kit/schema-fields.ts'
@@ -133,7 +133,7 @@ const oidcFields = {
 
 type OidcConfig = ValuesOf<typeof oidcFields>
 
-export const oidc = definePlugin({
+export const oidc = defineShippedPlugin({
   name: 'oidc',
   priority: 1000,
   foresees: true,

@@ -3,7 +3,7 @@ import type { Json } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { notForConsumers, record } from '../../model/fields.ts'
 import type { Alias } from '../../model/schema.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 import { kongFields } from './kong-fields.ts'
 import { type OpenidConfig, openidFields } from './openid-fields.ts'
@@ -25,7 +25,7 @@ const withSession: Alias = {
   },
 }
 
-export const openidConnect = definePlugin({
+export const openidConnect = defineShippedPlugin({
   name: 'openid-connect',
   priority: 1050,
   foresees: true,

@@ -5,7 +5,8 @@ import { packageVersion } from '../../base/os/version.ts'
 import { described, number, record, required, text } from '../../model/fields.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
-import { definePlugin, type Phases } from '../../plugin-api/plugin.ts'
+import type { Phases } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { HttpSender } from '../../plugin-kit/logging/http-sender.ts'
 import { queueFields } from '../../plugin-kit/logging/queue-fields.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
@@ -63,7 +64,7 @@ const fields = {
 
 type Config = ValuesOf<typeof fields>
 
-export const opentelemetry = definePlugin({
+export const opentelemetry = defineShippedPlugin({
   name: 'opentelemetry',
   priority: 14,
   streams: 'skips',

@@ -1,14 +1,14 @@
 // Counts requests by service, route and consumer, for `GET /metrics` of the Admin API.
 import { described, record } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { bandwidthBytes, latencies, requestsTotal, seriesMetrics, sessionsTotal } from './metrics.ts'
 
 const off = { type: 'boolean', default: false } as const
 
-export const prometheus = definePlugin({
+export const prometheus = defineShippedPlugin({
   name: 'prometheus',
   priority: 13,
   streams: 'logs',

@@ -1,5 +1,6 @@
 // The stored responses in the Admin API: they are read from this node, and dropped on all nodes.
 import type { AdminReply, AdminResponse, AdminRoute } from '../../plugin-api/admin.ts'
+import type { NodeAdminHost } from '../../plugin-api/shipped.ts'
 import { type CachedResponse, readResponse } from './cached-response.ts'
 import { purgeAll } from './purges.ts'
 
@@ -38,7 +39,7 @@ function entryRoutes(path: string): readonly AdminRoute[] {
       summary: 'A response that the plugin proxy-cache stores on this node',
       parameters,
       responses: { 200: stored, 404: 'This node does not have it' },
-      handle({ params }, { responseCache }) {
+      handle({ params }, { responseCache }: NodeAdminHost) {
         const found = readResponse(responseCache, params.key as string)
         return found && (params.plugin ?? found.plugin) === found.plugin ? show(found) : notFound
       },

@@ -3,8 +3,9 @@ import type { JsonObject } from '../../base/json.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, integer, list, record, required, text } from '../../model/fields.ts'
-import { andThen, definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { adminRoutes } from './admin-routes.ts'
@@ -22,7 +23,7 @@ const memoryName = 'kong_db_cache'
 
 const methods = ['HEAD', 'GET', 'POST', 'PATCH', 'PUT'] as const
 
-export const proxyCache = definePlugin({
+export const proxyCache = defineShippedPlugin({
   name: 'proxy-cache',
   // Runs after authentication, limits and transformers.
   priority: 100,

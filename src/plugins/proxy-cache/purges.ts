@@ -1,6 +1,7 @@
 // Drops stored responses on all nodes, each of which has its own.
 import { isObject } from '../../base/json.ts'
 import type { AdminHost, Answer, NodeAnswers } from '../../plugin-api/admin.ts'
+import type { NodeAdminHost } from '../../plugin-api/shipped.ts'
 
 /**
  * Wire format, which nodes of 0.2.0 know, so fields may only be added. The question has `key`, without which all responses
@@ -21,7 +22,7 @@ export interface Purge {
 }
 
 export const answers: Readonly<Record<string, Answer>> = {
-  [question]({ key, nodes }, { nodeName, responseCache }) {
+  [question]({ key, nodes }, { nodeName, responseCache }: NodeAdminHost) {
     if (Array.isArray(nodes) && !nodes.includes(nodeName)) return { isFound: false }
     if (typeof key === 'string') return { isFound: responseCache.delete(key) }
     responseCache.clear()

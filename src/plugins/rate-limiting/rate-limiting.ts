@@ -5,8 +5,9 @@ import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, record, required, text, when } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { addressOr } from '../../plugin-kit/limits/limit-key.ts'
 import {
   faultTolerant,
@@ -25,7 +26,7 @@ import { metrics } from './metrics.ts'
 const usualCode = 429
 const usualMessage = 'API rate limit exceeded'
 
-export const rateLimiting = definePlugin({
+export const rateLimiting = defineShippedPlugin({
   name: 'rate-limiting',
   priority: 910,
   foresees: true,

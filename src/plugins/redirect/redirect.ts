@@ -3,13 +3,13 @@
 import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, record, required, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { forHttp, responseStatus } from '../../plugin-kit/schema-fields.ts'
 import { removeType, withoutType } from '../../plugin-kit/untyped-answers.ts'
 import { maskUrl } from '../../tables/masks.ts'
 
-export const redirect = definePlugin({
+export const redirect = defineShippedPlugin({
   name: 'redirect',
   // Runs after authentication and limits.
   priority: 779,

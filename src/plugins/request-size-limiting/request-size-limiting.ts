@@ -1,14 +1,15 @@
 // Refuses requests with a body above a limit.
 import { described, flag, record, required, text } from '../../model/fields.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 
 const bytesPerUnit = { megabytes: 1024 * 1024, kilobytes: 1024, bytes: 1 } as const
 
 const usualSize = 128
 
-export const requestSizeLimiting = definePlugin({
+export const requestSizeLimiting = defineShippedPlugin({
   name: 'request-size-limiting',
   priority: 951,
   foresees: true,

@@ -4,14 +4,15 @@ import type { JsonObject } from '../../base/json.ts'
 import { statusPage } from '../../base/status-page.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, record, text } from '../../model/fields.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { queryValues } from '../../plugin-kit/query.ts'
 import { fieldName, forHttp, responseStatus } from '../../plugin-kit/schema-fields.ts'
 import { removeType, withoutType } from '../../plugin-kit/untyped-answers.ts'
 import { describeRequest } from './description.ts'
 
-export const requestTermination = definePlugin({
+export const requestTermination = defineShippedPlugin({
   name: 'request-termination',
   // Runs after almost all others, so that authentication and limits apply.
   priority: 2,

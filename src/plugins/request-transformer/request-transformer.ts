@@ -7,8 +7,9 @@ import { described, record, text } from '../../model/fields.ts'
 import { LuaPattern } from '../../model/lua-pattern.ts'
 import type { Format } from '../../model/schema.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
-import { andThen, definePlugin } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import {
   headerNames,
@@ -35,7 +36,7 @@ function values(action: string) {
   }
 }
 
-export const requestTransformer = definePlugin({
+export const requestTransformer = defineShippedPlugin({
   name: 'request-transformer',
   priority: 801,
   streams: 'skips',

@@ -2,7 +2,8 @@
 import type { JsonObject } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, record, required, text } from '../../model/fields.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { isFieldName } from '../../plugin-kit/header-field.ts'
 import { addressOr } from '../../plugin-kit/limits/limit-key.ts'
 import {
@@ -18,7 +19,7 @@ import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
 import { metrics } from './metrics.ts'
 import { limitUsage, setLimitHeaders } from './usage-limiter.ts'
 
-export const responseRatelimiting = definePlugin({
+export const responseRatelimiting = defineShippedPlugin({
   name: 'response-ratelimiting',
   priority: 900,
   foresees: true,

@@ -3,7 +3,7 @@ import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
 import { described, list, record, required, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'
 import {
   headerNames,
@@ -36,7 +36,7 @@ function values(action: string) {
   )
 }
 
-export const responseTransformer = definePlugin({
+export const responseTransformer = defineShippedPlugin({
   name: 'response-transformer',
   priority: 800,
   streams: 'skips',

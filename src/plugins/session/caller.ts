@@ -4,9 +4,9 @@ import { createHmac } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
 import { andThen } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { credentialTableOf, hasExpired } from '../../plugin-kit/auth/authenticator.ts'
 import { lookupBy } from '../../tables/define.ts'
 import { dependsOnConsumer, isOldHash } from '../../tables/password-hash.ts'
@@ -41,7 +41,7 @@ export function consumerOf(
   caller: Caller,
   secret: string,
   catalog: View,
-  host: PluginHost,
+  host: NodeHost,
 ): Row | null | Promise<Row | null> {
   return andThen(hasCredential(caller, secret, catalog, host), (has) =>
     has ? catalog.one(consumers, consumerById, caller.consumer) : null,
@@ -52,7 +52,7 @@ function hasCredential(
   caller: Caller,
   secret: string,
   catalog: View,
-  host: PluginHost,
+  host: NodeHost,
 ): boolean | Promise<boolean> {
   const table = host.tables?.find(({ name }) => name === caller.table)
   if (!table) return true

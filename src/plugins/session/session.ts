@@ -2,14 +2,14 @@
 // follow need `anonymous`.
 
 import { notForConsumers, record } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { sessionEntity } from '../../plugin-kit/auth/session-entity.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { warnOfCookies } from './cookie-warning.ts'
 import { formerSessionFields, sessionFields } from './session-fields.ts'
 import { Sessions } from './sessions.ts'
 
-export const session = definePlugin({
+export const session = defineShippedPlugin({
   name: 'session',
   priority: 1900,
   streams: 'skips',

@@ -4,13 +4,14 @@ import { memoize } from '../../base/memoize.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, notForConsumers, record, required, text } from '../../model/fields.ts'
 import { withoutPartialReference } from '../../model/formats.ts'
-import { definePlugin, Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { hmacVerifier } from '../../plugin-kit/auth/mac.ts'
 import { forHttp } from '../../plugin-kit/schema-fields.ts'
 
 const prefix = 'whsec_'
 
-export const standardWebhooks = definePlugin({
+export const standardWebhooks = defineShippedPlugin({
   name: 'standard-webhooks',
   priority: 760,
   foresees: true,

@@ -1,6 +1,6 @@
 // Sends metrics of each request to a statsd server.
 import { record } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { framePacking } from '../../plugin-kit/logging/metric.ts'
 import { queueOptions } from '../../plugin-kit/logging/queue-fields.ts'
 import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
@@ -9,7 +9,7 @@ import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { metricsOf, statsdFields, statsdLines } from './lines.ts'
 
-export const statsd = definePlugin({
+export const statsd = defineShippedPlugin({
   name: 'statsd',
   priority: 11,
   streams: 'logs',

@@ -2,7 +2,7 @@
 
 import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { described, record, required, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { severityOf, severityTexts } from '../../plugin-kit/logging/syslog-message.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
@@ -34,7 +34,7 @@ const facilities = {
 
 type Facility = keyof typeof facilities
 
-export const syslog = definePlugin({
+export const syslog = defineShippedPlugin({
   name: 'syslog',
   priority: 4,
   streams: 'logs',

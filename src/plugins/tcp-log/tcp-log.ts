@@ -2,14 +2,14 @@
 
 import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { described, flag, record, required, text } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { connectionTimeFields, host, port } from '../../plugin-kit/logging/receiver-fields.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
 import { connectionTimes, receiverHost, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { TcpSender } from '../../plugin-kit/logging/tcp-sender.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
-export const tcpLog = definePlugin({
+export const tcpLog = defineShippedPlugin({
   name: 'tcp-log',
   priority: 7,
   streams: 'logs',

@@ -2,13 +2,13 @@
 
 import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
 import { described, record, required } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { host, port, timeout } from '../../plugin-kit/logging/receiver-fields.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
 import { forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 
-export const udpLog = definePlugin({
+export const udpLog = defineShippedPlugin({
   name: 'udp-log',
   priority: 8,
   streams: 'logs',

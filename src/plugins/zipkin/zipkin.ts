@@ -1,6 +1,6 @@
 // Continues or begins a trace for each request, and sends its spans to Zipkin.
 import { record } from '../../model/fields.ts'
-import { definePlugin } from '../../plugin-api/plugin.ts'
+import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { HttpSender, jsonList } from '../../plugin-kit/logging/http-sender.ts'
 import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
 import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
@@ -12,7 +12,7 @@ import { Tracer } from '../../plugin-kit/tracing/tracer.ts'
 import { usualRatio, type ZipkinConfig, zipkinFields } from './zipkin-fields.ts'
 import { zipkinSpans } from './zipkin-spans.ts'
 
-export const zipkin = definePlugin({
+export const zipkin = defineShippedPlugin({
   name: 'zipkin',
   priority: 100_000,
   streams: 'logs',

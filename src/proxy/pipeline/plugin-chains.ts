@@ -3,15 +3,16 @@
 
 import type { JsonObject, Row } from '../../base/json.ts'
 import { tableOf } from '../../model/stored.ts'
-import type { PluginHost, VaultValues } from '../../plugin-api/host.ts'
-import type { Phases, Plugin } from '../../plugin-api/plugin.ts'
+import type { VaultValues } from '../../plugin-api/host.ts'
+import type { Phases } from '../../plugin-api/plugin.ts'
+import type { NodeHost, ShippedPlugin } from '../../plugin-api/shipped.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
 import { completeConfig, fillConfig, findConfigFault, notInstalled } from './stored-config.ts'
 
 /** An open plugin. Plugins with a lower `order` run earlier. */
 interface OpenedPlugin {
-  readonly plugin: Plugin
+  readonly plugin: ShippedPlugin
   readonly phases: Phases
   readonly order: number
   /** Complete configurations, by the stored ones: plugins keep state by them. */
@@ -47,8 +48,8 @@ export class PluginChains {
    * @throws {PluginFailed} if a plugin fails to open; those opened before it are closed
    */
   constructor(
-    plugins: readonly Plugin[],
-    host: PluginHost,
+    plugins: readonly ShippedPlugin[],
+    host: NodeHost,
     pluginActivity = new PluginActivityTracker(),
     shared?: PluginChains,
   ) {
@@ -92,11 +93,11 @@ export class PluginChains {
     if (failures.length > 0) throw new AggregateError(failures, 'plugins failed to stop')
   }
 
-  pluginNamed(name: string): Plugin | undefined {
+  pluginNamed(name: string): ShippedPlugin | undefined {
     return this.#installed.get(name)?.plugin
   }
 
-  phasesOf(plugin: Plugin): Phases | undefined {
+  phasesOf(plugin: ShippedPlugin): Phases | undefined {
     const installed = this.#installed.get(plugin.name)
     return installed?.plugin === plugin ? installed.phases : undefined
   }

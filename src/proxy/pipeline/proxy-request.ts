@@ -1,7 +1,8 @@
 // The request that plugins see and change before it goes upstream.
 import type { Scheme } from '../../base/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
-import type { BodyLimit, BodyPipe, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
+import type { BodyLimit, BodyPipe, ResponseObserver } from '../../plugin-api/request.ts'
+import type { NodeRequest } from '../../plugin-api/shipped.ts'
 import { BufferedBody, heldBytesMaxDefault, streamOf } from '../http/buffered-body.ts'
 import { removeContentFields } from '../http/content-fields.ts'
 import { BodyRefused, bodyTooLarge } from '../http/errors.ts'
@@ -23,7 +24,7 @@ export type ProxyRequestOptions = Pick<
 const noObservers: readonly ResponseObserver[] = []
 
 /** Each attempt to resolve a request has a new instance, so plugins may change it freely. */
-export class ProxyRequest implements PluginRequest {
+export class ProxyRequest implements NodeRequest {
   readonly incoming: IncomingRequest
   /** Address of the client behind trusted proxies. */
   readonly clientAddress: string
@@ -52,9 +53,9 @@ export class ProxyRequest implements PluginRequest {
   /** Query for the upstream, without `?`; undefined if there is none. */
   query: string | undefined
   serviceChanges: Row | undefined = undefined
-  recordEdits: PluginRequest['recordEdits'] = undefined
-  trace: PluginRequest['trace'] = undefined
-  cleanups: PluginRequest['cleanups'] = undefined
+  recordEdits: NodeRequest['recordEdits'] = undefined
+  trace: NodeRequest['trace'] = undefined
+  cleanups: NodeRequest['cleanups'] = undefined
   /** Undefined: the body may have any length. */
   bodyLimit: BodyLimit | undefined = undefined
   /** Set by an authentication plugin. */

@@ -4,7 +4,7 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
 import { findUnusableSetting } from '../../model/unusable-secrets.ts'
 import type { VaultValues } from '../../plugin-api/host.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { ShippedPlugin } from '../../plugin-api/shipped.ts'
 import { trimTable } from '../../tables/trimming.ts'
 
 export interface ConfigFault {
@@ -19,7 +19,7 @@ export const notInstalled = 'this node does not have the plugin'
  * Rows of older versions can lack fields, and have empty list elements, which match nothing, or everything. So can rows that
  * SQL has written.
  */
-export function completeConfig(plugin: Plugin, stored: JsonObject): JsonObject {
+export function completeConfig(plugin: ShippedPlugin, stored: JsonObject): JsonObject {
   const fields = plugin.schema?.fields.config?.fields
   const complete = fields ? fillRow(fields, stored, () => null) : trimTable(plugin.config, stored)
   return isDeepStrictEqual(complete, stored) ? stored : complete
@@ -27,7 +27,7 @@ export function completeConfig(plugin: Plugin, stored: JsonObject): JsonObject {
 
 /** @param vaults  undefined for APIs, which have none */
 export function fillConfig(
-  plugin: Plugin,
+  plugin: ShippedPlugin,
   complete: JsonObject,
   row: Row,
   vaults: VaultValues | undefined,
@@ -38,7 +38,7 @@ export function fillConfig(
 
 /** @param canRefuse  whether the plugin has the phase `access` */
 export function findConfigFault(
-  plugin: Plugin,
+  plugin: ShippedPlugin,
   complete: JsonObject,
   filled: JsonObject,
   canRefuse: boolean,

@@ -1,0 +1,87 @@
+// The members that only shipped plugins and Lua use. The package does not export these types, so a new member belongs here
+// unless docs/writing-plugins.md explains it. The public types repeat the members that 0.3.0 had, as deprecated.
+import type { JsonObject, Row } from '../base/json.ts'
+import type { WriteLines } from '../base/line-buffer.ts'
+import type { SharedCache } from '../base/shared-cache.ts'
+import type { RecordFaults } from '../model/fault.ts'
+import type { Entity, Shape } from '../model/schema.ts'
+import type { Table, TableFields } from '../tables/define.ts'
+import type { AdminHost } from './admin.ts'
+import type { ConfigOf } from './config-type.ts'
+import type { LuaOptions, PluginHost } from './host.ts'
+import { type ConfigOfSchema, type Definition, definePlugin, type Phases, type Plugin } from './plugin.ts'
+import type { LogRecord, PluginRequest } from './request.ts'
+
+/** Every `Plugin` is also one of these, since the added members are optional. */
+export interface ShippedPlugin extends Plugin {
+  /** True if `log` only adds to the record for other plugins. Without these, no record is made. */
+  readonly addsToRecord?: boolean
+  /** True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in Kong. */
+  readonly isLua?: boolean
+  /** True if `rewrite` must run before the route is chosen, as the code of Lua expects. The request then has no route in that phase. */
+  readonly rewritesFirst?: (config: JsonObject) => boolean
+  /** Returns the configuration that the phases get, for a plugin that needs parts of its row in all of them. */
+  readonly configOfRow?: (config: JsonObject, row: Row) => JsonObject
+  /** A valid configuration, if the defaults alone are not one. */
+  readonly example?: JsonObject
+  /**
+   * How configurations for routes and services are checked: the field `config`, and what differs from other plugins in
+   * `consumer`, `protocols` … (plugin-type.ts). Default: made from `config` and `checkConfig`.
+   */
+  readonly schema?: Shape
+  /** Checks the files that a valid configuration for routes and services names, on the node that takes the write. */
+  readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
+  /**
+   * The entities that a shipped plugin adds to Kong 3's model, in the language of `schema` and in the order that references
+   * need. Those of `entities` that have `credentialFields` join them.
+   */
+  readonly gatewayEntities?: readonly Entity[]
+  readonly open: (host: NodeHost) => Phases
+}
+
+/** All services of a worker thread. */
+export interface NodeHost extends PluginHost {
+  /** The tables of the `gatewayEntities` of all plugins that run beside this one. */
+  readonly tables?: readonly Table[]
+  /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */
+  readonly responseCache?: SharedCache
+  /** The setting `proxy.log_receiver_verify`. */
+  readonly verifiesLogReceivers?: boolean
+  /** The setting `proxy.trace_sampling_rate`. */
+  readonly traceSamplingRate?: number
+  /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */
+  readonly writeLines?: WriteLines
+  /** True if an upstream of Kong 3's model has this name; undefined outside of a node. */
+  readonly hasUpstream?: (name: string) => boolean
+  /** The port that clients use, by the port of a listener, from the setting `proxy.port_maps`. */
+  readonly publicPorts?: ReadonlyMap<number, number>
+  /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
+  readonly lua?: LuaOptions
+}
+
+/** All services of the main thread. */
+export interface NodeAdminHost extends AdminHost {
+  /** The memory that the workers have as `NodeHost.responseCache`. */
+  readonly responseCache: SharedCache
+}
+
+/** A request with the notes that shipped plugins leave on it. */
+export interface NodeRequest extends PluginRequest {
+  /** Change the request's log record before the first plugin gets it. */
+  recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
+  /** The token that the plugin jwt has accepted. */
+  verifiedJwt?: string | undefined
+}
+
+type ShippedDefinition<Config> = Definition<Config, ShippedPlugin, NodeHost>
+
+/** Like `definePlugin`. TypeScript infers the type of the configuration if `schema` or `config` stands before the phases. */
+export function defineShippedPlugin<const Schema extends Shape>(
+  definition: ShippedDefinition<ConfigOfSchema<Schema>> & { readonly schema: Schema },
+): ShippedPlugin
+export function defineShippedPlugin<const C extends TableFields>(
+  definition: ShippedDefinition<ConfigOf<C>> & { readonly config?: C },
+): ShippedPlugin
+export function defineShippedPlugin(definition: ShippedDefinition<never>): ShippedPlugin {
+  return definePlugin(definition)
+}
