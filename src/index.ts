@@ -50,7 +50,9 @@ export type {
 export type { BodyChange, PluginResponse } from './plugin-api/response.ts'
 export { type CredentialColumns, createCredentialTable } from './plugin-kit/auth/credential-table.ts'
 export { identifyOwner } from './plugin-kit/auth/identity.ts'
+export { type HttpCall, HttpClient, type HttpResult } from './plugin-kit/http-client.ts'
 export { type CounterTable, counterTable } from './plugin-kit/limits/counter-table.ts'
+export { PerRequest } from './plugin-kit/per-request.ts'
 export { queryValues } from './plugin-kit/query.ts'
 export {
   commonFields,

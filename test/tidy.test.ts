@@ -13,6 +13,7 @@ import {
   folderOf,
   type ImportRule,
 } from './support/layers.ts'
+import { publicMembers, undocumented } from './support/public-members.ts'
 import { readSources, root, type Source, withoutComments } from './support/sources.ts'
 
 const sources = readSources('src', 'commands', 'migrations')
@@ -179,6 +180,13 @@ describe('the repository', () => {
     })
     expect(incomplete.map(({ name }) => name)).to.deep.equal([])
     expect(overview).to.not.include('|  |')
+  })
+
+  it('names each public member of the plugin interface in docs/writing-plugins.md, in a chapter that names its type', () => {
+    const members = publicMembers()
+    expect(members.get('Plugin')).to.include('priority').and.not.include('isLua')
+    const remedy = 'explain these members, or move them to src/plugin-api/shipped.ts'
+    expect(undocumented(members, read('docs/writing-plugins.md')), remedy).to.deep.equal([])
   })
 
   it('links only to pages and headings that exist', () => {

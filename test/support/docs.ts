@@ -182,9 +182,9 @@ Counters end in \`_total\`. They continue when a worker is replaced, and restart
 ${groups.join('\n')}`
 }
 
-/** Inserts the source text of two examples. The page links to the others. */
+/** Inserts the source text of three examples. The page links to the others. */
 function writingPage(): string {
-  const paths = ['test/examples/pulse/pulse.ts', 'test/examples/badges/badges.ts']
+  const paths = ['regions', 'pulse', 'badges'].map((name) => `test/examples/${name}/${name}.ts`)
   const codeOf = (path: string) => `\`\`\`ts\n${readFileSync(join(root, path), 'utf8')}\`\`\``
   const page = readFileSync(join(root, 'docs/writing-plugins.md'), 'utf8')
   return paths.reduce((filled, path) => fillBlock(filled, path, codeOf(path)), page)
