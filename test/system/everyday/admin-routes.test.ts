@@ -1,0 +1,159 @@
+// Admin routes that no other test of `npm test` has (test/everyday.test.ts names the missing ones).
+import { X509Certificate } from 'node:crypto'
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { certificate, sitesCertificate, sitesCertificateKey } from '../../support/certificate.ts'
+import { until } from '../../support/log.ts'
+import { asWriter, type SharedCluster, sharedCluster } from '../../support/shared-cluster.ts'
+
+describe('Admin routes of a cluster', () => {
+  let cluster: SharedCluster
+
+  before(async () => {
+    cluster = await sharedCluster()
+  })
+
+  const add = async (path: string, body: JsonObject) => (await cluster.write('POST', path, body)).body
+  const ask = (method: string, path: string) => cluster.two.askGateway(method, path, undefined, asWriter)
+
+  async function read(path: string) {
+    const { status, text, body } = await ask('GET', path)
+    expect(status, `${path}: ${text}`).to.equal(200)
+    return body
+  }
+
+  /** Expects that each path returns the entity, or a list with it. */
+  async function expectAt({ id }: { id: string }, ...paths: string[]): Promise<void> {
+    for (const path of paths) {
+      const body = await read(path)
+      expect(
+        (body.data ?? [body]).map(({ id }: JsonObject) => id),
+        path,
+      ).to.include(id)
+    }
+  }
+
+  it('lead from a certificate to its names, services and upstreams, and back', async () => {
+    const stored = await add('/certificates', { cert: sitesCertificate, key: sitesCertificateKey })
+    const { id } = stored
+    const sni = await add(`/certificates/${id}/snis`, { name: 'shop.example' })
+    await expectAt(sni, '/snis', `/certificates/${id}/snis/shop.example`)
+    const service = await add('/services', {
+      name: 'mutual',
+      url: 'https://127.0.0.1',
+      client_certificate: { id },
+    })
+    await expectAt(service, `/certificates/${id}/services`, `/certificates/${id}/services/mutual`)
+    const upstream = await add('/upstreams', { name: 'mutual', client_certificate: { id } })
+    await expectAt(upstream, `/certificates/${id}/upstreams`, `/certificates/${id}/upstreams/mutual`)
+    await expectAt(stored, '/services/mutual/client_certificate', '/upstreams/mutual/client_certificate')
+  })
+
+  it('lead from a plugin to its route, service and consumer, and back', async () => {
+    const route = (await cluster.addRoute('owned')).body
+    const consumer = await add('/consumers', { username: 'owner' })
+    const owners = { route: { id: route.id }, service: route.service, consumer: { id: consumer.id } }
+    const plugin = await add('/plugins', { name: 'request-termination', ...owners })
+    await expectAt(plugin, `/routes/owned/plugins/${plugin.id}`, `/services/owned/plugins/${plugin.id}`)
+    await expectAt(route, `/plugins/${plugin.id}/route`)
+    await expectAt(route.service, `/plugins/${plugin.id}/service`)
+    await expectAt(consumer, `/plugins/${plugin.id}/consumer`)
+  })
+
+  it('store vaults, keys and sets of keys', async () => {
+    await expectAt(await add('/vaults', { name: 'env', prefix: 'own' }), '/vaults', '/vaults/own')
+    const set = await add('/key-sets', { name: 'ring' })
+    const publicKey = new X509Certificate(certificate).publicKey.export({ type: 'spki', format: 'pem' })
+    const key = await add('/key-sets/ring/keys', {
+      name: 'first',
+      kid: '1',
+      pem: { public_key: String(publicKey) },
+    })
+    await expectAt(key, '/keys/first', '/key-sets/ring/keys/first')
+    await expectAt(set, '/key-sets', '/key-sets/ring', '/keys/first/set')
+  })
+
+  it('mark a target and its address as unhealthy and healthy on every node', async () => {
+    const target = new URL(cluster.upstream.url).host
+    const healthchecks = { passive: { unhealthy: { http_failures: 5 } } }
+    const { id } = await add('/upstreams', { name: 'pool', healthchecks })
+    const stored = await add('/upstreams/pool/targets', { target })
+    await expectAt(stored, '/upstreams/pool/targets/all', `/upstreams/pool/targets/${target}`)
+    await cluster.addRoute('pooled', 'http://pool')
+    for (const [path, status] of [
+      [`/upstreams/pool/targets/${target}/unhealthy`, 503],
+      [`/upstreams/pool/targets/${target}/healthy`, 200],
+      [`/upstreams/pool/targets/${target}/${target}/unhealthy`, 503],
+      [`/upstreams/pool/targets/${target}/${target}/healthy`, 200],
+    ] as const) {
+      await cluster.write('PUT', path)
+      expect((await cluster.two.call('/pooled')).status, path).to.equal(status)
+    }
+    expect((await read(`/cluster/targets?upstream=${id}`)).data[0]).to.deep.include({
+      target,
+      unhealthy_on: [],
+    })
+    expect((await read('/cluster/upstreams')).data.find((one: JsonObject) => one.id === id)).to.include({
+      targets: 1,
+    })
+  })
+
+  it('report the traffic of a route, and no problem with it', async () => {
+    const { id } = (await cluster.addRoute('busy')).body
+    await cluster.one.call('/busy')
+    const figures = async () =>
+      (await read('/cluster/traffic/routes')).data.find((one: JsonObject) => one.id === id)
+    await until(async () => (await figures()) !== undefined)
+    expect(await figures()).to.include({ requests: 1, errors: 0 })
+    const { data } = await read('/cluster/traffic/responses')
+    expect(
+      data.flatMap(({ routes }: { routes: Record<string, JsonObject> }) => routes[id]?.requests ?? []),
+    ).to.deep.equal([1])
+    expect(JSON.stringify((await read('/cluster/problems')).data)).to.not.include(id)
+  })
+
+  it('show and purge the responses that proxy-cache keeps', async () => {
+    await cluster.addRoute('cached')
+    const { id } = await add('/routes/cached/plugins', {
+      name: 'proxy-cache',
+      config: { strategy: 'memory' },
+    })
+    const key = (await cluster.two.call('/cached')).headers.get('x-cache-key')
+    const path = `/proxy-cache/${id}/caches/${key}`
+    await until(async () => (await ask('GET', path)).status === 200)
+    await cluster.write('DELETE', '/proxy-cache')
+    expect((await ask('GET', path)).status).to.equal(404)
+  })
+
+  it('say that acme is not configured', async () => {
+    for (const path of ['/acme/certificates', '/acme/certificates/shop.example'])
+      expect((await ask('GET', path)).body).to.include({ message: 'The plugin acme is not configured' })
+  })
+
+  it('show the timers of a node, and refuse another log level', async () => {
+    expect((await read('/timers')).worker).to.deep.equal({ id: 0, count: 1 })
+    expect((await ask('PUT', '/debug/node/log-level/debug')).status).to.equal(400)
+  })
+
+  it('describe an API of Kong 0.8 as a service', async () => {
+    const api = { name: 'former', request_path: '/former', upstream_url: cluster.upstream.url }
+    await cluster.one.ask('POST', '/apis', api, asWriter)
+    expect((await read('/config/from-apis')).config).to.include('name: former')
+  })
+
+  it('explain a request that no route takes', async () => {
+    expect(await add('/explain', { url: 'http://localhost/nowhere' })).to.include({ outcome: 'unmatched' })
+  })
+
+  it("find the credentials of Kong 0.8's consumers by their id", async () => {
+    const send = (method: string, path: string, body?: JsonObject) =>
+      cluster.one.ask(method, path, body, asWriter)
+    await send('POST', '/consumers', { username: 'signer' })
+    const jwt = (await send('POST', '/consumers/signer/jwt', { key: 'issuer' })).body
+    const hmac = (await send('POST', '/consumers/signer/hmac-auth', { username: 'signer' })).body
+    expect((await send('GET', `/consumers/signer/jwt/${jwt.id}`)).body).to.include({ key: 'issuer' })
+    expect((await send('GET', `/consumers/signer/hmac-auth/${hmac.id}`)).body).to.include({
+      username: 'signer',
+    })
+  })
+})

@@ -1,0 +1,65 @@
+// The commands that change the gateway and look back, on a running cluster.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { parse } from 'yaml'
+import { asWriter, type SharedCluster, sharedCluster } from '../../support/shared-cluster.ts'
+
+describe('commands for the configuration of a cluster', () => {
+  let cluster: SharedCluster
+
+  before(async () => {
+    cluster = await sharedCluster()
+  })
+
+  /** Writes a file with one service and its route, which are tagged with their name. */
+  async function fileWith(name: string): Promise<string> {
+    const path = join(cluster.line.dir, `${name}.json`)
+    const routes = [{ name, paths: [`/${name}`], tags: [name] }]
+    const services = [{ name, url: cluster.upstream.url, tags: [name], routes }]
+    await writeFile(path, JSON.stringify({ _format_version: '3.0', services }))
+    return path
+  }
+
+  it('validates a file, and shows its difference without applying it', async () => {
+    const file = await fileWith('planned')
+    const validated = await cluster.line.run(['config', 'validate', file])
+    expect(validated.code).to.equal(0)
+    expect(validated.stdout).to.include('1 service')
+    expect(await cluster.troop('config', 'diff', file, '--tags', 'planned')).to.include('+ route planned')
+    expect((await cluster.two.call('/planned')).status).to.equal(404)
+  })
+
+  it('applies a file on every node, exports it, lists the change and takes it back', async () => {
+    const applied = await cluster.troop(
+      'config',
+      'apply',
+      await fileWith('orders'),
+      '--message',
+      'release 41',
+    )
+    expect(applied).to.include('On 2 of 2 nodes')
+    expect((await cluster.two.call('/orders')).status).to.equal(200)
+    const { services } = parse(await cluster.troop('config', 'export', '--tags', 'orders'))
+    expect(services[0].routes[0]).to.deep.include({ name: 'orders', paths: ['/orders'] })
+    expect(await cluster.troop('history', '--tags', 'orders'))
+      .to.include('release 41')
+      .and.include('deploy')
+    const change = String(/undo (\d+)/.exec(applied)?.[1])
+    expect(await cluster.troop('undo', change, '--yes')).to.include('On 2 of 2 nodes')
+    expect((await cluster.two.call('/orders')).status).to.equal(404)
+  })
+
+  it('explains which route takes a request', async () => {
+    await cluster.addRoute('explained')
+    const explained = await cluster.troop('explain', 'http://localhost/explained/7')
+    expect(explained).to.include(`explained takes it, sent to ${cluster.upstream.url}/7`)
+  })
+
+  it('turns an API into a service and a route', async () => {
+    const api = { name: 'legacy', request_path: '/legacy', upstream_url: cluster.upstream.url }
+    await cluster.one.ask('POST', '/apis', api, asWriter)
+    const { services } = parse(await cluster.troop('config', 'from-apis'))
+    expect(services.map(({ name }: { name: string }) => name)).to.include('legacy')
+  })
+})

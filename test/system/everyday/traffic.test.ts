@@ -1,0 +1,114 @@
+// Each protocol and each kind of plugin, written through one node and served by a whole node.
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import { expect } from 'chai'
+import { WebSocket, WebSocketServer } from 'ws'
+import { certificate, certificateKey } from '../../support/certificate.ts'
+import { askHttp2, connectHttp2 } from '../../support/http2-client.ts'
+import { until } from '../../support/log.ts'
+import { connectTls, exchange } from '../../support/raw-http.ts'
+import { asReader, type SharedCluster, sharedCluster } from '../../support/shared-cluster.ts'
+
+describe('traffic through a cluster', () => {
+  let cluster: SharedCluster
+
+  before(async () => {
+    cluster = await sharedCluster()
+    await cluster.addRoute('secure')
+    await cluster.write('POST', '/certificates', {
+      cert: certificate,
+      key: certificateKey,
+      snis: ['localhost'],
+    })
+  })
+
+  it('serves HTTPS with a stored certificate', async () => {
+    const socket = await connectTls(cluster.two.tlsPort, { ca: certificate, servername: 'localhost' })
+    socket.write('GET /secure HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n')
+    const response = (await socket.toArray()).join('')
+    expect(response)
+      .to.match(/^HTTP\/1\.1 200 /)
+      .and.include('"x-forwarded-proto":"https"')
+  })
+
+  it('serves HTTP/2 with and without TLS', async () => {
+    const { tlsPort, proxy } = cluster.two
+    for (const [port, ca] of [
+      [tlsPort, certificate],
+      [Number(new URL(proxy).port), null],
+    ] as const) {
+      const session = await connectHttp2(port, ca)
+      const { status, body } = await askHttp2(session, { ':path': '/secure/page' })
+      session.destroy()
+      expect([status, JSON.parse(body).url]).to.deep.equal([200, '/page'])
+    }
+  })
+
+  it('passes the messages of a WebSocket in both directions', async () => {
+    const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
+    server.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
+    await once(server, 'listening')
+    try {
+      await cluster.addRoute('socket', `http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+      const client = new WebSocket(`${cluster.two.proxy.replace('http', 'ws')}/socket`)
+      await once(client, 'open')
+      client.send('hello')
+      expect(String((await once(client, 'message'))[0])).to.equal('told hello')
+    } finally {
+      for (const socket of server.clients) socket.terminate()
+      server.close()
+    }
+  })
+
+  it('passes the bytes of a TCP connection as they are', async () => {
+    const port = Number(cluster.two.listeners.stream_listen?.split(':').at(-1))
+    await cluster.write('POST', '/services', {
+      name: 'bytes',
+      url: `tcp://127.0.0.1:${cluster.upstream.port}`,
+    })
+    await cluster.write('POST', '/services/bytes/routes', { protocols: ['tcp'], destinations: [{ port }] })
+    const response = await exchange(port, 'GET /raw HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')
+    expect(response).to.include('"url":"/raw","headers":{"host":"a","connection":"close"}')
+  })
+
+  it('runs a snippet of Lua', async () => {
+    await cluster.addRoute('snippet')
+    const access = ['kong.response.exit(418, "brewed " .. kong.request.get_query_arg("kind"))']
+    await cluster.write('POST', '/routes/snippet/plugins', { name: 'pre-function', config: { access } })
+    expect(await cluster.two.call('/snippet?kind=tea')).to.include({ status: 418, text: 'brewed tea' })
+  })
+
+  it('runs custom plugins in JavaScript and in Lua', async () => {
+    await cluster.addRoute('custom')
+    for (const name of ['stamp', 'lua-stamp'])
+      await cluster.write('POST', '/routes/custom/plugins', { name, config: { word: `by ${name}` } })
+    const { headers } = (await cluster.two.call('/custom')).body
+    expect(headers).to.include({ 'x-stamp': 'by stamp', 'x-lua-stamp': 'by lua-stamp' })
+  })
+
+  it('counts the requests of all workers in the metrics', async () => {
+    const { one } = cluster
+    await cluster.addRoute('counted')
+    await cluster.write('POST', '/routes/counted/plugins', {
+      name: 'prometheus',
+      config: { status_code_metrics: true },
+    })
+    for (let i = 0; i < 4; i++) await one.call('/counted', { headers: { connection: 'close' } })
+    const counted = async () => {
+      const { text } = await one.askGateway('GET', '/metrics', undefined, asReader)
+      return Number(/^kong_http_requests_total\{.*route="counted",code="200".*\} (\d+)$/m.exec(text)?.[1])
+    }
+    await until(async () => (await counted()) >= 4)
+    expect(await counted()).to.equal(4)
+  })
+
+  it('writes a request to the access log, without its key', async () => {
+    await cluster.addRoute('logged')
+    await cluster.write('POST', '/routes/logged/plugins', { name: 'key-auth' })
+    await cluster.two.call('/logged?apikey=secret')
+    await cluster.two.logged(/GET \/logged.*\n/)
+    expect(cluster.two.output).to.match(
+      /^127\.0\.0\.1 - - \[.+\] "GET \/logged\?apikey=REDACTED HTTP\/1\.1" 401 /m,
+    )
+  })
+})
