@@ -233,7 +233,7 @@ describe('the openings of an undo', () => {
     })
 
     for (const [at, name] of guardNames.entries())
-      it(name, async () => {
+      it(name === 'key-auth' ? name : `${name} @slow`, async () => {
         const sample = samples[name]
         if (!sample) expect.fail(`guard-samples.ts lacks ${name}`)
         const { callers, reads = [], counts = false, effort = 1 } = sample

@@ -6,9 +6,6 @@ import { failureOf } from './report.ts'
 import { runPlan } from './run.ts'
 import { shrink } from './shrink.ts'
 
-/** Some seconds of one core. */
-const seeds = 120
-
 /** Fails with the shortest story that there is, and with the command that tells it again. */
 async function holds(seed: number): Promise<void> {
   const plan = planOf({ seed })
@@ -20,8 +17,12 @@ async function holds(seed: number): Promise<void> {
 }
 
 describe('simulated cluster', () => {
-  it(`keeps all claims in seeds 1 to ${seeds}`, async () => {
-    for (let seed = 1; seed <= seeds; seed++) await holds(seed)
+  it('keeps all claims in seeds 1 to 20', async () => {
+    for (let seed = 1; seed <= 20; seed++) await holds(seed)
+  })
+
+  it('keeps all claims in seeds 21 to 120 @slow', async () => {
+    for (let seed = 21; seed <= 120; seed++) await holds(seed)
   })
 
   it('replays a seed identically', async () => {

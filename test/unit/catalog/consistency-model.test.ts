@@ -5,6 +5,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { cacheKey, keyPrefix } from '../../../src/catalog/keys.ts'
 import type { ConsistencyReport, Mismatch } from '../../../src/reports/node-reports.ts'
 import type { Table } from '../../../src/tables/define.ts'
+import { itHolds } from '../../support/property.ts'
 import { allTargets, ask, calmStep, projected, Run, step, type Target } from './program.ts'
 import {
   api,
@@ -242,36 +243,40 @@ function expectTruth({ position, digest, digests }: ConsistencyReport, datastore
 }
 
 describe('ConsistencyChecker against a model', () => {
-  it('reports no difference, and the digests of the tables, for random programs without faults', async () => {
-    await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 150 }), async (program) => {
-        const run = new Run()
-        await run.start()
-        try {
-          for (const [n, one] of program.entries()) {
-            if (n % 20 === 10) await run.step({ do: 'audit' })
-            await run.step(one)
+  itHolds(
+    'reports no difference, and the digests of the tables, for random programs without faults',
+    300,
+    async (numRuns) => {
+      await fc.assert(
+        fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 150 }), async (program) => {
+          const run = new Run()
+          await run.start()
+          try {
+            for (const [n, one] of program.entries()) {
+              if (n % 20 === 10) await run.step({ do: 'audit' })
+              await run.step(one)
+            }
+            await run.finish()
+            const { datastore, catalog } = run.world
+            const last = await catalog.verify(10_000)
+            for (const report of [...(await Promise.all(run.audits)), last]) {
+              expect(report?.wrong ?? []).to.deep.equal([])
+              if (report) expectTruth(report, datastore)
+            }
+            expect(run.errors, 'also of audits that began anew').to.deep.equal([])
+            expect(last).to.include({ ...datastore.head, unsettled: 0, repaired: 0 })
+            for (const [name, values] of truthAt(last.position, datastore))
+              expect(last.digests[name]).to.equal(digestOf(withoutDeleted(values)))
+          } finally {
+            run.close()
           }
-          await run.finish()
-          const { datastore, catalog } = run.world
-          const last = await catalog.verify(10_000)
-          for (const report of [...(await Promise.all(run.audits)), last]) {
-            expect(report?.wrong ?? []).to.deep.equal([])
-            if (report) expectTruth(report, datastore)
-          }
-          expect(run.errors, 'also of audits that began anew').to.deep.equal([])
-          expect(last).to.include({ ...datastore.head, unsettled: 0, repaired: 0 })
-          for (const [name, values] of truthAt(last.position, datastore))
-            expect(last.digests[name]).to.equal(digestOf(withoutDeleted(values)))
-        } finally {
-          run.close()
-        }
-      }),
-      { numRuns: 300 },
-    )
-  })
+        }),
+        { numRuns },
+      )
+    },
+  )
 
-  it('finds and repairs exactly the planted differences in random programs', async () => {
+  itHolds('finds and repairs exactly the planted differences in random programs', 300, async (numRuns) => {
     const names = fc.uniqueArray(fc.constantFrom(...Object.keys(plants)), { minLength: 1, maxLength: 6 })
     await fc.assert(
       fc.asyncProperty(names, fc.array(calmStep, { maxLength: 100 }), async (planted, program) => {
@@ -293,7 +298,7 @@ describe('ConsistencyChecker against a model', () => {
           run.close()
         }
       }),
-      { numRuns: 300 },
+      { numRuns },
     )
   })
 

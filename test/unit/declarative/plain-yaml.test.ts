@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { parseLibraryYaml } from '../../../src/declarative/library-yaml.ts'
 import { LineIndex } from '../../../src/declarative/line-index.ts'
 import { parsePlainYaml } from '../../../src/declarative/plain-yaml.ts'
+import { itHolds } from '../../support/property.ts'
 
 const texts = [
   `---
@@ -82,7 +83,7 @@ describe('parsePlainYaml', () => {
     for (const text of texts) expect(treeOf(parsePlainYaml(text))).to.deep.equal(readByLibrary(text))
   })
 
-  it('leaves what the YAML library reads in another way or refuses', () => {
+  itHolds('leaves what the YAML library reads in another way or refuses', 2000, (numRuns) => {
     const edited = fc.record({
       text: fc.constantFrom(...texts),
       edits: fc.array(edit, { minLength: 1, maxLength: 3 }),
@@ -96,7 +97,7 @@ describe('parsePlainYaml', () => {
         const root = parsePlainYaml(changed)
         if (root) expect(treeOf(root)).to.deep.equal(readByLibrary(changed))
       }),
-      { numRuns: 2000 },
+      { numRuns },
     )
   })
 })

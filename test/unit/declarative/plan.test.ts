@@ -11,6 +11,7 @@ import { type Plan, planChanges, type Scope } from '../../../src/declarative/pla
 import { GatewayModel } from '../../../src/model/model.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
 import { configuration, entriesOf, kinds, model } from '../../support/gateway-entries.ts'
+import { itHolds } from '../../support/property.ts'
 
 const { entities } = model
 
@@ -84,7 +85,7 @@ describe('plan', () => {
     ])
   })
 
-  it('makes a gateway what any file says, whatever it was before', () => {
+  itHolds('makes a gateway what any file says, whatever it was before', 300, (numRuns) => {
     const check = fc.property(configuration, configuration, (one, other) => {
       const [a, b] = [entriesOf(one), entriesOf(other)]
       const first = apply(plan(a, new Map()), new Map())
@@ -101,10 +102,10 @@ describe('plan', () => {
       const again = plan(a, third)
       expect([again.changes, again.followers, again.kept]).to.deep.equal([[], [], a.length])
     })
-    fc.assert(check, { numRuns: 300, seed: 1 })
+    fc.assert(check, { numRuns, seed: 1 })
   })
 
-  it('deletes what files created and no longer have, and nothing else', () => {
+  itHolds('deletes what files created and no longer have, and nothing else', 200, (numRuns) => {
     let [deleted, kept] = [0, 0]
     const check = fc.property(configuration, configuration, configuration, (byHand, one, other) => {
       const present = apply(plan(entriesOf(byHand), new Map()), new Map())
@@ -124,8 +125,8 @@ describe('plan', () => {
       deleted += removed.length
       kept += left.length - second.created.length
     })
-    fc.assert(check, { numRuns: 200, seed: 1 })
-    expect(Math.min(deleted, kept)).to.be.above(100)
+    fc.assert(check, { numRuns, seed: 1 })
+    expect(Math.min(deleted, kept)).to.be.above(numRuns / 2)
   })
 
   it('makes the secrets of a plugin once', () => {

@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { HeaderRegex } from '../../../src/model/header-regex.ts'
 import { PathRegex } from '../../../src/model/path-regex.ts'
 import { regexProgram } from '../../../src/model/regex-programs.ts'
+import { itHolds } from '../../support/property.ts'
 
 describe('a regular expression with large counts', () => {
   it('matches up to its count, and no further', () => {
@@ -28,7 +29,7 @@ describe('a regular expression with large counts', () => {
     expect(new Set(programs).size).to.equal(1)
   })
 
-  it('matches and captures like the engine of JavaScript', () => {
+  itHolds('matches and captures like the engine of JavaScript', 100, (numRuns) => {
     const atoms = {
       a: 'a',
       '[a\\]]': ']',
@@ -62,7 +63,7 @@ describe('a regular expression with large counts', () => {
           )
       },
     )
-    fc.assert(property, { numRuns: 100, seed: 40 })
+    fc.assert(property, { numRuns, seed: 40 })
   })
 })
 

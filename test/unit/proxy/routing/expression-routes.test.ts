@@ -6,6 +6,7 @@ import { isExpressionMet } from '../../../../src/proxy/routing/expression-evalua
 import type { Route } from '../../../../src/proxy/routing/route.ts'
 import { conditionOf } from '../../../../src/proxy/routing/route-expression.ts'
 import { RouteIndex, type RouteIndexOptions } from '../../../../src/proxy/routing/route-index.ts'
+import { itHolds } from '../../../support/property.ts'
 import { makeRoute, type RequestText, requestOf } from '../../../support/routing.ts'
 
 type Fields = Omit<Route, 'id'>
@@ -188,7 +189,7 @@ describe('routes with an expression', () => {
     }
   })
 
-  it('are found by the index as by evaluating all of them, also after removals', () => {
+  itHolds('are found by the index as by evaluating all of them, also after removals', 150, (numRuns) => {
     const limits = { listMax: 1, samePathMax: 1, mapMax: 2 }
     const expressions = fc.array(anyExpression, { maxLength: 8 })
     fc.assert(
@@ -206,7 +207,7 @@ describe('routes with an expression', () => {
           index.remove(route.id)
         }
       }),
-      { numRuns: 150, seed: 35 },
+      { numRuns, seed: 35 },
     )
   })
 })

@@ -13,6 +13,7 @@ import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
 import { gatewayHeaders } from '../../../../src/proxy/routing/gateway-headers.ts'
 import { RouteRouting } from '../../../../src/proxy/routing/route-routing.ts'
 import { RouteTables } from '../../../../src/proxy/routing/route-tables.ts'
+import { itHolds } from '../../../support/property.ts'
 import { routeId } from '../../../support/routing.ts'
 
 describe('RouteRouting', () => {
@@ -47,7 +48,7 @@ describe('RouteRouting', () => {
       expect(routing.match(requestOf(host, '/'))?.subject.id).equal(routeId('80'))
   })
 
-  it('refuses paths that common servers read as those of another route', () => {
+  itHolds('refuses paths that common servers read as those of another route', 5000, (numRuns) => {
     const anyRoute = fc.constantFrom('/', '/a', '/a/b', '/ab', '~/a/.*b')
     const pieces = ['a', 'b', '/', '/..', '/.', '%2F', '\\', '%5C', '%61', '%2e%2E', '%25', '%252F']
     const path = fc.array(fc.constantFrom(...pieces), { maxLength: 8 }).map((parts) => `/${parts.join('')}`)
@@ -75,7 +76,7 @@ describe('RouteRouting', () => {
           if (!(error instanceof PathAmbiguous)) throw error
         }
       }),
-      { numRuns: 5000, seed: 1 },
+      { numRuns, seed: 1 },
     )
   })
 
