@@ -5,8 +5,8 @@ import type { Timer } from '../../base/clock.ts'
 import { openClient } from '../../plugin-kit/limits/redis-client.ts'
 import type { RedisSettings } from '../../plugin-kit/limits/redis-fields.ts'
 import type { HostValue } from '../runtime/values.ts'
-import { describeSocketError } from './http-exchange.ts'
 import type { ModuleHost } from './module-context.ts'
+import { describeSocketError } from './socket-errors.ts'
 
 /** A connection that is not used for this long is closed: the settings may have changed. */
 const idleMs = 60_000

@@ -1,16 +1,48 @@
 // lua-resty-http. Node's client owns the connections, so `connect` only notes the address, and a failure to connect is
 // the result of the request.
+
+import { isIP } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
+import { unbracketed } from '../../base/address.ts'
+import { memoize } from '../../base/memoize.ts'
+import {
+  BodyTooLarge,
+  HttpTransport,
+  repeatableMethods,
+  ServerLate,
+} from '../../plugin-kit/http-transport.ts'
+import { trustedContext } from '../../plugin-kit/trusted-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaTable, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
-import { exchange, type HttpCall, repeatableMethods } from './http-exchange.ts'
-import { checkMayWait, type ModuleContext } from './module-context.ts'
+import { checkMayWait, type ModuleContext, type ModuleHost } from './module-context.ts'
+import { describeSocketError } from './socket-errors.ts'
 
+interface HttpCall {
+  readonly host: string
+  readonly port: number
+  readonly tls: { readonly verifies: boolean; readonly serverName: string } | undefined
+  readonly method: string
+  readonly target: string
+  /** Names and values, one after the other. */
+  readonly headers: readonly string[]
+  /** One character per byte. */
+  readonly body: string
+  readonly keepsAlive: boolean
+  readonly connectTimeoutMs: number
+  /** The longest silence of the server. */
+  readonly readTimeoutMs: number
+}
+
+/** The default of `proxy.held_body_max`. */
+const defaultBodyBytesMax = 8 * 2 ** 20
 /** OpenResty's default for each of a socket's timeouts. */
 const defaultTimeoutMs = 60_000
 const methodsWithBody = new Set(['POST', 'PUT', 'PATCH'])
 /** The length always follows from the body, because code often passes on the headers of another message. */
 const framingHeaders = new Set(['content-length', 'transfer-encoding', 'expect'])
+
+const transportOf = memoize(({ clock }: ModuleHost) => new HttpTransport(clock))
 
 export const restyHttp: LuaLibrary<ModuleContext> = {
   name: 'resty.http',
@@ -200,9 +232,38 @@ end
 async function send(call: HttpCall, context: ModuleContext): Promise<HostResult> {
   const content = `resty.http ${JSON.stringify(call)}`
   const effect = repeatableMethods.has(call.method) ? undefined : `${call.method} ${call.host}:${call.port}`
-  const answer = await context.once({ content, effect }, () => exchange(call, context.host))
-  if (typeof answer === 'string') return results(undefined, answer)
-  return results(answer.status, answer.reason, answer.headers, answer.body)
+  return context.once({ content, effect }, () => exchange(call, context.host))
+}
+
+/** Never rejects: Lua gets the response, or nil and the reason of the failure. */
+async function exchange(call: HttpCall, host: ModuleHost): Promise<HostResult> {
+  const { port, method, target: path, headers, keepsAlive } = call
+  const bodyBytesMax = host.lua?.heldBytesMax ?? defaultBodyBytesMax
+  try {
+    const { head, body } = await transportOf(host).send({
+      request: { host: unbracketed(call.host), port, method, path, headers, setHost: false },
+      body: Buffer.from(call.body, 'latin1'),
+      tls: tlsOf(call, host),
+      isRepeatable: repeatableMethods.has(method),
+      keepsAlive,
+      timeout: { connectMs: call.connectTimeoutMs, silenceMs: call.readTimeoutMs },
+      bodyBytesMax,
+    })
+    return results(head.statusCode, head.statusMessage, head.rawHeaders, body)
+  } catch (error) {
+    if (error instanceof BodyTooLarge)
+      return results(undefined, `the response is larger than ${bodyBytesMax} bytes (proxy.held_body_max)`)
+    return results(undefined, error instanceof ServerLate ? 'timeout' : describeSocketError(error))
+  }
+}
+
+function tlsOf({ tls }: HttpCall, host: ModuleHost): ConnectionOptions | undefined {
+  if (!tls) return undefined
+  return {
+    ...(tls.verifies && { secureContext: trustedContext(host) }),
+    rejectUnauthorized: tls.verifies,
+    servername: isIP(unbracketed(tls.serverName)) === 0 ? tls.serverName : '',
+  }
 }
 
 function callOf(peer: LuaTable, request: LuaTable): HttpCall {

@@ -1,13 +1,10 @@
 // Sends each record as the body of an HTTP request, over persistent connections.
-import type { Agent, ClientRequest } from 'node:http'
-import https from 'node:https'
 import { isIP } from 'node:net'
 import { unescape as decode } from 'node:querystring'
 import type { ConnectionOptions } from 'node:tls'
 import { unbracketed } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
-import { codeOf } from '../../base/errors.ts'
-import { http } from '../../base/http.ts'
+import { type Exchange, HttpTransport } from '../http-transport.ts'
 import { retryAfterMs } from '../retry-after.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender, Rejected, RejectedForGood, Throttled } from './record-queue.ts'
@@ -50,11 +47,10 @@ export class HttpSender implements RecordSender {
   readonly policy: QueueOptions | undefined
   readonly #options: HttpSenderOptions
   readonly #endpoint: URL
-  readonly #agent: Agent
+  readonly #transport: HttpTransport
   readonly #tls: () => ConnectionOptions
   readonly #bodyOf: BodyOf
   readonly #check: ResponseCheck | undefined
-  readonly #requests = new Set<ClientRequest>()
   #closed = false
 
   /**
@@ -80,68 +76,24 @@ export class HttpSender implements RecordSender {
     this.#endpoint = new URL(endpoint)
     // The path can contain a token, which must not be logged.
     this.receiver = { receiver: this.#endpoint.origin }
-    const { Agent } = isEncrypted(this.#endpoint) ? https : http
-    this.#agent = new Agent({ keepAlive: keepaliveMs > 0, timeout: keepaliveMs, scheduling: 'lifo' })
-  }
-
-  async send(records: readonly string[]): Promise<void> {
-    const body = this.#bodyOf(records)
-    const first = this.#open(body.length, this.#agent)
-    try {
-      await this.#send(first, body)
-    } catch (error) {
-      // The receiver can close an idle connection just as it is reused; it hardly ever has read the request then.
-      const closed = codeOf(error) === 'ECONNRESET' || codeOf(error) === 'EPIPE'
-      if (!closed || !first.reusedSocket || this.#closed) throw error
-      await this.#send(this.#open(body.length, false), body)
-    }
-  }
-
-  close(): void {
-    this.#closed = true
-    for (const request of this.#requests) request.destroy()
-    this.#agent.destroy()
+    this.#transport = new HttpTransport(options.clock, keepaliveMs)
   }
 
   /**
    * Resolves once the response has ended, or at the time limit if its head has come.
    * @throws {Rejected} for any status but 2xx, and as the check does; redirects are not followed
    */
-  async #send(request: ClientRequest, body: Buffer): Promise<void> {
-    const { clock, timeoutMs } = this.#options
-    const { promise, resolve, reject } = Promise.withResolvers<number>()
-    let isReached = false
-    let status: number | undefined
-    let retryAfter: string | undefined
-    let answer = Buffer.alloc(0)
-    request.on('socket', (socket) => {
-      const reached = () => {
-        isReached = true
-      }
-      if (socket.connecting) socket.once('encrypted' in socket ? 'secureConnect' : 'connect', reached)
-      else reached()
-    })
-    request.on('response', (response) => {
-      status = response.statusCode ?? 0
-      retryAfter = response.headers['retry-after']
-      response.on('error', () => {})
-      response.on('data', (chunk: Buffer) => {
-        if (this.#check && answer.length < checkedBytesMax) answer = Buffer.concat([answer, chunk])
-      })
-    })
-    request.on('error', (error) => status ?? reject(isReached ? error : new NotSent(error)))
-    request.on('close', () => (status ? resolve(status) : reject(new Error('the connection was closed'))))
-    const late = clock.after(timeoutMs, () => request.destroy(new Error(`no answer within ${timeoutMs} ms`)))
-    this.#requests.add(request)
-    request.end(body)
-    try {
-      const status = await promise
-      if (status < 200 || status > 299) throw this.#refusalOf(status, retryAfter)
-      this.#check?.(answer)
-    } finally {
-      late.cancel()
-      this.#requests.delete(request)
-    }
+  async send(records: readonly string[]): Promise<void> {
+    if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
+    const { head, body } = await this.#transport.send(this.#exchangeOf(this.#bodyOf(records)))
+    const status = head.statusCode ?? 0
+    if (status < 200 || status > 299) throw this.#refusalOf(status, head.headers['retry-after'])
+    this.#check?.(body)
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#transport.close()
   }
 
   #refusalOf(status: number, retryAfter: string | undefined): Rejected {
@@ -152,22 +104,22 @@ export class HttpSender implements RecordSender {
     return isBusy ? new Throttled(message, retryAfterMs(retryAfter, clock.now())) : new Rejected(message)
   }
 
-  /** @param agent  false for a new connection */
-  #open(length: number, agent: Agent | false): ClientRequest {
-    if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
-    const { method, headers: own } = this.#options
-    const endpoint = this.#endpoint
-    const host = unbracketed(endpoint.hostname)
-    const headers = [...own, 'Content-Length', String(length), ...authorizationOf(endpoint)]
-    const path = endpoint.pathname + endpoint.search
-    const options = { host, method, path, headers, setHost: false, agent }
-    if (!isEncrypted(endpoint)) return http.request({ ...options, port: endpoint.port || 80 })
-    return https.request({
-      ...this.#tls(),
-      ...options,
-      port: endpoint.port || 443,
-      servername: isIP(host) === 0 ? host : '',
-    })
+  #exchangeOf(body: Buffer): Exchange {
+    const { method, headers: own, timeoutMs } = this.#options
+    const { protocol, hostname, port, pathname, search } = this.#endpoint
+    const host = unbracketed(hostname)
+    const headers = [...own, 'Content-Length', String(body.length), ...authorizationOf(this.#endpoint)]
+    return {
+      request: { host, port, method, path: pathname + search, headers, setHost: false },
+      body,
+      tls: protocol === 'https:' ? { ...this.#tls(), servername: isIP(host) === 0 ? host : '' } : undefined,
+      // A record that arrives twice does less harm than one that is lost.
+      isRepeatable: true,
+      timeout: { totalMs: timeoutMs },
+      bodyBytesMax: this.#check ? checkedBytesMax : 0,
+      acceptsPartialBody: true,
+      wrapUnsent: (cause) => new NotSent(cause),
+    }
   }
 }
 
@@ -176,8 +128,4 @@ function authorizationOf({ username, password }: URL): string[] {
   if (username === '' && password === '') return []
   const credentials = Buffer.from(`${decode(username)}:${decode(password)}`)
   return ['Authorization', `Basic ${credentials.toString('base64')}`]
-}
-
-function isEncrypted({ protocol }: URL): boolean {
-  return protocol === 'https:'
 }

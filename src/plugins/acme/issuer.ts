@@ -167,9 +167,11 @@ export class Issuer {
     signal.throwIfAborted()
     const url = new URL(address)
     const headers = { 'user-agent': 'troop', ...call.headers }
-    const result = await client.send({ ...call, url, headers, timeoutMs }).catch((cause) => {
-      throw new Error(`the issuer at ${url.origin} cannot be reached: ${describeError(cause)}`)
-    })
+    const result = await client
+      .send({ ...call, url, headers, timeoutMs, isRepeatable: true })
+      .catch((cause) => {
+        throw new Error(`the issuer at ${url.origin} cannot be reached: ${describeError(cause)}`)
+      })
     this.#nonce = result.headers['replay-nonce']?.[0] ?? this.#nonce
     if (result.status < 300) return result
     throw new IssuerRefusal(jsonOf(result), result.status, this.retryAfterMs(result))

@@ -77,7 +77,7 @@ export const forwardAuth = defineShippedPlugin({
 
     async function ask(call: HttpCall): Promise<HttpResult> {
       try {
-        const result = await client.send(call)
+        const result = await client.send({ ...call, isRepeatable: true })
         if (result.status >= 200 && result.status < 500) return result
         throw new Error(`status ${result.status}`)
       } catch (cause) {

@@ -115,7 +115,12 @@ export class Revocations {
 
   async #fetch(url: string, config: RevocationConfig, call: Partial<HttpCall> = {}): Promise<Buffer> {
     const limits = { timeoutMs: config.http_timeout, skipsVerification: !config.ssl_verify }
-    const { status, body } = await this.#http.send({ url: new URL(url), ...limits, ...call })
+    const { status, body } = await this.#http.send({
+      url: new URL(url),
+      ...limits,
+      ...call,
+      isRepeatable: true,
+    })
     if (status !== 200) throw new Error(`status ${status}`)
     return body
   }

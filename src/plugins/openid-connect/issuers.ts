@@ -91,7 +91,12 @@ export class Issuers {
   /** @throws {IssuerAway} also for a status by which the issuer says that it cannot answer now */
   async send(settings: Settings, call: Omit<HttpCall, 'timeoutMs'>): Promise<HttpResult> {
     const result = await this.#http
-      .send({ ...call, timeoutMs: settings.timeout, skipsVerification: !settings.ssl_verify })
+      .send({
+        ...call,
+        timeoutMs: settings.timeout,
+        skipsVerification: !settings.ssl_verify,
+        isRepeatable: true,
+      })
       .catch((error: Error) => {
         throw this.away(call.url, error.message)
       })
