@@ -1,7 +1,7 @@
 // Creates a self-signed certificate, so that the TLS listener works without configuration. Node can only read
 // certificates, so this encodes the necessary fields of RFC 5280 in DER.
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
-import { bits, field, integer, oid, sequence } from '../../base/der.ts'
+import { bits, element, integer, oid, sequence } from '../../base/der.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 
 export interface SelfSignedOptions {
@@ -39,7 +39,7 @@ function certificateOf(
 ): Buffer {
   const ecdsaWithSha256 = sequence(oid('1.2.840.10045.4.3.2'))
   const body = sequence(
-    field(0xa0, integer(Buffer.of(2))),
+    element(0xa0, integer(Buffer.of(2))),
     // The first byte keeps the number positive.
     integer(Buffer.from(`01${serial}`, 'hex')),
     ecdsaWithSha256,
@@ -47,7 +47,7 @@ function certificateOf(
     sequence(time(validFrom), time(validTo)),
     name(),
     publicKey.export({ type: 'spki', format: 'der' }),
-    field(0xa3, sequence(...extensions())),
+    element(0xa3, sequence(...extensions())),
   )
   return sequence(body, ecdsaWithSha256, bits(sign('sha256', body, privateKey)))
 }
@@ -55,29 +55,29 @@ function certificateOf(
 /** Valid for servers only, so that trusting it does not mean trusting certificates signed with its key. */
 function extensions(): Buffer[] {
   const names = sequence(
-    field(0x82, Buffer.from('localhost')),
-    field(0x87, Buffer.of(127, 0, 0, 1)),
-    field(0x87, Buffer.concat([Buffer.alloc(15), Buffer.of(1)])),
+    element(0x82, Buffer.from('localhost')),
+    element(0x87, Buffer.of(127, 0, 0, 1)),
+    element(0x87, Buffer.concat([Buffer.alloc(15), Buffer.of(1)])),
   )
-  const critical = field(0x01, Buffer.of(0xff))
+  const critical = element(0x01, Buffer.of(0xff))
   const serverAuth = sequence(oid('1.3.6.1.5.5.7.3.1'))
   return [
-    sequence(oid('2.5.29.19'), critical, field(0x04, sequence())),
-    sequence(oid('2.5.29.17'), field(0x04, names)),
-    sequence(oid('2.5.29.37'), field(0x04, serverAuth)),
+    sequence(oid('2.5.29.19'), critical, element(0x04, sequence())),
+    sequence(oid('2.5.29.17'), element(0x04, names)),
+    sequence(oid('2.5.29.37'), element(0x04, serverAuth)),
   ]
 }
 
 function name(): Buffer {
   // The country is a PrintableString, other fields are UTF-8.
-  const text = (type: string, value: string) => field(type === '2.5.4.6' ? 0x13 : 0x0c, Buffer.from(value))
-  return sequence(...subject.map(([type, value]) => field(0x31, sequence(oid(type), text(type, value)))))
+  const text = (type: string, value: string) => element(type === '2.5.4.6' ? 0x13 : 0x0c, Buffer.from(value))
+  return sequence(...subject.map(([type, value]) => element(0x31, sequence(oid(type), text(type, value)))))
 }
 
 /** Two-digit years up to 2049, then four digits (RFC 5280, 4.1.2.5). */
 function time(ms: number): Buffer {
   const digits = `${new Date(ms).toISOString().replaceAll(/[-:T]|\..*/g, '')}Z`
-  return digits < '2050' ? field(0x17, Buffer.from(digits.slice(2))) : field(0x18, Buffer.from(digits))
+  return digits < '2050' ? element(0x17, Buffer.from(digits.slice(2))) : element(0x18, Buffer.from(digits))
 }
 
 function lines(der: Buffer): string {

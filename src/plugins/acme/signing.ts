@@ -1,7 +1,7 @@
 // Keys, and the messages that they sign: requests to the issuer (RFC 7515) and requests for certificates (RFC 2986).
 import { createHash, createHmac, createPublicKey, generateKeyPair, type KeyObject, sign } from 'node:crypto'
 import { promisify } from 'node:util'
-import { bits, field, integer, oid, sequence } from '../../base/der.ts'
+import { bits, element, integer, oid, sequence } from '../../base/der.ts'
 import type { JsonObject } from '../../base/json.ts'
 
 const curveBits: Readonly<Record<string, number>> = { 'P-256': 256, 'P-384': 384, 'P-521': 512 }
@@ -74,18 +74,21 @@ function message(
 
 /** Returns a request for a certificate with one name, in DER. */
 export function certificateRequest(name: string, key: KeyObject): Buffer {
-  const commonName = field(0x31, sequence(oid('2.5.4.3'), field(0x0c, Buffer.from(name))))
-  const alternativeName = sequence(oid('2.5.29.17'), field(0x04, sequence(field(0x82, Buffer.from(name)))))
-  const extensionRequest = sequence(oid('1.2.840.113549.1.9.14'), field(0x31, sequence(alternativeName)))
+  const commonName = element(0x31, sequence(oid('2.5.4.3'), element(0x0c, Buffer.from(name))))
+  const alternativeName = sequence(
+    oid('2.5.29.17'),
+    element(0x04, sequence(element(0x82, Buffer.from(name)))),
+  )
+  const extensionRequest = sequence(oid('1.2.840.113549.1.9.14'), element(0x31, sequence(alternativeName)))
   const body = sequence(
     integer(Buffer.of(0)),
     name.length <= commonNameMax ? sequence(commonName) : sequence(),
     createPublicKey(key).export({ type: 'spki', format: 'der' }),
-    field(0xa0, extensionRequest),
+    element(0xa0, extensionRequest),
   )
   const withSha256 =
     key.asymmetricKeyType === 'rsa'
-      ? sequence(oid('1.2.840.113549.1.1.11'), field(0x05, Buffer.alloc(0)))
+      ? sequence(oid('1.2.840.113549.1.1.11'), element(0x05, Buffer.alloc(0)))
       : sequence(oid('1.2.840.10045.4.3.2'))
   return sequence(body, withSha256, bits(sign('sha256', body, key)))
 }

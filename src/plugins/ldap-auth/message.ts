@@ -1,5 +1,5 @@
 // Encodes and parses the LDAP messages (RFC 4511) of a login.
-import { type Element, element, elementsOf, integer, numberOf, tags, text } from './ber.ts'
+import { type Element, element, elementsOf, integer, numberOf, tags, text } from '../../base/der.ts'
 
 const version = 3
 const startTlsName = '1.3.6.1.4.1.1466.20037'
@@ -44,7 +44,7 @@ export function parseAnswer(bytes: Buffer): Answer {
   if (message?.tag !== tags.sequence) throw new RangeError('not an LDAP message')
   const [id, operation] = elementsOf(message.content)
   const [code, matched, diagnostic] = operation && isAnswer(operation) ? elementsOf(operation.content) : []
-  const isWhole = matched?.tag === tags.text && diagnostic?.tag === tags.text
+  const isWhole = matched?.tag === tags.octets && diagnostic?.tag === tags.octets
   if (id?.tag !== tags.integer || code?.tag !== tags.enumerated || !isWhole) {
     throw new RangeError('not an LDAP response')
   }

@@ -1,8 +1,17 @@
 // Writes the requests of the Online Certificate Status Protocol, and reads its responses (RFC 6960).
 import { createHash, X509Certificate } from 'node:crypto'
-import { field, sequence } from '../../base/der.ts'
+import {
+  type Element,
+  element,
+  hexOf,
+  partAt,
+  partsOf,
+  readElement,
+  sequence,
+  tags,
+  timeOf,
+} from '../../base/der.ts'
 import type { Chain } from './chain.ts'
-import { type Element, hexOf, partAt, partsOf, readElement, tags, timeOf } from './der.ts'
 import { extensionOf, fieldsOf, isIssuedBy, isSignedBy, isValidAt } from './x509.ts'
 
 const ocspAccess = '2b06010505073001'
@@ -26,7 +35,7 @@ export function ocspRequest(chain: Chain): Buffer {
 
 /** All responders know SHA-1 (RFC 5019, 2.1.1), which only names the issuer here. */
 function identifiersOf([own, issuer]: Chain): Buffer[] {
-  const hashed = (bytes: Buffer) => field(tags.octets, createHash('sha1').update(bytes).digest())
+  const hashed = (bytes: Buffer) => element(tags.octets, createHash('sha1').update(bytes).digest())
   return [hashed(fieldsOf(own).issuer.bytes), hashed(fieldsOf(issuer).key), fieldsOf(own).serial.bytes]
 }
 

@@ -1,6 +1,7 @@
 // Asks the issuer of a verified certificate whether it has revoked it: by OCSP, or else by its list.
 import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
+import { partAt, readElement } from '../../base/der.ts'
 import { describeError } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
@@ -8,7 +9,6 @@ import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { type HttpCall, HttpClient } from '../../plugin-kit/http-client.ts'
 import type { Chain } from './chain.ts'
 import type { Client } from './client.ts'
-import { partAt, readElement } from './der.ts'
 import { ocspRequest, responderUrlsOf, saysRevoked } from './ocsp.ts'
 import { isListed, listUrlsOf, type RevocationList, readRevocationList } from './revocation-list.ts'
 
