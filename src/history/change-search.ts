@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../base/stamp.ts'
 import type { LogEvent } from '../event-log/event.ts'
-import { historyLimits, type LoggedChange, toLoggedChange } from '../event-log/history.ts'
+import { type LoggedChange, pageLimits, toLoggedChange } from '../event-log/event-pages.ts'
 import { type ChangeHead, type ChangeLog, eventColumns, headOf, lastOfEvent } from './change-log.ts'
 
 export interface ChangeSearch {
@@ -63,7 +63,7 @@ const deletionSeed = 1
 export async function searchChanges(
   log: ChangeLog,
   search: ChangeSearch,
-  searchedMax = historyLimits.searchedMax,
+  searchedMax = pageLimits.searchedMax,
 ): Promise<FoundChanges> {
   const { after, size, ids } = search
   const lowest = ids ? after : Math.max(after, search.until - searchedMax)

@@ -1,6 +1,6 @@
 // Keeps an undo away from the certificates that acme has got meanwhile. The history hides these changes, and taking one
 // back would cost a site its certificate and the operator an order.
-import type { LoggedChange } from '../event-log/history.ts'
+import type { LoggedChange } from '../event-log/event-pages.ts'
 import type { Entity } from '../model/schema.ts'
 import { isIssuedRow } from '../model/stored.ts'
 import type { WholeChange } from './change-log.ts'

@@ -13,7 +13,7 @@ import type {
 } from '../../src/cluster/membership/registry.ts'
 import { DatastoreUnusable } from '../../src/database/errors.ts'
 import { asRefusalOfWrites } from '../../src/database/gate.ts'
-import type { LogPage } from '../../src/event-log/history.ts'
+import type { LogPage } from '../../src/event-log/event-pages.ts'
 import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { writeEach } from '../../src/store/row-changes.ts'
 import type {
@@ -48,7 +48,7 @@ export function simulatedForms(session: Session): AgentDatastore {
       hasBoth: (one, other) => session.ask((datastore) => datastore.has(one) && datastore.has(other)),
       prune: ({ keepEvents }) => session.ask((datastore) => datastore.prune(keepEvents), 'commit'),
     },
-    history: { read: ({ after }) => session.ask((datastore) => emptyPageAfter(datastore, after)) },
+    eventPages: { read: ({ after }) => session.ask((datastore) => emptyPageAfter(datastore, after)) },
     subscribe: session.subscribe,
     store: new SimulatedStore(session),
     registry: new SimulatedRegistry(session),

@@ -1,7 +1,7 @@
 // An Admin API with an event log on Postgres and a follower.
 
 import type { LogEvent } from '../../src/event-log/event.ts'
-import { History } from '../../src/event-log/history.ts'
+import { EventPages } from '../../src/event-log/event-pages.ts'
 import type { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import type { Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import { EventFeed } from '../../src/node/agent/event-feed.ts'
@@ -44,7 +44,7 @@ export async function startEventNode(
   options: Partial<Kong08AdminOptions> = {},
 ): Promise<EventNode> {
   const database = openDatabase(test)
-  const feed = new EventFeed(new History(database))
+  const feed = new EventFeed(new EventPages(database))
   const node = await startNode(test, { makeSubscriber: (log) => new Teller(log, feed) })
   const admin = await startAdmin(new PostgresStore(database), { log: feed, ...options })
   return {

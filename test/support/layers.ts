@@ -191,9 +191,8 @@ const sideDoors: readonly string[] = [
   'src/dev/shell.ts',
   'src/event-log/digest.ts',
   'src/event-log/event.ts',
-  'src/event-log/history.ts',
+  'src/event-log/event-pages.ts',
   'src/event-log/log-pruner.ts',
-  'src/event-log/transactions.ts',
   'src/lua/fields/custom-fields.ts',
   'src/rpc/wire.ts',
 ]

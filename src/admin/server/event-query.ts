@@ -1,7 +1,7 @@
 // Query parameters of `/cluster/events`.
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
-import type { EventFilter } from '../../event-log/history.ts'
+import type { EventFilter } from '../../event-log/event-pages.ts'
 import { coerce } from '../../tables/coerce.ts'
 import { ValidationError } from '../../tables/errors.ts'
 

@@ -10,7 +10,7 @@ import { codeOf } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Position } from '../../base/stamp.ts'
-import type { EventFilter, LoggedChange, LogPage } from '../../event-log/history.ts'
+import type { EventFilter, LoggedChange, LogPage } from '../../event-log/event-pages.ts'
 import type { LogView, LogWatcher } from './log-view.ts'
 
 export interface StreamOptions {

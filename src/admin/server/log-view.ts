@@ -1,6 +1,6 @@
 // The change log as the Admin API reads it, from the datastore and live from this node.
 import type { Stamp } from '../../base/stamp.ts'
-import type { LoggedChange, LogPage, LogRequest } from '../../event-log/history.ts'
+import type { LoggedChange, LogPage, LogRequest } from '../../event-log/event-pages.ts'
 
 export interface LogWatcher {
   /** Receives applied events in order. Must not throw. */

@@ -2,7 +2,7 @@
 // node has no table for may be secret, so only its name is shown.
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { LoggedChange } from '../../event-log/history.ts'
+import type { LoggedChange } from '../../event-log/event-pages.ts'
 import { readersColumns } from '../../model/masked-table.ts'
 import { commonFields, type Table, type TableFields } from '../../tables/define.ts'
 import { holdsSecret, maskTable } from '../../tables/masks.ts'

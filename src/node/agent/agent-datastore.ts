@@ -6,7 +6,7 @@ import type { Registry } from '../../cluster/membership/registry.ts'
 import type { Database } from '../../database/database.ts'
 import type { Gate } from '../../database/gate.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
-import { History } from '../../event-log/history.ts'
+import { EventPages } from '../../event-log/event-pages.ts'
 import type { PrunableLog } from '../../event-log/log-pruner.ts'
 import type { Subscribe } from '../../event-log/notification-listener.ts'
 import { PostgresEventLog } from '../../event-log/postgres-event-log.ts'
@@ -17,7 +17,7 @@ import type { Store } from '../../store/store.ts'
 export interface AgentDatastore {
   readonly log: EventLog & PrunableLog
   /** The log for the Admin API. */
-  readonly history: Pick<History, 'read'>
+  readonly eventPages: Pick<EventPages, 'read'>
   /** Listens for notifications about new events. */
   readonly subscribe: Subscribe
   readonly store: Store
@@ -33,7 +33,7 @@ export function postgresDatastore(
 ): AgentDatastore {
   return {
     log: new PostgresEventLog(database),
-    history: new History(database),
+    eventPages: new EventPages(database),
     subscribe: (onPayload) => postgresSubscription(database, clock, onPayload, logger),
     store: new PostgresStore(database, { clock, logger }),
     registry: new PostgresRegistry(database),

@@ -93,11 +93,11 @@ export class Agent {
     const { clock, random } = services
     this.#settle = options.settle ?? (() => undefined)
     const logger = services.logger.scope('event-log')
-    const { log, history, subscribe, store, registry, gate } = datastore
-    this.events = new EventFeed(history)
+    const { log, eventPages, subscribe, store, registry, gate } = datastore
+    this.events = new EventFeed(eventPages)
     const copyLogger = services.logger.scope('local-copy')
     const copyDeps = {
-      isLost: (stamp: Stamp) => this.#mayLack(history, stamp),
+      isLost: (stamp: Stamp) => this.#mayLack(eventPages, stamp),
       clock,
       random,
       logger: copyLogger,
@@ -115,7 +115,8 @@ export class Agent {
         clock,
         logger: copyLogger,
       })
-    this.lostChanges = options.saveLoss && new LostChanges({ history, save: options.saveLoss, clock, logger })
+    this.lostChanges =
+      options.saveLoss && new LostChanges({ eventPages, save: options.saveLoss, clock, logger })
     this.cluster = new Cluster({
       ...cluster,
       receipts: this.#resumption?.receipts,
@@ -309,9 +310,9 @@ export class Agent {
    * A restore that goes on after an error can lack the rows of a table, although its log has the stamp. And a log that
    * has pruned the position may be of another cluster.
    */
-  async #mayLack(history: AgentDatastore['history'], stamp: Stamp): Promise<boolean> {
+  async #mayLack(eventPages: AgentDatastore['eventPages'], stamp: Stamp): Promise<boolean> {
     if (!this.#isRestored)
-      return (await history.read({ after: stamp.position, size: 0 })).digest !== stamp.digest
+      return (await eventPages.read({ after: stamp.position, size: 0 })).digest !== stamp.digest
     this.#isRestored = false
     return true
   }

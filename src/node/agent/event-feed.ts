@@ -2,22 +2,27 @@
 import type { LogView, LogWatcher } from '../../admin/server/log-view.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
-import { type History, type LogPage, type LogRequest, toLoggedChange } from '../../event-log/history.ts'
+import {
+  type EventPages,
+  type LogPage,
+  type LogRequest,
+  toLoggedChange,
+} from '../../event-log/event-pages.ts'
 
 /** Watchers run in the tick that applies a change. Larger transactions are not passed on but read from the log. */
 const eventsMax = 100
 
 export class EventFeed implements LogView {
-  readonly #history: Pick<History, 'read'>
+  readonly #eventPages: Pick<EventPages, 'read'>
   readonly #watchers = new Set<LogWatcher>()
   #applied: Stamp = { position: -1, digest: '' }
 
-  constructor(history: Pick<History, 'read'>) {
-    this.#history = history
+  constructor(eventPages: Pick<EventPages, 'read'>) {
+    this.#eventPages = eventPages
   }
 
   read(request: LogRequest): Promise<LogPage> {
-    return this.#history.read(request)
+    return this.#eventPages.read(request)
   }
 
   applied(): Stamp {

@@ -5,7 +5,7 @@ import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
-import { type History, type LoggedChange, toLoggedChange } from '../../event-log/history.ts'
+import { type EventPages, type LoggedChange, toLoggedChange } from '../../event-log/event-pages.ts'
 
 /** The end of the history that this node has applied. */
 export interface AppliedTail {
@@ -22,7 +22,7 @@ export interface Loss {
 }
 
 export interface LostChangesDeps {
-  readonly history: Pick<History, 'read'>
+  readonly eventPages: Pick<EventPages, 'read'>
   /** Stores the report without secrets, and returns the path of its file. */
   readonly save: (loss: Loss) => Promise<string>
   readonly clock: Clock
@@ -84,7 +84,7 @@ export class LostChanges {
     let [low, firstLost] = [0, stamps.length]
     // Most reloads lose nothing, which the newest stamp shows in one read.
     for (let at = firstLost - 1; low < firstLost; at = (low + firstLost) >> 1) {
-      if (await isLost(this.#deps.history, stamps[at] as Stamp)) firstLost = at
+      if (await isLost(this.#deps.eventPages, stamps[at] as Stamp)) firstLost = at
       else low = at + 1
     }
     const events = transactions.slice(Math.max(0, firstLost - 1)).flat()
@@ -114,8 +114,8 @@ export class LostChanges {
 }
 
 /** A pruned position proves no loss. */
-async function isLost(history: Pick<History, 'read'>, { position, digest }: Stamp): Promise<boolean> {
-  const page = await history.read({ after: position, size: 0 })
+async function isLost(eventPages: Pick<EventPages, 'read'>, { position, digest }: Stamp): Promise<boolean> {
+  const page = await eventPages.read({ after: position, size: 0 })
   return position >= page.firstKept && page.digest !== digest
 }
 

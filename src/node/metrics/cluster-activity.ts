@@ -9,7 +9,7 @@ import {
   type Transaction,
   type TransactionPage,
   type TransactionRequest,
-} from '../../event-log/transactions.ts'
+} from '../../history/transaction-search.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
 import {
   type Counts,

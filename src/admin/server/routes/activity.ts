@@ -2,7 +2,7 @@
 
 import type { RouterContext } from '@koa/router'
 import type { Json, JsonObject } from '../../../base/json.ts'
-import type { Transaction, TransactionPage, TransactionRequest } from '../../../event-log/transactions.ts'
+import type { Transaction, TransactionPage, TransactionRequest } from '../../../history/transaction-search.ts'
 import type {
   Change,
   MemberList,

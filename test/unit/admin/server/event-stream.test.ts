@@ -8,7 +8,7 @@ import type { LogView, LogWatcher } from '../../../../src/admin/server/log-view.
 import { TroopError } from '../../../../src/base/errors.ts'
 import { silentLogger } from '../../../../src/base/logger.ts'
 import type { Stamp } from '../../../../src/base/stamp.ts'
-import type { LoggedChange, LogPage, LogRequest } from '../../../../src/event-log/history.ts'
+import type { LoggedChange, LogPage, LogRequest } from '../../../../src/event-log/event-pages.ts'
 import { until } from '../../../support/log.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 

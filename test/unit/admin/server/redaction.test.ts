@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { Redaction } from '../../../../src/admin/server/redaction.ts'
 import type { Json, JsonObject, Row } from '../../../../src/base/json.ts'
-import type { LoggedChange } from '../../../../src/event-log/history.ts'
+import type { LoggedChange } from '../../../../src/event-log/event-pages.ts'
 import { PluginShapes } from '../../../../src/kong08/admin/plugin-shapes.ts'
 import { api } from '../../../../src/kong08/entities/api.ts'
 import { coreEntities } from '../../../../src/kong08/entities/entities.ts'

@@ -25,7 +25,7 @@ describe('the report of lost changes', () => {
     const clock = new ManualClock()
     const seen = { saved: [] as Loss[], errors: [] as unknown[], isAway: false, isFull: false }
     const lostChanges = new LostChanges({
-      history: {
+      eventPages: {
         async read({ after }) {
           if (seen.isAway) throw new DatastoreAway(undefined)
           const digest = after < firstKept ? null : `${after <= lastKept ? 'old' : 'new'} ${after}`

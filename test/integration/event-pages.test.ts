@@ -1,7 +1,7 @@
 // The log read as people read it, on a real one.
 import { expect } from 'chai'
 import type { Database } from '../../src/database/database.ts'
-import { History, type HistoryLimits, type LogRequest } from '../../src/event-log/history.ts'
+import { EventPages, type LogRequest, type PageLimits } from '../../src/event-log/event-pages.ts'
 import { openDatabase } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
@@ -22,9 +22,9 @@ describe('log history', () => {
     await test.drop()
   })
 
-  const read = (request: Partial<LogRequest>, limits?: HistoryLimits) =>
-    new History(database, limits).read({ after: -1, size: 1000, ...request })
-  const positions = async (request: Partial<LogRequest>, limits?: HistoryLimits) =>
+  const read = (request: Partial<LogRequest>, limits?: PageLimits) =>
+    new EventPages(database, limits).read({ after: -1, size: 1000, ...request })
+  const positions = async (request: Partial<LogRequest>, limits?: PageLimits) =>
     (await read(request, limits)).events.map(({ position }) => position - base)
   const addConsumers = (...names: string[]) =>
     test.query('insert into consumers (username) select unnest($1::text[])', [names])

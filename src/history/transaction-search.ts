@@ -2,8 +2,8 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
-import type { LogEvent } from './event.ts'
-import { historyLimits, type LoggedChange, toLoggedChange } from './history.ts'
+import type { LogEvent } from '../event-log/event.ts'
+import { type LoggedChange, pageLimits, toLoggedChange } from '../event-log/event-pages.ts'
 
 export interface TransactionRequest {
   /** Only transactions that begin below it; undefined for the newest. */
@@ -59,7 +59,7 @@ interface Row extends Omit<LogEvent, 'position'> {
 export async function readTransactions(
   database: Database,
   request: TransactionRequest,
-  searchedMax = historyLimits.searchedMax,
+  searchedMax = pageLimits.searchedMax,
 ): Promise<TransactionPage> {
   const { before = Number.MAX_SAFE_INTEGER, size } = request
   // Rows stream from the index, so the limit ends the search. The last event may lie above `before`.

@@ -33,7 +33,7 @@ export interface LogPage {
   readonly digest: string | null
 }
 
-export interface HistoryLimits {
+export interface PageLimits {
   /** Limit of positions searched per page. */
   readonly searchedMax: number
   /** Limit of body bytes per page. A larger first event is returned alone. */
@@ -41,7 +41,7 @@ export interface HistoryLimits {
 }
 
 /** Measured: 2 µs per body without the search word, 12 µs with it. A page takes the server 0.1 to 0.6 s at most. */
-export const historyLimits: HistoryLimits = Object.freeze({ searchedMax: 50_000, pageBytes: 2 ** 20 })
+export const pageLimits: PageLimits = Object.freeze({ searchedMax: 50_000, pageBytes: 2 ** 20 })
 
 /** Every row repeats the ends of the log. Without events, one row has a null position. */
 interface Row {
@@ -56,11 +56,11 @@ interface Row {
   readonly body: string | null
 }
 
-export class History {
+export class EventPages {
   readonly #database: Database
-  readonly #limits: HistoryLimits
+  readonly #limits: PageLimits
 
-  constructor(database: Database, limits: HistoryLimits = historyLimits) {
+  constructor(database: Database, limits: PageLimits = pageLimits) {
     this.#database = database
     this.#limits = limits
   }
