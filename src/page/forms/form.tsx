@@ -3,7 +3,8 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Row } from '../../base/json.ts'
-import type { Change, ChangeList } from '../../reports/cluster-activity.ts'
+import type { HistoryEntry, HistoryPage } from '../../reports/history.ts'
+import type { Kind } from '../kinds.ts'
 import { useAction, WriteFailure } from '../parts/buttons.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { read } from '../state/admin-client.ts'
@@ -120,10 +121,11 @@ function useUnloadWarning(isNeeded: boolean): void {
   }, [isNeeded])
 }
 
-/** Returns the last change of the row itself, if it is among the last that name it. */
-export async function readLastChange({ id }: Row): Promise<Change | undefined> {
-  const { data } = await read<ChangeList>('/cluster/changes', { search: String(id), size: 20 })
-  return data.find(({ event }) => (event.new ?? event.old)?.id === id)
+/** Returns the last change of the row itself, if it is among the last 20 changes of the row and its parts. */
+export async function readLastChange({ entity }: Kind, { id }: Row): Promise<HistoryEntry | undefined> {
+  const query = { entity, name: String(id), size: 20, rows: 5, all: 'true' }
+  const { data } = await read<HistoryPage>('/history', query)
+  return data.find(({ changes }) => changes.some((change) => change.id === id))
 }
 
 interface ConflictProps {
@@ -136,8 +138,8 @@ interface ConflictProps {
 /** Shows both changes. Saving then writes the changed fields alone, so the other change stays in all others. */
 function Conflict({ editor, draft, onSave, children }: ConflictProps) {
   const [before, theirs] = [draft.stored.value?.row ?? null, draft.conflict.value?.row ?? {}]
-  const event = useLoad(() => readLastChange(theirs), [theirs]).data?.event
-  const author = (event && authorOf(event)) ?? 'someone'
+  const change = useLoad(() => readLastChange(draft.kind, theirs), [theirs]).data
+  const author = (change && authorOf(change)) ?? 'someone'
   const saveOnTop = () => {
     draft.acceptConflict()
     onSave()
@@ -146,7 +148,7 @@ function Conflict({ editor, draft, onSave, children }: ConflictProps) {
     <div class="conflict">
       <h2 class="say fail" tabIndex={-1} data-invalid>
         Not saved: {author} changed {draft.kind.nameOf(theirs)}
-        {event && ` ${ago(event.at)}`}.
+        {change && ` ${ago(Date.parse(change.at))}`}.
       </h2>
       <section aria-label="The other change">
         <h3>The other change</h3>

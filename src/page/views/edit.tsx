@@ -2,7 +2,8 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Row } from '../../base/json.ts'
-import { type Change, hasManyErrors } from '../../reports/cluster-activity.ts'
+import { hasManyErrors } from '../../reports/cluster-activity.ts'
+import type { HistoryEntry } from '../../reports/history.ts'
 import { Draft } from '../forms/draft.ts'
 import { Editor, type Saved } from '../forms/editor.ts'
 import { Form, readLastChange } from '../forms/form.tsx'
@@ -111,7 +112,7 @@ function RowView(props: EditProps) {
   const beginsWithErrors = useRef<boolean | undefined>(undefined)
   // This searches the log, so the form does not wait for it.
   const version = opened?.main.stored.value
-  const change = useLoad(async () => version && readLastChange(version.row), [version?.tag]).data
+  const change = useLoad(async () => version && readLastChange(kind, version.row), [version?.tag]).data
   useEffect(() => () => opened?.suspend(url), [opened])
   useEffect(() => {
     if (!saved) return
@@ -184,16 +185,16 @@ function UnfinishedRoute() {
 }
 
 /** Keeps its line while the change is searched for. */
-function LastChange({ row, change }: { readonly row: Row; readonly change: Change | undefined }) {
+function LastChange({ row, change }: { readonly row: Row; readonly change: HistoryEntry | undefined }) {
   return (
     <span class="line">
       {change && (
         <>
           Last changed{' '}
           <a href={href('/history', { q: String(row.id) })}>
-            <Time at={change.event.at} format={momentOf} />
+            <Time at={Date.parse(change.at)} format={momentOf} />
           </a>{' '}
-          by {authorOf(change.event) ?? 'someone'}.
+          by {authorOf(change) ?? 'someone'}.
         </>
       )}
     </span>
