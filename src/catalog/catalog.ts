@@ -4,8 +4,8 @@ import type { Position } from '../base/stamp.ts'
 import type { Lookup, Table } from '../tables/define.ts'
 
 /**
- * The catalog as one request sees it. A request whose view no longer holds is resolved again from the start, so that it
- * never combines lookups of different positions.
+ * The catalog as one request sees it. A request whose view no longer holds at a lookup is resolved again from the start, so
+ * that it never combines lookups of different positions.
  */
 export interface View {
   /** Returns the row under the key, or null if there is none. Synchronous when it is in memory. */
@@ -31,8 +31,11 @@ export interface Catalog {
    * @throws {LookupUnavailable} as `view`
    */
   waitForPosition(position: Position, signal: AbortSignal): Promise<void>
-  /** @throws {LookupUnavailable} if this thread receives no changes, so that even projections may be outdated */
-  view(): View
+  /**
+   * @param onLookup  called when a lookup of the view has ended, before its caller gets the result; it must not throw
+   * @throws {LookupUnavailable} if this thread receives no changes, so that even projections may be outdated
+   */
+  view(onLookup?: () => void): View
 }
 
 /** An in-memory structure that follows a whole table, e.g. the router. It is patched in the tick that applies an event. */

@@ -118,8 +118,8 @@ export class WorkerCatalog implements Catalog {
   }
 
   /** @throws {LookupUnavailable} as `position` */
-  view(): View {
-    return new WorkerView(this.#catchUp(), this.#source)
+  view(onLookup?: () => void): View {
+    return new WorkerView(this.#catchUp(), this.#source, onLookup)
   }
 
   close(): void {
@@ -287,10 +287,12 @@ const noRows: readonly Row[] = []
 class WorkerView implements View {
   readonly #source: ViewSource
   readonly #opened: State
+  readonly #onLookup: (() => void) | undefined
   /** A key that was read twice is here twice, so the view does not hold if the values differ. */
   readonly #reads: ViewRead[] = []
 
-  constructor(opened: State, source: ViewSource) {
+  constructor(opened: State, source: ViewSource, onLookup: (() => void) | undefined) {
+    this.#onLookup = onLookup
     this.#opened = opened
     this.#source = source
   }
@@ -331,6 +333,7 @@ class WorkerView implements View {
     const recorded = found.then(
       ({ value, isStale }) => this.#record(key, query, value, isStale),
       (cause) => {
+        this.#onLookup?.()
         throw new LookupUnavailable(key, cause)
       },
     )
@@ -341,6 +344,7 @@ class WorkerView implements View {
 
   #record(key: string, query: Query, value: CachedValue | null, isStale: boolean): CachedValue | null {
     this.#reads.push({ key, query, value, isStale })
+    this.#onLookup?.()
     return value
   }
 }

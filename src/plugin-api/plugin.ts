@@ -81,7 +81,8 @@ export interface Plugin {
 
 /**
  * `access` returns nothing to let the request pass, returns an answer, or throws a Refusal; other errors become a 500.
- * It runs again on a fresh request if the configuration changes meanwhile. `headers` and `log` run for every request,
+ * It runs again on a fresh request if a lookup finds that the configuration has changed: see `AccessTools.once`.
+ * `headers` and `log` run for every request,
  * even if the gateway or an earlier plugin answered it.
  */
 export interface Phases<Config = JsonObject> {
@@ -131,6 +132,11 @@ export interface AccessTools {
   readonly plugin: Row
   /** Undefined for a request that an API has matched: APIs have no vaults. */
   readonly vaults?: VaultValues | undefined
+  /**
+   * Calls `start` the first time that this plugin uses `key` for this request, and returns the same result, or the same
+   * promise, in every further run of `rewrite` and `access`. Nothing is kept if `start` throws, or in `certificate`.
+   */
+  readonly once: <T>(key: string, start: () => T) => T
   /**
    * Set if nothing but the answer is wanted: nothing may be sent, written or counted. Takes the reason, e.g. `413 of 900
    * used this minute`. A plugin that cannot tell the outcome of this request adds `unknown`, and returns nothing.

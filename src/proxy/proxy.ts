@@ -141,6 +141,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       kong08: options.kong08(chains, product),
     })
     const resolver = new RequestResolver({
+      hasUpstream: host.hasUpstream,
       catalog,
       routing,
       readConsistency,

@@ -74,13 +74,14 @@ export class ScriptedCatalog implements Catalog {
     }
   }
 
-  view(): View {
+  view(onLookup?: () => void): View {
     const given: { query: Query; rows: readonly Row[] }[] = []
     const ask = (...[entity, lookup, ...values]: Parameters<View['many']>) => {
       const query = { entity, lookup, values }
       const answer = () => {
         const rows = this.#answer(query)
         given.push({ query, rows })
+        onLookup?.()
         return rows
       }
       const held = this.onLookup(cacheKey(lookup, values))

@@ -4,9 +4,11 @@ import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
+import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { freeAddress } from '../support/free-port.ts'
+import { lookUpAnyRow } from '../support/late-lookup.ts'
 import { ask } from '../support/raw-http.ts'
 import { RoutePlugin } from '../support/route-plugin.ts'
 
@@ -16,7 +18,13 @@ describe('forward-auth', () => {
   let questions: IncomingMessage[]
   let respond: (response: ServerResponse) => unknown
   before(async () => {
-    plugin = await RoutePlugin.start('forward-auth')
+    const late = definePlugin({
+      name: 'late',
+      priority: 5,
+      phases: { access: (_request, _config, tools) => lookUpAnyRow(tools) },
+    })
+    plugin = await RoutePlugin.start('forward-auth', { plugins: [late] })
+    plugin.gateway.add('plugins', { name: 'late', config: {} })
     judge = await new Upstream().start()
     judge.answer = (request, response) => {
       questions.push(request)

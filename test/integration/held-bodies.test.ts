@@ -7,6 +7,7 @@ import type { Row } from '../../src/base/json.ts'
 import { type Phases, Refusal } from '../../src/plugin-api/plugin.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
+import { lookUpAnyRow } from '../support/late-lookup.ts'
 import { pluginPair } from '../support/plugin-pair.ts'
 import { forEachProtocol } from '../support/protocol-variants.ts'
 import { connect, type RawRequest, type RawResponse } from '../support/raw-http.ts'
@@ -247,11 +248,11 @@ forEachProtocol('buffered bodies', (way) => {
 
     it('reads a body once although a configuration change restarts the request', async () => {
       first = {
-        async access(request) {
+        async access(request, _config, tools) {
           bodies.push((await request.readBody()).toString())
           if (bodies.length === 1)
             gateway.catalog.put('plugins', { ...(gateway.addPlugin(api, 'cors') as Row) })
-          return undefined
+          return lookUpAnyRow(tools)
         },
       }
       second = reads()

@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { lookUpAnyRow } from '../support/late-lookup.ts'
 import { LuaGateway } from '../support/lua-gateway.ts'
 import { ask } from '../support/raw-http.ts'
 
@@ -11,11 +12,11 @@ describe("Lua's phase rewrite", () => {
   const waiting = definePlugin({
     name: 'waiting',
     phases: {
-      async access() {
+      async access(_request, _config, tools) {
         const act = meanwhile
         meanwhile = undefined
         await act?.()
-        return undefined
+        return lookUpAnyRow(tools)
       },
     },
   })
@@ -116,7 +117,7 @@ describe("Lua's phase rewrite", () => {
       }
     })
 
-  it('runs again if its code changes while the request waits', async () => {
+  it('runs again if its code changes before a lookup', async () => {
     await rewrite('ngx.req.set_header("X-Internal", "yes")')
     meanwhile = async () => {
       lua.reset()

@@ -1,8 +1,9 @@
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { type AccessTools, definePlugin } from '../../src/plugin-api/plugin.ts'
 import { BenchClock } from '../../src/testing/bench-clock.ts'
+import { lookUpAnyRow } from '../support/late-lookup.ts'
 import { LuaGateway, luaOptions } from '../support/lua-gateway.ts'
 import { ask } from '../support/raw-http.ts'
 
@@ -10,8 +11,11 @@ describe('pre-function and post-function', () => {
   let lua: LuaGateway
   const clock = new BenchClock()
   /** Requests wait in this plugin, between the two others, until the test lets them go. */
-  let gate: (() => Promise<undefined>) | undefined
-  const waiting = definePlugin({ name: 'waiting', phases: { access: () => gate?.() } })
+  let gate: ((tools: AccessTools) => Promise<undefined>) | undefined
+  const waiting = definePlugin({
+    name: 'waiting',
+    phases: { access: (_request, _config, tools) => gate?.(tools) },
+  })
   before(async () => {
     lua = await LuaGateway.start({ plugins: [waiting], clock, lua: luaOptions({ modules: ['resty.http'] }) })
     lua.gateway.add('plugins', { name: 'waiting', config: {} })
@@ -354,9 +358,9 @@ describe('pre-function and post-function', () => {
     lua.upstream.answer = ({ url }, response) => response.end(url === '/asked' ? String(++asked) : '')
     await pre({ access: [step('run'), calling] })
     let runs = 0
-    gate = async () => {
+    gate = async (tools) => {
       if (++runs === 1) await lua.add('correlation-id', {})
-      return undefined
+      return lookUpAnyRow(tools)
     }
     expect([(await lua.send()).headers['x-steps'], runs, asked]).to.deep.equal(['run 12', 2, 2])
   })
@@ -373,9 +377,9 @@ describe('pre-function and post-function', () => {
         access: [`require('resty.http').new():request_uri('${lua.upstream.url}/asked', ${options})`],
       })
       let runs = 0
-      gate = async () => {
+      gate = async (tools) => {
         if (++runs === 1) await lua.add('correlation-id', {})
-        return undefined
+        return lookUpAnyRow(tools)
       }
       expect([(await lua.send()).status, asked]).to.deep.equal([status, calls])
     })

@@ -754,9 +754,12 @@ describe('oauth2', () => {
   it('issues one token if the configuration changes during the request', async () => {
     const code = await newCode()
     let writes = 0
-    writer.onWrite = () => {
-      writes++
-      // Under its feet, after it was decided.
+    writer.onWrite = () => void writes++
+    const { onLookup } = gateway.catalog
+    // The lookup of the client finds the change, so `access` runs again after its write.
+    gateway.catalog.onLookup = (key) => {
+      if (!key.startsWith('oauth2_credentials')) return
+      gateway.catalog.onLookup = onLookup
       configure({ token_expiration: 7 })
     }
     const answered = await askToken({ ...client, code, grant_type: 'authorization_code' })

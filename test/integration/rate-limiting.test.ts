@@ -11,6 +11,7 @@ import { ClusterCounters } from '../../src/plugin-kit/limits/cluster-counters.ts
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { patientDatabase } from '../support/gateway-admin.ts'
+import { lookUpAnyRow } from '../support/late-lookup.ts'
 import { openDatabase, parts, until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { forEachModel, type Model, ModelSetup } from '../support/models.ts'
@@ -338,10 +339,10 @@ describe('rate-limiting', () => {
           name,
           priority,
           phases: {
-            async access() {
+            async access(_request, _config, tools) {
               reached.resolve()
               await goOn.promise
-              return undefined
+              return lookUpAnyRow(tools)
             },
           },
         })

@@ -112,9 +112,15 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a request is served that read from two positions',
-    'src/proxy/pipeline/request-resolver.ts',
+    'src/proxy/pipeline/attempt.ts',
     'if (!view.holds()) return false',
     '',
+  ),
+  one(
+    'a lookup does not check the view',
+    'src/proxy/pipeline/attempt.ts',
+    'deps.catalog.view(() => this.#check())',
+    'deps.catalog.view()',
   ),
   one(
     'X-Troop-Min-Position is ignored',
@@ -137,8 +143,8 @@ export const mutations: readonly Mutation[] = [
         to: 'if (this.#deps === undefined) throw new NotFresh()',
       },
       {
-        file: 'src/proxy/pipeline/request-resolver.ts',
-        from: 'if (!readConsistency.isFresh()) return false',
+        file: 'src/proxy/pipeline/attempt.ts',
+        from: ' || !this.#deps.readConsistency.isFresh()',
         to: '',
       },
     ],

@@ -48,6 +48,8 @@ export interface Directory {
   disk?: Disk | undefined
 }
 
+import { waitingPlugins } from './waiting-plugins.ts'
+
 export function cloneOf({ name, disk }: Directory): Directory {
   return { name, disk: disk?.clone() }
 }
@@ -105,7 +107,7 @@ export interface SimulatedNodeOptions {
 
 const listenPort = 7946
 const plugins = [correlationId, ipRestriction, keyAuth]
-const routePlugins = [guardRoutes, requestTermination]
+const routePlugins = [guardRoutes, requestTermination, ...waitingPlugins]
 
 /** A start reads its name from a file. A node that resumes has its position by then, but no life yet. */
 const readNameMs = 8
@@ -302,12 +304,19 @@ export class SimulatedNode {
     })
     await catalog.ready
     const freshness = this.#deadline && new Deadline(this.#deadline, clock)
-    const outbound = hasTargets
-      ? new SimulatedOutbound({
-          ...{ process: this.process, scheduler: server.scheduler, random, onSend, freshness },
-          balancing: new Balancing({ end: this.#upstreams.connect(number), worker: number, random, clock }),
-        })
+    const balancing = hasTargets
+      ? new Balancing({ end: this.#upstreams.connect(number), worker: number, random, clock })
       : undefined
+    const outbound =
+      balancing &&
+      new SimulatedOutbound({
+        process: this.process,
+        scheduler: server.scheduler,
+        random,
+        onSend,
+        freshness,
+        balancing,
+      })
     const gateway = createProxy({
       catalog,
       kong08Plugins: plugins,
@@ -317,8 +326,12 @@ export class SimulatedNode {
       routes,
       routePlugins,
       kong08: (chains, product) => new ApiRouting(router, chains, product),
-      // What no plugin of a simulation asks for.
-      host: { logger, clock, random, counters: new ProxyCounters() as never, writer: {} as never },
+      host: {
+        ...{ logger, clock, random },
+        hasUpstream: (name) => balancing?.find(name) !== undefined,
+        // What no plugin of a simulation asks for.
+        ...{ counters: new ProxyCounters() as never, writer: {} as never },
+      },
       freshness,
       version: 'simulated',
       counters: new Float64Array(counterCount),

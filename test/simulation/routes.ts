@@ -6,6 +6,7 @@ import type { StoreTransaction } from '../../src/store/store.ts'
 import type { Table } from '../../src/tables/define.ts'
 import type { Question } from './request.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
+import { waitingPlugins } from './waiting-plugins.ts'
 
 /** How often each is done, of the sum of all. */
 export const routeWeights = {
@@ -49,6 +50,7 @@ export function populateRoutes(
   changes.insert(credentials, { consumer: subscriber.id as string, key }, made())
   changes.insert(plugins, { ...guard, service: first?.id as string }, made())
   changes.insert(plugins, { ...stop, route: last?.id as string }, made())
+  for (const { name } of waitingPlugins) changes.insert(plugins, { ...forAll, name, config: {} }, made())
 }
 
 /**
@@ -61,7 +63,7 @@ export function routeWriteOf(
   { one, other, key, revision }: RouteDraws,
 ): ((transaction: StoreTransaction) => Promise<unknown>) | undefined {
   const pick = <T>(list: readonly T[], draw = one): T | undefined => list[Math.floor(draw * list.length)]
-  const any = ({ name }: Table, draw = one) => pick(rowsOf(tables, name), draw)
+  const any = ({ name }: Table, draw = one) => pick(rowsOf(tables, name).filter(isChangeable), draw)
   const insert = (entity: Table, row: Row) => (transaction: StoreTransaction) =>
     transaction.insert(entity, row)
   const revise = (entity: Table, change: (row: Row) => Row) => {
@@ -108,6 +110,11 @@ export function routeWriteOf(
     case 'take subscriber key':
       return remove(credentials)
   }
+}
+
+/** The plugins that wait stay configured for all routes. */
+function isChangeable(row: Row): boolean {
+  return !waitingPlugins.some(({ name }) => name === row.name)
 }
 
 interface RouteDraws {

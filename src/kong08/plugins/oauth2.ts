@@ -80,9 +80,9 @@ export const oauth2 = defineShippedPlugin({
   open(host) {
     const server = new EndpointServer(host, model)
     return {
-      access(request, config, { catalog }) {
+      access(request, config, { catalog, once }) {
         const endpoint = endpointOf(request)
-        if (endpoint) return server.answer(endpoint, { request, config, catalog })
+        if (endpoint) return server.answer(endpoint, { request, config, catalog, once })
         const token = takeToken(request, config.hide_credentials === true)
         return andThen(token, (token) => identifyBearer(request, token, catalog, host.clock.now()))
       },

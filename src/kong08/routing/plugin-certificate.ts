@@ -34,7 +34,11 @@ function certificateOf(
     throw codeOf(error) === 'unknown' ? error : new PluginFailed(plugin.name, 'certificate', error)
   }
   try {
-    const answer = phases.certificate?.(serverName, config, { catalog, plugin: row })
+    const answer = phases.certificate?.(serverName, config, {
+      catalog,
+      plugin: row,
+      once: (_key, start) => start(),
+    })
     return answer instanceof Promise ? answer.catch(failed) : answer
   } catch (error) {
     return failed(error)

@@ -88,7 +88,7 @@ export class PdkContext implements ModuleContext {
 
   once<T>(call: CallIdentity, start: () => Promise<T>): Promise<T> {
     this.requireWaiting()
-    return this.state ? this.state.calls.once(call, start) : start()
+    return this.state?.calls?.once(call, start) ?? start()
   }
 
   requireWaiting(): void {

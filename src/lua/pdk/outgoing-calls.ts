@@ -1,26 +1,14 @@
-// Lua's calls to other services in one run of `access`. A later run for the same request does not send them again.
-import { Refusal } from '../../plugin-api/plugin.ts'
-import { PerRequest } from '../../plugin-kit/per-request.ts'
+// The calls of one Lua plugin to other services in one run of `access`. A later run for the same request does not send them again.
+import { type AccessTools, Refusal } from '../../plugin-api/plugin.ts'
 import type { CallIdentity } from '../modules/module-context.ts'
 
-interface Sent {
-  /** By the content of the calls. */
-  readonly results: Map<string, Promise<unknown>[]>
-  /** The number of calls with each effect. */
-  readonly effects: Map<string, number>
-}
-
-const sentFor = new PerRequest<Sent>()
-
 export class OutgoingCalls {
-  readonly #sent: Sent
+  readonly #once: AccessTools['once']
   readonly #contents = new Map<string, number>()
   readonly #effects = new Map<string, number>()
 
-  /** @param incoming  the client's request, which stays the same when `access` runs again */
-  constructor(incoming: object) {
-    this.#sent = sentFor.get(incoming) ?? { results: new Map(), effects: new Map() }
-    sentFor.set(incoming, this.#sent)
+  constructor(once: AccessTools['once']) {
+    this.#once = once
   }
 
   /**
@@ -29,27 +17,19 @@ export class OutgoingCalls {
    *   It may also ask another question, so the earlier result could let the wrong request pass.
    */
   once<T>({ content, effect }: CallIdentity, start: () => Promise<T>): Promise<T> {
-    const results = this.#sent.results.get(content) ?? []
-    const index = countUp(this.#contents, content)
-    if (effect !== undefined) {
-      const position = countUp(this.#effects, effect)
-      if (!results[index]) this.#noteEffect(effect, position)
-    }
-    results[index] ??= start()
-    this.#sent.results.set(content, results)
-    return results[index] as Promise<T>
-  }
-
-  #noteEffect(effect: string, position: number): void {
-    if (position < (this.#sent.effects.get(effect) ?? 0))
-      throw new Refusal(503, 'The configuration changed while the request was resolved')
-    countUp(this.#sent.effects, effect)
+    const effectKey = effect === undefined ? undefined : `effect ${numbered(this.#effects, effect)}`
+    return this.#once(`call ${numbered(this.#contents, content)}`, () => {
+      const firstRun = effectKey === undefined ? this : this.#once(effectKey, () => this)
+      if (firstRun !== this)
+        throw new Refusal(503, 'The configuration changed while the request was resolved')
+      return start()
+    })
   }
 }
 
-/** @returns the count before */
-function countUp(counts: Map<string, number>, key: string): number {
-  const count = counts.get(key) ?? 0
-  counts.set(key, count + 1)
-  return count
+/** Returns the text behind the number of its earlier uses. */
+function numbered(counts: Map<string, number>, text: string): string {
+  const count = counts.get(text) ?? 0
+  counts.set(text, count + 1)
+  return `${count} ${text}`
 }

@@ -44,7 +44,8 @@ export class RequestState {
   /** True if `get_body` has left a body unread that is too large to hold. */
   isBodySkipped = false
   #response: ResponseState | undefined
-  #calls: OutgoingCalls | undefined
+  /** By the name of the plugin. */
+  #calls: Map<unknown, OutgoingCalls> | undefined
   #tables: Tables | undefined
   #isEvicted = false
   #isKeeping = false
@@ -59,9 +60,13 @@ export class RequestState {
     return this.#response
   }
 
-  get calls(): OutgoingCalls {
-    this.#calls ??= new OutgoingCalls(this.request.incoming)
-    return this.#calls
+  /** The calls of the plugin whose `rewrite` or `access` has begun last. */
+  get calls(): OutgoingCalls | undefined {
+    if (!this.tools) return undefined
+    const { plugin, once } = this.tools
+    this.#calls ??= new Map()
+    if (!this.#calls.has(plugin.name)) this.#calls.set(plugin.name, new OutgoingCalls(once))
+    return this.#calls.get(plugin.name)
   }
 
   /** The service with the changes of plugins. */

@@ -88,11 +88,11 @@ export const forwardAuth = defineShippedPlugin({
     }
 
     return {
-      async access(request, config) {
+      async access(request, config, { once }) {
         const headers = questionOf(request, config.request_headers)
         const method = config.preserve_method ? request.method : 'GET'
         const call = { url: new URL(config.uri), method, headers, timeoutMs: config.timeout }
-        const decision = await askOnce(request, call, ask)
+        const decision = await once(JSON.stringify([call.url, method, headers]), () => ask(call))
         const isApproved = decision.status < 300
         const forClient = isApproved ? ['Set-Cookie'] : [...alwaysForClient, ...config.client_headers]
         clientFields.set(request, fieldsOf(decision, forClient))
@@ -120,22 +120,6 @@ const alwaysForClient = ['Location', 'Set-Cookie', 'WWW-Authenticate', 'Retry-Af
 
 /** These may be repeated, which the headers of a plugin's answer cannot be. */
 const clientFields = new PerRequest<Fields>()
-
-/** Kept with the incoming request, which stays the same when `access` runs again. */
-const decisions = new PerRequest<{ readonly question: string; readonly decision: Promise<HttpResult> }>()
-
-function askOnce(
-  request: PluginRequest,
-  call: HttpCall,
-  ask: (call: HttpCall) => Promise<HttpResult>,
-): Promise<HttpResult> {
-  const question = JSON.stringify([call.url, call.method, call.headers])
-  const earlier = decisions.get(request.incoming)
-  if (earlier?.question === question) return earlier.decision
-  const decision = ask(call)
-  decisions.set(request.incoming, { question, decision })
-  return decision
-}
 
 /** The gateway's statements come last, so they win over a client's. @throws {Refusal} */
 function questionOf(request: PluginRequest, copied: readonly string[]): Record<string, string | string[]> {

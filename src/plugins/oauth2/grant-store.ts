@@ -2,6 +2,7 @@
 
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { PluginHost, Where } from '../../plugin-api/host.ts'
+import type { AccessTools } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
 import type { OAuthModel } from './model.ts'
@@ -17,13 +18,13 @@ export interface Grant {
 export interface GrantRequest {
   readonly request: PluginRequest
   readonly config: JsonObject
+  readonly once: AccessTools['once']
 }
 
 /** Writes once per request: if the configuration changes and `access` runs again, it gets the first result. */
 export class GrantStore {
   readonly #host: PluginHost
   readonly #model: OAuthModel
-  readonly #written = new WeakMap<PluginRequest['incoming'], Promise<Row | null>>()
 
   constructor(host: PluginHost, model: OAuthModel) {
     this.#host = host
@@ -34,14 +35,14 @@ export class GrantStore {
   makeCode(ask: GrantRequest, grant: Grant, more: Row): Promise<Row> {
     const { random, writer } = this.#host
     const values = { ...this.#rowOf(ask, grant), ...more, code: random.hex(16) }
-    return this.#once(ask, () => writer.insert(this.#model.codes, values)) as Promise<Row>
+    return ask.once('grant', () => writer.insert(this.#model.codes, values))
   }
 
   /** @param renewable  adds a refresh token, unless the token never expires */
   makeToken(ask: GrantRequest, grant: Grant, renewable: boolean): Promise<Row> {
     const { writer } = this.#host
     const values = { ...this.#rowOf(ask, grant), ...this.#pair(ask.config, renewable) }
-    return this.#once(ask, () => writer.insert(this.#model.tokens, values)) as Promise<Row>
+    return ask.once('grant', () => writer.insert(this.#model.tokens, values))
   }
 
   /** Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI. */
@@ -50,7 +51,7 @@ export class GrantStore {
     const where = { ...code, [columns.client]: String(client.id), [columns.place]: this.#placeOf(ask) }
     const values = this.#pair(ask.config, true)
     const exchange = (where: Where) => this.#host.writer.exchange(codes, where, tokens, values)
-    return this.#once(ask, async () => {
+    return ask.once('grant', async () => {
       const token = await exchange(where)
       if (token || bindsDefaultUri || code.redirect_uri === undefined) return token
       return exchange({ ...where, redirect_uri: null })
@@ -68,7 +69,7 @@ export class GrantStore {
     const exchange = (place: string | null) =>
       this.#host.writer.exchange(tokens, { ...where, [columns.place]: place }, tokens, values)
     const place = this.#model.placeOf(ask.request)
-    return this.#once(ask, async () => (await exchange(place)) ?? (place === null ? null : exchange(null)))
+    return ask.once('grant', async () => (await exchange(place)) ?? (place === null ? null : exchange(null)))
   }
 
   async revoke({ id }: Row): Promise<void> {
@@ -89,12 +90,6 @@ export class GrantStore {
       expires_at:
         ends && refreshSeconds > 0 ? clock.now() + Math.ceil(Math.max(refreshSeconds, seconds) * 1000) : null,
     }
-  }
-
-  #once({ request }: GrantRequest, write: () => Promise<Row | null>): Promise<Row | null> {
-    const written = this.#written.get(request.incoming) ?? write()
-    this.#written.set(request.incoming, written)
-    return written
   }
 
   #rowOf(ask: GrantRequest, { client, userId, scope }: Grant): Row {

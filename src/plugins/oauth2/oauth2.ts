@@ -140,11 +140,11 @@ export const oauth2 = defineShippedPlugin({
       table: clients,
     })
     return {
-      access(request, config, { catalog }) {
+      access(request, config, { catalog, once }) {
         const endpoint = endpointOf(request)
         if (!endpoint) return authenticate(authenticator, { request, config, catalog, clock: host.clock })
         return request.incoming.method === 'POST'
-          ? server.answer(endpoint, { request, config, catalog })
+          ? server.answer(endpoint, { request, config, catalog, once })
           : refuseMethod(request, endpoint)
       },
     }

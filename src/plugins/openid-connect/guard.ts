@@ -62,9 +62,7 @@ export class Guard {
   readonly #signIn: SignIn
   readonly #logout: Logout
   readonly #cookies = new PerRequest<readonly string[]>()
-  /** Kept with the incoming request: a write makes `access` run again, and a code or a logout works once. */
-  readonly #replies = new PerRequest<Promise<Reply>>()
-  /** The sessions that end with the response. After a write in `access`, its next run would redirect in place of the 403. */
+  /** The sessions that end with the response. If `access` removed them and ran again, it would redirect in place of the 403. */
   readonly #forbidden = new PerRequest<readonly Stored[]>()
 
   constructor(host: PluginHost) {
@@ -248,9 +246,8 @@ export class Guard {
       tools.explain(reason)
       return { status }
     }
-    const reply = this.#replies.get(request.incoming) ?? make()
-    this.#replies.set(request.incoming, reply)
-    const { answer, cookies } = await reply
+    // A code or a logout works only once.
+    const { answer, cookies } = await tools.once('reply', make)
     this.#cookies.set(request, cookies)
     redactReply(request)
     return answer

@@ -4,7 +4,7 @@ import type { Ask, Counting, Limits, PluginHost, Tally } from '../../plugin-api/
 import type { AccessTools, Phases, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
-import { RequestTallies } from './request-tallies.ts'
+import { takeOnce } from './request-tallies.ts'
 
 /** Differences between the two models. */
 export interface LimitRules<Config> {
@@ -27,7 +27,6 @@ export interface Decision {
 }
 
 export function limitRequests<Config>({ clock }: PluginHost, rules: LimitRules<Config>): Phases<Config> {
-  const tallies = new RequestTallies()
   const decisions = new PerRequest<Decision>()
   return {
     access(request, config, tools) {
@@ -49,7 +48,7 @@ export function limitRequests<Config>({ clock }: PluginHost, rules: LimitRules<C
         }
         return used instanceof Promise ? used.then(foresee, fail) : foresee(used)
       }
-      const tally = tallies.take(request, rules.countingOf(config), ask)
+      const tally = takeOnce(tools, rules.countingOf(config), ask)
       return tally instanceof Promise ? tally.then(decide, fail) : decide(tally)
     },
     headers({ headers }, config, request) {

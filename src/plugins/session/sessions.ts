@@ -22,8 +22,6 @@ export class Sessions {
   readonly #host: PluginHost
   readonly #rows: SessionRows
   readonly #held = new PerRequest<Held | 'ended'>()
-  /** Keyed by the incoming request: deleting a session makes `access` run again, without the session. */
-  readonly #ended = new PerRequest<true>()
 
   constructor(host: PluginHost) {
     this.#host = host
@@ -34,9 +32,11 @@ export class Sessions {
   access(
     request: PluginRequest,
     config: SessionConfig,
-    { catalog, explain }: AccessTools,
+    { catalog, explain, once }: AccessTools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
-    if (this.#ended.get(request.incoming)) return this.#answerLogout(request)
+    // If `access` runs again after a logout, it no longer finds the session.
+    const logout = once('logout', () => ({ isDone: false }))
+    if (logout.isDone) return this.#answerLogout(request)
     for (const name of config.request_headers ?? []) request.headers.remove(headerOf(name))
     const now = this.#now()
     const shown = cookiesOf(config).flatMap((cookie) =>
@@ -45,7 +45,7 @@ export class Sessions {
     return andThen(this.#find(shown, config, catalog), (held) => {
       if (!held) return undefined
       return andThen(isLogout(request, config), (isLogout) => {
-        if (isLogout) return explain ? ended : this.#end(request, config, shown)
+        if (isLogout) return explain ? ended : this.#end(request, config, shown, logout)
         return andThen(
           consumerOf(held.session.caller, config.secret as string, catalog, this.#host),
           (consumer) => {
@@ -95,10 +95,11 @@ export class Sessions {
     request: PluginRequest,
     { storage }: SessionConfig,
     shown: readonly Shown[],
+    logout: { isDone: boolean },
   ): Promise<PluginAnswer> {
     const ids = new Set(shown.map(({ ticket }) => ticket.id))
     if (storage === 'kong') await Promise.all([...ids].map((id) => this.#rows.remove(id)))
-    this.#ended.set(request.incoming, true)
+    logout.isDone = true
     return this.#answerLogout(request)
   }
 

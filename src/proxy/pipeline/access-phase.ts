@@ -1,9 +1,10 @@
 // Runs the phases `rewrite` and `access` of the plugins that apply to a request.
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { andThen } from '../../plugin-api/plugin.ts'
+import { type AccessTools, andThen } from '../../plugin-api/plugin.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Match } from './match.ts'
+import { onceFor } from './once.ts'
 import { emptyChain, type PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
@@ -56,8 +57,7 @@ export class AccessPhase {
     const step = this.#match.rewrites?.[index]
     this.#current = step?.plugin.name
     if (!step) return this.#answer ?? this.#run()
-    const { phases, config, row, vaults } = step
-    const answer = phases.rewrite?.(this.#request, config, { catalog: this.#view, plugin: row, vaults })
+    const answer = step.phases.rewrite?.(this.#request, step.config, this.#toolsFor(step))
     return andThen(answer, (answer) => answer ?? this.#rewrite(index + 1))
   }
 
@@ -72,20 +72,20 @@ export class AccessPhase {
     return undefined
   }
 
-  #runStep({
-    phases,
-    config,
-    row,
-    vaults,
-  }: PluginStep): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
+  #runStep(step: PluginStep): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
+    const { phases, config } = step
     if (!phases.access) return undefined
     const before = this.#request.consumer
-    const answer = phases.access(this.#request, config, { catalog: this.#view, plugin: row, vaults })
+    const answer = phases.access(this.#request, config, this.#toolsFor(step))
     return andThen(answer, (answer) => {
       const { consumer } = this.#request
       if (answer || !consumer || consumer === before) return answer
       return this.#applyConsumerPlugins(consumer)
     })
+  }
+
+  #toolsFor({ plugin, row, vaults }: PluginStep): AccessTools {
+    return { catalog: this.#view, plugin: row, vaults, once: onceFor(this.#request.incoming, plugin.name) }
   }
 
   /** Applies a consumer's configurations to the plugins that have not run yet. */

@@ -55,6 +55,8 @@ export interface Match {
   readonly answer?: GatewayResponse | undefined
   /** The upstream gets the host that the client named, and TLS asks for it. */
   readonly preservesHost: boolean
+  /** The host of the route's service, which may be the name of an upstream with targets. APIs have no such upstreams. */
+  readonly upstreamHost?: string | undefined
   /** The upstream gets a length with each body that can be buffered (`request_buffering` of a route). */
   readonly buffersRequest?: boolean
   readonly dialect: Dialect

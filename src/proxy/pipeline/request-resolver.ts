@@ -1,10 +1,10 @@
-// Decides what to do with a request: its match, and what the plugins say, all as of one position of the log. If the
-// configuration changes meanwhile, the request starts over.
+// Decides what to do with a request: its match, and what the plugins say, all as of one position of the log. If a
+// lookup finds that the configuration has changed, the request starts over; attempt.ts has the rule.
 import { codeOf } from '../../base/errors.ts'
 import type { LogThrottle } from '../../base/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logger.ts'
 import type { Position } from '../../base/stamp.ts'
-import type { Catalog, View } from '../../catalog/catalog.ts'
+import type { View } from '../../catalog/catalog.ts'
 import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import {
@@ -20,10 +20,10 @@ import type { Headers } from '../http/headers.ts'
 import type { Client, GatewayResponse, IncomingRequest } from '../http/request.ts'
 import { parseTarget, type Target } from '../http/url.ts'
 import { AccessPhase } from './access-phase.ts'
-import type { Match, OpenOptions, RoutedRequest, Routing } from './match.ts'
+import { Attempt, type AttemptDeps } from './attempt.ts'
+import type { Match, OpenOptions, RoutedRequest } from './match.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
-import type { ReadConsistency } from './read-consistency.ts'
 import { WatchedHeaders } from './watched-headers.ts'
 
 /**
@@ -50,10 +50,7 @@ export interface Resolution {
   readonly error?: unknown
 }
 
-export interface RequestResolverDeps extends OpenOptions {
-  readonly catalog: Catalog
-  readonly routing: Routing
-  readonly readConsistency: ReadConsistency
+export interface RequestResolverDeps extends OpenOptions, AttemptDeps {
   readonly clientAddress: ClientAddress
   /** Undefined without a limit. */
   readonly bodyBytesMax?: number | undefined
@@ -91,68 +88,45 @@ export class RequestResolver {
     return wait ? wait.then(() => this.#attempt(input, 1)) : this.#attempt(input, 1)
   }
 
-  #attempt(input: ResolverInput, attempt: number): Resolution | Promise<Resolution> {
-    const { catalog, routing, readConsistency } = this.#deps
-    readConsistency.requireFresh()
-    // Opening the view brings the routing up to the newest change, so it comes before the match.
-    const view = catalog.view()
-    // A restored datastore can have taken positions back since the last attempt.
-    readConsistency.check(input.minPosition, view)
-    const { revision } = routing
-    const match = routing.match(input)
-    if (!match) return unrouted(routing.dialect.notFound(input))
+  #attempt(input: ResolverInput, count: number): Resolution | Promise<Resolution> {
+    const attempt = new Attempt(this.#deps, input.minPosition)
+    const match = attempt.match(input)
+    if (!match) return unrouted(this.#deps.routing.dialect.notFound(input))
 
-    const check = (resolution: Resolution, routed = input) => {
-      const isCurrent =
-        this.#isCurrent(input, match, view, revision) &&
-        (routed === input || this.#isCurrent(routed, resolution.match as Match, view, revision))
-      if (isCurrent) return resolution
+    const resolution = match.isProvisional
+      ? this.#rewriteAndRoute(input, match, attempt)
+      : this.#runAccessPhase(match, this.#open(input, match), attempt.view)
+    return andThen(resolution, (resolution) => {
+      if (attempt.stands(resolution.response === undefined)) return resolution
       // The result can't be used, not even a refusal: its plugin may be gone.
-      if (attempt === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
-      return this.#attempt(input, attempt + 1)
-    }
-    if (match.isProvisional) return this.#rewriteAndRoute(input, match, view, check)
-    const resolution = this.#runAccessPhase(match, this.#open(input, match), view)
-    return resolution instanceof Promise ? resolution.then(check) : check(resolution)
+      if (count === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
+      return this.#attempt(input, count + 1)
+    })
   }
 
   /** Runs the phase `rewrite` of a provisional match, chooses the route by its result, and runs the plugins of that route. */
   #rewriteAndRoute(
     input: ResolverInput,
     provisional: Match,
-    view: View,
-    check: (resolution: Resolution, routed?: ResolverInput) => Resolution | Promise<Resolution>,
+    attempt: Attempt,
   ): Resolution | Promise<Resolution> {
+    const { view } = attempt
     const request = this.#open(input, provisional)
     const headers = new WatchedHeaders([...request.headers.fields])
     request.headers = headers
     // A match with an answer has no limit otherwise, and `rewrite` can read the body.
     this.#limitBody(provisional, request)
     return andThen(this.#runAccessPhase(provisional, request, view), (early) => {
-      if (early.response !== provisional.answer) return check(early)
+      if (early.response !== provisional.answer) return early
       const { id, method, query } = request
       const routed = { ...input, rewritten: { id, method, query, headers: headers.appliedTo(input.headers) } }
-      const match = this.#deps.routing.match(routed)
-      if (!match) return check(early)
+      const match = attempt.match(routed)
+      if (!match) return early
       // An API takes the request if its route no longer matches. It gets the request as the client sent it.
       const opened = this.#open(routed, match)
       const next = match.dialect === provisional.dialect ? request.takeRouteOf(opened) : opened
-      return andThen(this.#runAccessPhase(match, next, view), (resolution) => check(resolution, routed))
+      return this.#runAccessPhase(match, next, view)
     })
-  }
-
-  /**
-   * True if the configuration that the request was resolved with still applies.
-   * @throws {PathAmbiguous}
-   */
-  #isCurrent(input: ResolverInput, match: Match, view: View, revision: number): boolean {
-    const { routing, readConsistency, catalog } = this.#deps
-    if (!readConsistency.isFresh()) return false
-    // Asking the view brings the routing up to the newest change, so it comes first.
-    if (!view.holds()) return false
-    // A full reload from a restored datastore can have taken positions back.
-    if (input.minPosition > 0 && catalog.position() < input.minPosition) return false
-    return routing.revision === revision || match.isSame(routing.match(input))
   }
 
   #open(input: ResolverInput, match: Match): ProxyRequest {

@@ -56,6 +56,10 @@ export class MatchedRoute implements Match {
     return this.#plan.route?.preserve_host === true
   }
 
+  get upstreamHost(): string | undefined {
+    return this.#plan.upstream?.host
+  }
+
   get buffersRequest(): boolean {
     return this.#plan.route?.request_buffering !== false
   }

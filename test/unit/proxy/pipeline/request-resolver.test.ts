@@ -297,9 +297,9 @@ describe('RequestResolver', () => {
     const resolver = resolverOf()
     let views = 0
     const { view } = catalog
-    catalog.view = () => {
+    catalog.view = (onLookup) => {
       views++
-      return views % 2 === 1 ? view.call(catalog) : (null as never)
+      return views % 2 === 1 ? view.call(catalog, onLookup) : (null as never)
     }
     let held = 0
     catalog.onLookup = async () => catalog.put('apis', { ...api, upstream_url: `http://up-${held++}` })

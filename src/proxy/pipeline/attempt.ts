@@ -1,0 +1,109 @@
+// One attempt to resolve a request, and the rule that decides whether its result counts.
+//
+// Invariant: the request's match and all rows that it has looked up fit one state of the log, the state at its last
+// lookup. So each lookup checks everything that came before it, and a change after the last lookup repeats nothing. The
+// request began before the write of that change returned, so the write's promise holds.
+import type { Position } from '../../base/stamp.ts'
+import type { Catalog, View } from '../../catalog/catalog.ts'
+import type { Match, RoutedRequest, Routing } from './match.ts'
+import type { ReadConsistency } from './read-consistency.ts'
+
+export interface AttemptDeps {
+  readonly catalog: Catalog
+  readonly routing: Routing
+  readonly readConsistency: ReadConsistency
+  /** True for the name of an upstream with targets. Undefined if the gateway has no balancers. */
+  readonly hasUpstream?: ((name: string) => boolean) | undefined
+}
+
+interface Matched {
+  readonly request: RoutedRequest
+  readonly match: Match
+  /** Of the routing when it gave the match. */
+  readonly revision: number
+  readonly isBalanced: boolean
+  /** The provisional match, whose phase `rewrite` came before this match. */
+  readonly earlier: Matched | undefined
+}
+
+export class Attempt {
+  readonly view: View
+  readonly #deps: AttemptDeps
+  readonly #minPosition: Position
+  #matched: Matched | undefined
+  /** True once a lookup has found that the match or an earlier row has changed. */
+  #isOutdated = false
+
+  /** @throws {NotFresh}, {PositionNotReached} or {LookupUnavailable} */
+  constructor(deps: AttemptDeps, minPosition: Position) {
+    this.#deps = deps
+    this.#minPosition = minPosition
+    deps.readConsistency.requireFresh()
+    // Opening the view brings the routing up to the newest change, so it comes before the match.
+    this.view = deps.catalog.view(() => this.#check())
+    // A restored datastore can have taken positions back since the last attempt.
+    deps.readConsistency.check(minPosition, this.view)
+  }
+
+  /**
+   * Matches the request. A second match, after the phase `rewrite`, counts as a lookup, and gives null if the attempt is
+   * outdated.
+   * @throws {PathAmbiguous}
+   */
+  match(request: RoutedRequest): Match | null {
+    const { routing, hasUpstream } = this.#deps
+    const earlier = this.#matched
+    if (earlier) this.#check()
+    const match = this.#isOutdated ? null : routing.match(request)
+    if (!match) return null
+    const isBalanced = match.upstreamHost !== undefined && hasUpstream?.(match.upstreamHost) === true
+    this.#matched = { request, match, revision: routing.revision, isBalanced, earlier }
+    return match
+  }
+
+  /**
+   * True if the result of the plugins may be used. Call it when they have ended.
+   * @throws {PathAmbiguous}
+   */
+  stands(goesUpstream: boolean): boolean {
+    if (this.#isOutdated || !this.#deps.readConsistency.isFresh()) return false
+    return !(goesUpstream && this.#hasLostUpstream())
+  }
+
+  /** Never throws, since it runs inside a plugin's lookup. */
+  #check(): void {
+    try {
+      this.#isOutdated ||= !this.#isCurrent()
+    } catch {
+      // The path has become ambiguous, or the agent is lost. The next attempt reports that.
+      this.#isOutdated = true
+    }
+  }
+
+  #isCurrent(): boolean {
+    const { view } = this
+    const { routing, catalog } = this.#deps
+    // Asking the view brings the routing up to the newest change, so it comes first.
+    if (!view.holds()) return false
+    // A full reload from a restored datastore can have taken positions back.
+    if (this.#minPosition > 0 && catalog.position() < this.#minPosition) return false
+    for (let matched = this.#matched; matched; matched = matched.earlier) {
+      const { request, match, revision } = matched
+      if (routing.revision !== revision && !match.isSame(routing.match(request))) return false
+    }
+    return true
+  }
+
+  /**
+   * True if the request no longer leads to the upstream that was to balance it. A removed upstream serves for only 100 ms
+   * (balancing/health-monitor.ts), and a worker cannot see whether that time is running.
+   */
+  #hasLostUpstream(): boolean {
+    if (!this.#matched?.isBalanced) return false
+    const { routing, catalog } = this.#deps
+    const { request, match, revision } = this.#matched
+    // Asking for the position brings the routing up to the newest change.
+    catalog.position()
+    return routing.revision !== revision && routing.match(request)?.upstreamHost !== match.upstreamHost
+  }
+}

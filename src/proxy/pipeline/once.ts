@@ -1,0 +1,23 @@
+// `tools.once`: results that outlast a run of `access`, so that a further run for the same request repeats no effect.
+import type { AccessTools } from '../../plugin-api/plugin.ts'
+import type { IncomingRequest } from '../http/request.ts'
+
+/** The results lie on the request itself: a WeakMap would cost more in garbage collection than most plugins do. */
+const results = Symbol('results of once')
+
+/**
+ * @param incoming  the client's request, which is the same object in all runs
+ * @param plugin    its name, so that the keys of two plugins never meet
+ */
+export function onceFor(
+  incoming: IncomingRequest & { [results]?: Map<string, unknown> },
+  plugin: string,
+): AccessTools['once'] {
+  return <T>(key: string, start: () => T): T => {
+    incoming[results] ??= new Map()
+    const kept = incoming[results]
+    const ownKey = `${plugin} ${key}`
+    if (!kept.has(ownKey)) kept.set(ownKey, start())
+    return kept.get(ownKey) as T
+  }
+}

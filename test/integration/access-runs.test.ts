@@ -1,0 +1,98 @@
+// How often `access` runs for a request if the configuration changes while a plugin waits.
+import { expect } from 'chai'
+import type { Row } from '../../src/base/json.ts'
+import { type AccessTools, definePlugin } from '../../src/plugin-api/plugin.ts'
+import { Upstream } from '../../src/testing/upstream.ts'
+import { TestGateway } from '../support/gateway.ts'
+import { lookUpAnyRow } from '../support/late-lookup.ts'
+import { route } from '../support/models.ts'
+import { ask } from '../support/raw-http.ts'
+
+describe('runs of access', () => {
+  let upstream: Upstream
+  let gateway: TestGateway
+  let service: Row
+  let runs: number
+  /** The phases `access` of two plugins, which both come after key-auth. */
+  let first: (tools: AccessTools) => unknown
+  let second: (tools: AccessTools) => unknown
+
+  const acting = (name: string, priority: number, act: (tools: AccessTools) => unknown) =>
+    definePlugin({
+      name,
+      priority,
+      phases: { access: async (_request, _config, tools) => void (await act(tools)) },
+    })
+
+  beforeEach(async () => {
+    runs = 0
+    first = second = () => undefined
+    const plugins = [
+      acting('count', 30, () => runs++),
+      acting('first', 20, (tools) => first(tools)),
+      acting('second', 10, (tools) => second(tools)),
+    ]
+    upstream = await new Upstream().start()
+    gateway = await new TestGateway({ plugins }).start()
+    service = gateway.add('services', { host: '127.0.0.1', port: upstream.port })
+    gateway.add('routes', { service: service.id as string, hosts: ['test'], paths: ['/'] })
+    for (const { name } of plugins) gateway.add('plugins', { name, config: {} })
+    gateway.add('plugins', { name: 'key-auth', config: await route.complete('key-auth', {}) })
+    const consumer = gateway.add('consumers', { username: 'ada' })
+    gateway.add('keyauth_credentials', { consumer: consumer.id as string, key: 'k' })
+  })
+  afterEach(async () => {
+    await gateway.stop()
+    await upstream.stop()
+  })
+
+  const send = async () => (await ask(gateway.port, '/', { headers: ['Host', 'test', 'apikey', 'k'] })).status
+  const tagService = () => gateway.catalog.put('gateway_services', { ...service, tags: [`run-${runs}`] })
+  const revokeKey = () => gateway.catalog.remove('gateway_keyauth_credentials', () => true)
+
+  it('runs once if the service gets a new tag whenever a plugin waits', async () => {
+    first = second = tagService
+    expect([await send(), runs]).to.deep.equal([200, 1])
+  })
+
+  it('lets a request pass whose key is revoked after its last lookup, and refuses the next one', async () => {
+    first = revokeKey
+    expect([await send(), await send()]).to.deep.equal([200, 401])
+  })
+
+  it('refuses a request whose key is revoked before its last lookup', async () => {
+    first = revokeKey
+    second = lookUpAnyRow
+    expect([await send(), upstream.requests]).to.deep.equal([401, 0])
+  })
+
+  it('runs again if a lookup follows the change of the service', async () => {
+    first = () => runs === 1 && tagService()
+    second = lookUpAnyRow
+    expect([await send(), runs]).to.deep.equal([200, 2])
+  })
+
+  it('keeps the results of once for each key, plugin and request', async () => {
+    let starts = 0
+    const results: number[] = []
+    const start = async () => ++starts
+    first = async ({ once }) => {
+      results.push(await once('a', start), await once('b', start))
+      if (runs === 1) tagService()
+    }
+    second = async (tools) => {
+      results.push(await tools.once('a', start))
+      await lookUpAnyRow(tools)
+    }
+    expect([await send(), await send()]).to.deep.equal([200, 200])
+    expect(results).to.deep.equal([1, 2, 3, 1, 2, 3, 4, 5, 6])
+  })
+
+  it('counts a request once for its rate limit, although access runs again', async () => {
+    const config = await route.complete('rate-limiting', { year: 1, policy: 'local' })
+    gateway.add('plugins', { name: 'rate-limiting', config })
+    first = () => runs === 1 && tagService()
+    second = lookUpAnyRow
+    expect([await send(), runs, await send()]).to.deep.equal([200, 2, 429])
+  })
+})
