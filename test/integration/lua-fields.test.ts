@@ -34,19 +34,6 @@ describe('Lua in the fields of plugins', () => {
   for (const [template, text] of luaTemplates)
     it(`makes ${text} of ${template}`, async () => expect(await render(template)).to.equal(text))
 
-  for (const [expression, text] of [
-    ['query_params.a', '1'],
-    ['query_params.a .. 1 + 1', '12'],
-    ['query_params.flag', 'true'],
-    ['1 + 1 and query_params.flag', 'true'],
-    ['table.concat(kong.request.get_query().a, "+")', '1+2'],
-  ])
-    it(`makes ${text} of ${expression} if the parameter is repeated`, async () => {
-      await bench.configure('request-transformer', withTemplate(`$(${expression})`))
-      const response = await bench.fetch('/a?a=1&a=2&flag&flag=x')
-      expect(await response.json()).to.have.nested.property('headers.x-made', text)
-    })
-
   it('gives a template the values that a snippet has shared', async () => {
     await bench.configure('pre-function', { access: ['kong.ctx.shared.team = "red"'] })
     expect(await render('$(shared.team)')).to.equal('red')

@@ -22,15 +22,10 @@ export type LuaField = LuaExpression<
   Json | undefined
 >
 
-/** A repeated parameter has its first value, as in the subset. The Lua is one line, so that errors keep their line numbers. */
-const firstQueryValues =
-  '(function(query) for name, value in pairs(query) do if type(value) == "table" then query[name] = value[1] end end ' +
-  'return query end)(kong.request.get_query())'
-
 /** The variables of a template, with the Lua that gives each. */
 const variables: Readonly<Record<string, string>> = {
   headers: 'kong.request.get_headers()',
-  query_params: firstQueryValues,
+  query_params: 'kong.request.get_query()',
   uri_captures: 'ngx.ctx.router_matches.uri_captures',
   shared: 'kong.ctx.shared',
 }
