@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { askHttp2, connectHttp2 } from '../support/http2-client.ts'
-import { inEachLane } from '../support/lanes.ts'
+import { inEachLaneAndModel } from '../support/lanes.ts'
 import { ask } from '../support/raw-http.ts'
 
 /** Logs in a connection in three steps: 401, a challenge, the user's answer to it. */
@@ -24,7 +24,7 @@ function authenticate(scheme: string) {
   }
 }
 
-inEachLane('connection-based logins', (lane) => {
+inEachLaneAndModel('connection-based logins', (lane, model) => {
   let gateway: TestGateway
   let upstream: Upstream
   let agents: http.Agent[]
@@ -33,7 +33,7 @@ inEachLane('connection-based logins', (lane) => {
     agents = []
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ lane, trustedIps: ['127.0.0.1'] }).start()
-    gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    model.forward(gateway, { host: 'test', url: upstream.url })
   })
   afterEach(async () => {
     for (const agent of agents) agent.destroy()
@@ -94,7 +94,7 @@ inEachLane('connection-based logins', (lane) => {
   it('closes the connection of a login when another client needs it', async () => {
     await gateway.stop()
     gateway = await new TestGateway({ lane, outbound: { socketsMax: 1 } }).start()
-    gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    model.forward(gateway, { host: 'test', url: upstream.url })
     upstream.answer = authenticate('NTLM')
     const anna = newClient()
     for (const message of ['hello', 'user anna']) await anna(`NTLM ${message}`)

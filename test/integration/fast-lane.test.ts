@@ -11,18 +11,20 @@ import { Upstream } from '../../src/testing/upstream.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import { forRoutesAndApis, type Subject } from '../support/models.ts'
 import { ask, connect, connectTls, exchange } from '../support/raw-http.ts'
 
 const get = 'GET / HTTP/1.1\r\nHost: test\r\n\r\n'
 const last = 'GET /last HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n'
 
-describe('fast HTTP/1.1 parser', () => {
+forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
   let upstream: Upstream
   let gateway: TestGateway
+  let subject: Subject
 
   async function start(options: TestGatewayOptions = {}): Promise<void> {
     gateway = await new TestGateway(options).start()
-    gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    subject = model.forward(gateway, { host: 'test', url: upstream.url })
   }
 
   beforeEach(async () => {
@@ -119,8 +121,8 @@ describe('fast HTTP/1.1 parser', () => {
       '127.0.0.1',
     )
     await once(server, 'listening')
-    const upstream_url = `http://127.0.0.1:${(server.address() as { port: number }).port}`
-    gateway.addApi({ request_host: 'socket', upstream_url })
+    const url = `http://127.0.0.1:${(server.address() as { port: number }).port}`
+    model.forward(gateway, { host: 'socket', url })
     const client = await connect(gateway.port)
     const handshake =
       'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=='
@@ -143,7 +145,7 @@ describe('fast HTTP/1.1 parser', () => {
       phases: { access: (request) => void request.observeResponse(observer) },
     })
     await start({ plugins: [keeping] })
-    gateway.addPlugin(null, 'keeping')
+    subject.addPlugin('keeping')
     upstream.answer = (request, response) => response.end(request.url)
     for (const path of ['/one', '/two']) await ask(gateway.port, path)
     expect(Buffer.concat(chunks).toString()).equal('/one/two')
@@ -161,7 +163,7 @@ describe('fast HTTP/1.1 parser', () => {
       },
     })
     await start({ plugins: [changing] })
-    gateway.addPlugin(null, 'changing')
+    subject.addPlugin('changing')
     // The rest is longer than the head, so it takes the place of the beginning in the shared buffer.
     const rest = 'x'.repeat(1000)
     upstream.answer = async (_request, response) => {
@@ -193,7 +195,7 @@ describe('fast HTTP/1.1 parser', () => {
       })
       clock = new ManualClock()
       await start({ plugins: [stalling], clock, limits })
-      gateway.addPlugin(null, 'stalling')
+      subject.addPlugin('stalling')
       upstream.answer = (_request, response) => response.end('whole')
       const socket = await connectTls(gateway.tlsPort)
       received = buffer(socket).then(String)

@@ -3,9 +3,10 @@ import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { askHttp2, connectHttp2 } from '../support/http2-client.ts'
+import { forRoutesAndApis } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
 
-describe('a request that comes back to the gateway', () => {
+forRoutesAndApis('a request that comes back to the gateway', (model) => {
   let one: TestGateway
   let other: TestGateway
   beforeEach(async () => {
@@ -14,56 +15,48 @@ describe('a request that comes back to the gateway', () => {
   })
   afterEach(() => Promise.all([one.stop(), other.stop()]))
 
-  function addRoute(from: TestGateway, port: number, protocol = 'http') {
-    const service = from.add('services', { protocol, host: '127.0.0.1', port }).id as string
-    return from.add('routes', { paths: ['/loop'], strip_path: false, service })
-  }
-  const addApi = (from: TestGateway, port: number, protocol = 'http') =>
-    from.addApi({ request_path: '/loop', upstream_url: `${protocol}://127.0.0.1:${port}` })
+  const forward = (from: TestGateway, port: number, protocol = 'http') =>
+    model.forward(from, { path: '/loop', url: `${protocol}://127.0.0.1:${port}` })
+  const { subject } = model
 
-  for (const [subject, add] of [
-    ['route', addRoute],
-    ['api', addApi],
-  ] as const) {
-    it(`gets 508, and the log names its ${subject}`, async () => {
-      const { id } = add(one, one.port)
-      const { status, body } = await ask(one.port, '/loop')
-      expect([status, JSON.parse(body).message]).deep.equal([
-        508,
-        'The request has passed the gateway too often: its upstream leads back to it',
-      ])
-      const line = one.lines.find(({ sentence }) => sentence.startsWith('requests answered 508'))
-      expect(line?.fields[subject]).equal(id)
-    })
+  it(`gets 508, and the log names its ${subject}`, async () => {
+    const { id } = forward(one, one.port)
+    const { status, body } = await ask(one.port, '/loop')
+    expect([status, JSON.parse(body).message]).deep.equal([
+      508,
+      'The request has passed the gateway too often: its upstream leads back to it',
+    ])
+    const line = one.lines.find(({ sentence }) => sentence.startsWith('requests answered 508'))
+    expect(line?.fields[subject]).equal(id)
+  })
 
-    it(`gets 508 between two nodes, also as a WebSocket handshake: ${subject}`, async () => {
-      add(one, other.port)
-      add(other, one.port)
-      expect((await ask(one.port, '/loop')).status).equal(508)
-      const headers = ['Host', 'test', 'Connection', 'Upgrade', 'Upgrade', 'websocket']
-      expect((await ask(one.port, '/loop', { headers })).status).equal(508)
-    })
+  it(`gets 508 between two nodes, also as a WebSocket handshake: ${subject}`, async () => {
+    forward(one, other.port)
+    forward(other, one.port)
+    expect((await ask(one.port, '/loop')).status).equal(508)
+    const headers = ['Host', 'test', 'Connection', 'Upgrade', 'Upgrade', 'websocket']
+    expect((await ask(one.port, '/loop', { headers })).status).equal(508)
+  })
 
-    it(`ends as a gRPC call with INTERNAL: ${subject}`, async () => {
-      add(one, one.port, 'grpc')
-      const session = await connectHttp2(one.port, null)
-      const call = { ':method': 'POST', ':path': '/loop/Call', 'content-type': 'application/grpc' }
-      const { headers } = await askHttp2(session, call, '').finally(() => session.destroy())
-      expect(headers['grpc-status']).equal('13')
-      expect(one.lines.some(({ sentence }) => sentence.startsWith('requests answered 508'))).equal(true)
-    })
-  }
+  it(`ends as a gRPC call with INTERNAL: ${subject}`, async () => {
+    forward(one, one.port, 'grpc')
+    const session = await connectHttp2(one.port, null)
+    const call = { ':method': 'POST', ':path': '/loop/Call', 'content-type': 'application/grpc' }
+    const { headers } = await askHttp2(session, call, '').finally(() => session.destroy())
+    expect(headers['grpc-status']).equal('13')
+    expect(one.lines.some(({ sentence }) => sentence.startsWith('requests answered 508'))).equal(true)
+  })
 
   it('gets 508 through an API if the gateway trusts its own address', async () => {
     await one.stop()
     one = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
-    addApi(one, one.port)
+    forward(one, one.port)
     const headers = ['Host', 'test', 'X-Forwarded-For', '192.0.2.7']
     expect((await ask(one.port, '/loop', { headers })).status).equal(508)
   })
 
   it('is recognized by Via if a proxy in between has replaced X-Forwarded-For', async () => {
-    addRoute(one, other.port)
+    forward(one, other.port)
     const via = Array.from({ length: 10 }, () => '1.1 troop/0.2.0, 1.1 nginx').join(', ')
     expect((await ask(one.port, '/loop', { headers: ['Host', 'test', 'Via', via] })).status).equal(508)
   })
@@ -74,8 +67,7 @@ describe('a request that comes back to the gateway', () => {
       ['a', one.port],
       ['b', upstream.port],
     ] as const) {
-      const service = one.add('services', { host: '127.0.0.1', port }).id as string
-      one.add('routes', { paths: [`/${host}`], service })
+      model.forward(one, { path: `/${host}`, stripsPath: true, url: `http://127.0.0.1:${port}` })
     }
     const proxies = Array.from({ length: 30 }, (_, i) => `10.0.0.${i}`).join(', ')
     const headers = ['Host', 'test', 'X-Forwarded-For', proxies]

@@ -7,26 +7,27 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2'
-import { type AddressInfo, connect, createServer, type LookupFunction, type Socket } from 'node:net'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { status } from '@grpc/grpc-js'
 import { expect } from 'chai'
-import type { Row } from '../../src/base/json.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
-import type { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
+import { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
 import { UpstreamTlsContext } from '../../src/proxy/outbound/upstream-tls-context.ts'
 import { type Counter, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate } from '../support/certificate.ts'
+import { fairClock } from '../support/fair-clock.ts'
 import { freePort } from '../support/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { GrpcClient, GrpcServer, tlsCredentials } from '../support/grpc-server.ts'
 import { askHttp2, connectHttp2 } from '../support/http2-client.ts'
 import { until } from '../support/log.ts'
+import { type Forwarding, forRoutesAndApis, type Subject } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
-describe('gRPC through the gateway', () => {
+forRoutesAndApis('gRPC through the gateway', (model) => {
   let server: GrpcServer
   let gateway: TestGateway
   let client: GrpcClient
@@ -50,38 +51,44 @@ describe('gRPC through the gateway', () => {
     client = new GrpcClient(gateway.tlsPort)
   }
 
-  function addApi(row: Row = {}): Row {
-    const upstream_url = `grpc://127.0.0.1:${server.port}`
-    const api = gateway.addApi({ request_host: 'test', upstream_url, ...row })
-    gateway.addPlugin(api, 'recorder')
-    return api
+  function forward(forwarding: Partial<Forwarding> = {}): Subject {
+    const url = `grpc://127.0.0.1:${server.port}`
+    const subject = model.forward(gateway, { host: 'test', url, ...forwarding })
+    subject.addPlugin('recorder')
+    return subject
   }
 
   const count = (counter: Counter) => new ProxyCounters(gateway.counters).get(counter)
 
   describe('gRPC calls', () => {
-    it('ends a call with UNAVAILABLE if the service is down, and with UNIMPLEMENTED without a route', async () => {
-      const service = gateway.add('services', { protocol: 'grpc', host: '127.0.0.1', port: await freePort() })
-      gateway.add('routes', { paths: ['/other'], service: service.id as string })
-      expect((await client.one('one', 'hello')).code).equal(status.UNIMPLEMENTED)
-      gateway.add('routes', { paths: ['/test.Echo'], service: service.id as string })
-      expect((await client.one('one', 'hello')).code).equal(status.UNAVAILABLE)
-    })
+    if (!model.isApi)
+      it('ends a call with UNAVAILABLE if the service is down, and with UNIMPLEMENTED without a route', async () => {
+        const service = gateway.add('services', {
+          protocol: 'grpc',
+          host: '127.0.0.1',
+          port: await freePort(),
+        })
+        gateway.add('routes', { paths: ['/other'], service: service.id as string })
+        expect((await client.one('one', 'hello')).code).equal(status.UNIMPLEMENTED)
+        gateway.add('routes', { paths: ['/test.Echo'], service: service.id as string })
+        expect((await client.one('one', 'hello')).code).equal(status.UNAVAILABLE)
+      })
 
-    it('ends a call with NOT_FOUND if a plugin of its route answers 404', async () => {
-      const route = gateway.add('routes', { paths: ['/test.Echo'] }).id as string
-      const config = { status_code: 404, message: 'No such order' }
-      gateway.add('plugins', { name: 'request-termination', route, enabled: true, config })
-      expect((await client.one('one', 'hello')).code).equal(status.NOT_FOUND)
-    })
+    if (!model.isApi)
+      it('ends a call with NOT_FOUND if a plugin of its route answers 404', async () => {
+        const route = gateway.add('routes', { paths: ['/test.Echo'] }).id as string
+        const config = { status_code: 404, message: 'No such order' }
+        gateway.add('plugins', { name: 'request-termination', route, enabled: true, config })
+        expect((await client.one('one', 'hello')).code).equal(status.NOT_FOUND)
+      })
 
     it('forwards a unary call, with metadata in both directions', async () => {
-      addApi()
+      forward()
       const told = await client.one('one', 'hello', { 'x-answer': 'yes', 'x-asked': 'a' })
       expect(told).include({ message: 'hello', code: status.OK })
       expect(told.headers?.get('x-header')).deep.equal(['yes'])
       expect(told.headers?.get('x-bytes-bin')).deep.equal([Buffer.from([0, 255])])
-      expect(told.headers?.get('via')).deep.equal(['troop/1.2.3'])
+      expect(told.headers?.get('via')).deep.equal([model.isApi ? 'troop/1.2.3' : '2 troop/1.2.3'])
       expect(told.trailers.get('x-trailer')).deep.equal(['after'])
       expect(server.calls[0]?.get('x-asked')).deep.equal(['a'])
       expect(server.calls[0]?.get('x-forwarded-proto')).deep.equal(['https'])
@@ -91,7 +98,7 @@ describe('gRPC through the gateway', () => {
     })
 
     it('forwards a client stream and a server stream', async () => {
-      addApi()
+      forward()
       const messages: string[] = []
       for await (const message of client.many(500)) messages.push(String(message))
       expect(messages).deep.equal(Array.from({ length: 500 }, (_, i) => `${i}`))
@@ -99,7 +106,7 @@ describe('gRPC through the gateway', () => {
     })
 
     it('forwards a bidirectional stream, message by message', async () => {
-      addApi()
+      forward()
       const call = client.both()
       for (const message of ['one', 'two', 'three']) {
         call.write(Buffer.from(message))
@@ -111,20 +118,20 @@ describe('gRPC through the gateway', () => {
     })
 
     it('forwards a large message', async () => {
-      addApi()
+      forward()
       const message = Buffer.alloc(16 * 1024 * 1024, 'troop')
       const told = await client.one('one', message)
       expect(told.message === message.toString()).equal(true)
     })
 
     it('forwards an error status with its message', async () => {
-      addApi()
+      forward()
       const told = await client.one('fail', 'x')
       expect(told).include({ code: status.FAILED_PRECONDITION, details: 'nö: 100 %' })
     })
 
     it('forwards the status of an unknown method', async () => {
-      addApi()
+      forward()
       expect(await client.one('nobody', 'x')).include({ code: status.UNIMPLEMENTED })
       expect((await gateway.record()).response).include({ status: 200 })
     })
@@ -132,7 +139,7 @@ describe('gRPC through the gateway', () => {
     it('forwards a call to a server with TLS', async () => {
       const secure = await new GrpcServer().start(tlsCredentials())
       await restart({ outbound: { tlsContext: new UpstreamTlsContext({ authorities: certificate }) } })
-      addApi({ upstream_url: `grpcs://localhost:${secure.port}` })
+      forward({ url: `grpcs://localhost:${secure.port}` })
       expect(await client.one('one', 'hello')).include({ message: 'hello', code: status.OK })
       secure.stop()
     })
@@ -140,7 +147,7 @@ describe('gRPC through the gateway', () => {
 
   describe('gRPC calls that do not end', () => {
     it('cancels a call at the server after its deadline', async () => {
-      addApi()
+      forward()
       const told = await client.one('wait', 'x', {}, { deadline: Date.now() + 2000 })
       expect(told).include({ code: status.DEADLINE_EXCEEDED })
       await until(() => server.cancelled === 1)
@@ -148,7 +155,7 @@ describe('gRPC through the gateway', () => {
     })
 
     it('cancels a call at the server when the client cancels it', async () => {
-      addApi()
+      forward()
       const told = client.one('wait', 'x', {}, {}, (call) => {
         void until(() => server.calls.length === 1).then(() => call.cancel())
       })
@@ -158,14 +165,14 @@ describe('gRPC through the gateway', () => {
 
     it('responds with DEADLINE_EXCEEDED if the server is silent', async () => {
       await restart({ outbound: { timeouts: { readMs: 200 } } })
-      addApi()
+      forward()
       expect(await client.one('wait', 'x')).include({ code: status.DEADLINE_EXCEEDED })
       expect((await gateway.record()).response).include({ status: 504 })
       expect(await client.one('one', 'x')).include({ code: status.OK })
     })
 
     it('responds with UNAVAILABLE if the server disconnects', async () => {
-      addApi()
+      forward()
       const told = client.one('wait', 'x')
       await until(() => server.calls.length === 1)
       server.stop()
@@ -177,40 +184,44 @@ describe('gRPC through the gateway', () => {
 
   describe('gRPC errors of the gateway', () => {
     it('sends errors as gRPC status with message, and logs and counts their HTTP status', async () => {
-      gateway.addPlugin(addApi(), 'key-auth', { key_names: ['apikey'] })
+      forward().addPlugin('key-auth', { key_names: ['apikey'] })
       const told = await client.one('one', 'x')
       expect(told).include({
         code: status.UNAUTHENTICATED,
-        details: 'No API Key found in headers, body or querystring',
+        details: model.isApi ? 'No API Key found in headers, body or querystring' : 'Unauthenticated',
       })
       expect(told.trailers.get('www-authenticate')).have.length(1)
       expect((await gateway.record()).response).include({ status: 401 })
-      expect(await client.one('one', 'x', { apikey: 'wrong' })).include({ code: status.PERMISSION_DENIED })
-      const consumer = gateway.addConsumer('jan')
-      gateway.addKey(consumer, 'right')
+      expect(await client.one('one', 'x', { apikey: 'wrong' })).include({
+        code: model.isApi ? status.PERMISSION_DENIED : status.UNAUTHENTICATED,
+      })
+      model.addKeyHolder(gateway, 'jan', 'right')
       expect(await client.one('one', 'x', { apikey: 'right' })).include({ code: status.OK })
       expect(server.calls[0]?.get('x-consumer-username')).deep.equal(['jan'])
     })
 
     it('sends an error as a single header frame', async () => {
+      forward({ host: 'other' })
       const session = await connectHttp2(gateway.tlsPort)
       const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' }
       const answered = await askHttp2(session, headers, 'x')
       session.destroy()
-      expect(answered).include({ status: 200, body: '', trailers: undefined })
+      expect(answered).include({ status: model.isApi ? 200 : 404, body: '', trailers: undefined })
       expect(answered.headers).include({
         'content-type': 'application/grpc',
         'grpc-status': '12',
-        'grpc-message': 'API not found with these values',
+        'grpc-message': model.isApi ? 'API not found with these values' : 'Unimplemented',
       })
-      expect(answered.headers).not.have.property('content-length')
+      expect(answered.headers['content-length']).equal(model.isApi ? undefined : '0')
     })
 
     it('responds with 426 to HTTP/1.1 clients, and forwards other HTTP/2 requests', async () => {
-      addApi()
+      forward()
       const told = await ask(gateway.tlsPort, '/', { tls: {} })
-      expect([told.status, told.body]).deep.equal([426, '{"message":"Please use HTTP2 protocol"}\n'])
-      expect(told.headers).include({ upgrade: 'HTTP/2' })
+      // A route that is not limited to gRPC forwards the request, and the server refuses it.
+      expect([told.status, told.body, told.headers.upgrade]).deep.equal(
+        model.isApi ? [426, '{"message":"Please use HTTP2 protocol"}\n', 'HTTP/2'] : [415, '', undefined],
+      )
       const session = await connectHttp2(gateway.tlsPort)
       expect(await askHttp2(session, { ':method': 'POST' }, 'x')).include({ status: 415 })
       session.destroy()
@@ -218,7 +229,7 @@ describe('gRPC through the gateway', () => {
 
     it('reports an upstream that only speaks HTTP/1.1', async () => {
       const plain = await new Upstream().start()
-      addApi({ upstream_url: plain.url.replace('http', 'grpc') })
+      forward({ url: plain.url.replace('http', 'grpc') })
       expect(await client.one('one', 'x')).include({ code: status.UNAVAILABLE })
       expect((await gateway.record()).response).include({ status: 502 })
       await plain.stop()
@@ -228,7 +239,7 @@ describe('gRPC through the gateway', () => {
   describe('connections to a gRPC server', () => {
     it('shares a connection between calls, and closes it when idle', async () => {
       await restart({ outbound: { idleMs: 100, timeouts: { readMs: 400 } } })
-      addApi()
+      forward()
       const calls = Array.from({ length: 20 }, () => client.one('one', 'x'))
       for (const told of await Promise.all(calls)) expect(told.code).equal(status.OK)
       expect([count('upstreamOpened'), count('upstreamReused')]).deep.equal([1, 19])
@@ -238,7 +249,7 @@ describe('gRPC through the gateway', () => {
 
     it('opens another connection after a silent call, until the server responds', async () => {
       const relay = await TcpProxy.to('127.0.0.1', server.port)
-      addApi({ upstream_url: `grpc://127.0.0.1:${relay.port}` })
+      forward({ url: `grpc://127.0.0.1:${relay.port}` })
       expect(await client.one('one', 'x')).include({ code: status.OK })
       relay.blackHole()
       const soon = { deadline: Date.now() + 2000 }
@@ -260,7 +271,7 @@ describe('gRPC through the gateway', () => {
       relay.listen(0, '127.0.0.1')
       await once(relay, 'listening')
       await restart({ outbound: { timeouts: { connectMs: 1000 } } })
-      addApi({ upstream_url: `grpc://127.0.0.1:${(relay.address() as AddressInfo).port}` })
+      forward({ url: `grpc://127.0.0.1:${(relay.address() as AddressInfo).port}` })
       expect(await client.one('one', 'x')).include({ code: status.OK })
       expect(sockets).length(2)
       for (const socket of sockets) socket.destroy()
@@ -268,7 +279,7 @@ describe('gRPC through the gateway', () => {
     })
 
     it('reuses a connection after a timed out call if the server responds', async () => {
-      addApi()
+      forward()
       for (let i = 1; i <= 3; i++) {
         const told = client.one('wait', 'x', {}, {}, (call) => {
           void until(() => server.calls.length === i).then(() => call.cancel())
@@ -284,15 +295,13 @@ describe('gRPC through the gateway', () => {
     it('replaces a connection at its maximum age by one to the next address, while its calls continue', async () => {
       const other = await new GrpcServer().start(undefined, `127.0.0.2:${server.port}`)
       let lookups = 0
-      const lookup: LookupFunction = (_host, { all }, done) => {
-        const address = `127.0.0.${1 + (lookups++ % 2)}`
-        if (all) done(null, [{ address, family: 4 }])
-        else done(null, address, 4)
-      }
+      const resolver = new HostResolver({ clock: fairClock })
+      resolver.resolve = async () => [{ address: `127.0.0.${1 + (lookups++ % 2)}`, family: 4 }]
+      resolver.resolveServices = async () => []
       await restart({
-        outbound: { resolver: { lookup } as HostResolver, ageMs: 200, timeouts: { readMs: 5000 } },
+        outbound: { resolver, ageMs: 200, timeouts: { readMs: 5000 } },
       })
-      addApi({ upstream_url: `grpc://several.test:${server.port}` })
+      forward({ url: `grpc://several.test:${server.port}` })
       const call = client.both()
       call.write(Buffer.from('one'))
       await once(call, 'data')
@@ -311,7 +320,10 @@ describe('gRPC through the gateway', () => {
     let bodies: string[]
 
     /** @param refuse  told of each call, of which all has come, whether it was refused */
-    async function startServer(refuse: (stream: ServerHttp2Stream) => boolean, settings = {}): Promise<void> {
+    async function startServer(
+      refuse: (stream: ServerHttp2Stream) => boolean,
+      settings = {},
+    ): Promise<Subject> {
       sessions = []
       bodies = []
       http2Server = createHttp2Server({ settings })
@@ -329,7 +341,7 @@ describe('gRPC through the gateway', () => {
       })
       http2Server.listen(0, '127.0.0.1')
       await once(http2Server, 'listening')
-      addApi({ upstream_url: `grpc://127.0.0.1:${(http2Server.address() as AddressInfo).port}` })
+      return forward({ url: `grpc://127.0.0.1:${(http2Server.address() as AddressInfo).port}` })
     }
 
     afterEach(() => {
@@ -374,9 +386,9 @@ describe('gRPC through the gateway', () => {
         },
       })
       await restart({ plugins: [closing] })
-      await startServer(() => false)
+      const subject = await startServer(() => false)
       http2Server.on('connection', (socket) => sockets.push(socket))
-      gateway.addPlugin(null, 'closing')
+      subject.addPlugin('closing')
       for (const message of ['first', 'hello'])
         expect(await client.one('one', message)).include({ code: status.OK, message })
       expect([sockets.length, bodies.length]).deep.equal([2, 2])

@@ -4,29 +4,34 @@ import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { TestGateway } from '../support/gateway.ts'
-import { inEachLane, type Lane } from '../support/lanes.ts'
+import { inEachLaneAndModel, type Lane } from '../support/lanes.ts'
+import type { Model } from '../support/models.ts'
 import { connect, connectTls, exchange } from '../support/raw-http.ts'
 import { type Recorded, StrictUpstream, valuesOf } from '../support/strict-upstream.ts'
+import { atRoute } from './hostile/at-route.ts'
 import type { HostileRequest, Passed } from './hostile/hostile-request.ts'
 import { hostileRequests } from './hostile/hostile-requests.ts'
 
 class Pair {
   readonly recorder = new StrictUpstream()
   readonly gateway: TestGateway
+  readonly #model: Model
 
-  constructor(lane: Lane) {
+  constructor(lane: Lane, model: Model) {
+    this.#model = model
     this.gateway = new TestGateway({ lane })
   }
 
   async start(): Promise<this> {
     await Promise.all([this.recorder.start(), this.gateway.start()])
     const { gateway } = this
-    const upstream_url = this.recorder.url
-    gateway.addApi({ request_host: 'test', upstream_url })
-    gateway.addApi({ request_path: '/path', upstream_url })
-    const keyed = gateway.addApi({ request_host: 'keyed', upstream_url })
-    gateway.addPlugin(keyed, 'key-auth', { key_names: ['apikey'], hide_credentials: true })
-    gateway.addKey(gateway.addConsumer('bob'), 'secret')
+    const model = this.#model
+    const url = this.recorder.url
+    model.forward(gateway, { host: 'test', url })
+    model.forward(gateway, { path: '/path', url })
+    const keyed = model.forward(gateway, { host: 'keyed', url })
+    keyed.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: true })
+    model.addKeyHolder(gateway, 'bob', 'secret')
     return this
   }
 
@@ -54,7 +59,7 @@ class Pair {
     const expected = [...request.statuses, ...more.map(() => 200)]
     const faults = this.recorder.faults.splice(0)
     if (String(statuses) !== String(expected)) faults.push(`answered ${statuses} (${received.slice(0, 200)})`)
-    if (/^HTTP\/1\.1 4(?!04|01)\d\d /.test(received) && !isOurPage(received))
+    if (/^HTTP\/1\.1 4(?!04|01)\d\d /.test(received) && !isOurPage(received, this.#model))
       faults.push(`not our page: ${received}`)
     const passed = [...request.passed, ...more]
     // One that was broken off may have been so before anything arrived.
@@ -102,7 +107,11 @@ class RawClient {
   }
 }
 
-function isOurPage(received: string): boolean {
+function isOurPage(received: string, { isApi }: Model): boolean {
+  if (!isApi) {
+    const page = /^HTTP\/1\.1 \d+ .*\r\nServer: troop\/1\.2\.3\r\nContent-Type: text\/plain/s
+    return page.test(received) && /\r\n\r\n[^\n]+\nrequest_id: \w+\n/.test(received)
+  }
   const page = /^HTTP\/1\.1 \d+ .*\r\nServer: troop\/1\.2\.3\r\nContent-Type: application\/json/s
   return page.test(received) && /\r\n\r\n\{"message":"[^"]+"\}\n/.test(received)
 }
@@ -121,11 +130,11 @@ function differences(wanted: Passed, got: Recorded | undefined): string[] {
   return faults
 }
 
-inEachLane('hostile requests', (lane) => {
+inEachLaneAndModel('hostile requests', (lane, model) => {
   let pairs: Pair[]
 
   before(async () => {
-    pairs = await Promise.all(Array.from({ length: 6 }, () => new Pair(lane).start()))
+    pairs = await Promise.all(Array.from({ length: 6 }, () => new Pair(lane, model).start()))
   })
   after(() => Promise.all(pairs.map((pair) => pair.stop())))
 
@@ -139,7 +148,7 @@ inEachLane('hostile requests', (lane) => {
     await Promise.all(
       pairs.map(async (pair) => {
         for (let request = left.shift(); request; request = left.shift()) {
-          const found = await pair.try(request, port)
+          const found = await pair.try(model.isApi ? request : atRoute(request), port)
           if (found.length > 0) faults[request.name] = found
         }
       }),
@@ -175,7 +184,7 @@ inEachLane('hostile requests', (lane) => {
     const waiting = Promise.withResolvers<void>()
     const hold = pair.gateway.catalog.onLookup
     pair.gateway.catalog.onLookup = () => waiting.promise
-    socket.write('GET / HTTP/1.1\r\nHost: test\r\n\r\n'.repeat(5000))
+    socket.write('GET / HTTP/1.1\r\nHost: keyed\r\napikey: secret\r\n\r\n'.repeat(5000))
     socket.resume()
     await new Promise<void>((resolve) => socket.once('close', () => resolve()))
     pair.gateway.catalog.onLookup = hold

@@ -17,15 +17,16 @@ import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { answerOf, askHttp2, connectHttp2, type Http2Answered } from '../support/http2-client.ts'
 import { lanes } from '../support/lanes.ts'
 import { until } from '../support/log.ts'
+import { type Forwarding, forRoutesAndApis, type Model, route, type Subject } from '../support/models.ts'
 import { requireProgram } from '../support/program.ts'
 import { ask, connect, connectTls, exchange } from '../support/raw-http.ts'
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 
-describe('HTTP/2 for clients', () => suite(true))
-describe('HTTP/2 for clients without TLS', () => suite(false))
+forRoutesAndApis('HTTP/2 for clients', (model) => suite(true, model))
+describe('HTTP/2 for clients without TLS, for a route @slow', () => suite(false, route))
 
-function suite(isEncrypted: boolean): void {
+function suite(isEncrypted: boolean, model: Model): void {
   const scheme = isEncrypted ? 'https' : 'http'
   let upstream: Upstream
   let gateway: TestGateway
@@ -62,10 +63,10 @@ function suite(isEncrypted: boolean): void {
     session = await connectClient()
   }
 
-  function addApi(row: Row = {}): Row {
-    const api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url, ...row })
-    gateway.addPlugin(api, 'recorder')
-    return api
+  function forward(forwarding: Partial<Forwarding> = {}): Subject {
+    const subject = model.forward(gateway, { host: 'test', url: upstream.url, ...forwarding })
+    subject.addPlugin('recorder')
+    return subject
   }
 
   const seen = ({ body }: Http2Answered) => JSON.parse(body) as Seen
@@ -108,7 +109,7 @@ function suite(isEncrypted: boolean): void {
 
     it('serves curl over HTTP/2', async function () {
       requireProgram(this, 'curl')
-      addApi()
+      forward()
       const dir = await mkdtemp(join(tmpdir(), 'troop-curl-'))
       await writeFile(join(dir, 'ca.pem'), certificate)
       const url = `https://localhost:${gateway.tlsPort}/x`
@@ -125,7 +126,7 @@ function suite(isEncrypted: boolean): void {
       await once(echo, 'listening')
       echo.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
       const { port } = echo.address() as AddressInfo
-      addApi({ upstream_url: `http://127.0.0.1:${port}` })
+      forward({ url: `http://127.0.0.1:${port}` })
       const headers = { Host: 'test' }
       const socket = new WebSocket(`wss://localhost:${gateway.tlsPort}/`, { ca: certificate, headers })
       await once(socket, 'open')
@@ -138,10 +139,10 @@ function suite(isEncrypted: boolean): void {
 
   describe('HTTP/2 request', () => {
     it('forwards and records an HTTP/2 request like an HTTP/1.1 request', async () => {
-      addApi()
+      forward()
       const answered = await askHttp2(session, { ':path': '/a%2Fb?x=1', 'X-Own': 'y' })
       expect(answered).include({ status: 200, code: 0 })
-      expect(answered.headers).include({ server: 'upstream/1', via: 'troop/1.2.3' })
+      expect(answered.headers).include({ server: 'upstream/1', via: model.via })
       expect(answered.headers).not.have.any.keys('connection', 'keep-alive', 'transfer-encoding')
       expect(seen(answered)).include({ method: 'GET', url: '/a%2Fb?x=1' })
       expect(seen(answered).headers).include({
@@ -150,7 +151,9 @@ function suite(isEncrypted: boolean): void {
       })
       const { request, response, client_ip } = await gateway.record()
       expect(request).include({ method: 'GET', uri: '/a%2Fb?x=1' })
-      expect(request).include({ request_uri: `${scheme}://test:${port()}/a%2Fb?x=1` })
+      expect(request).include({
+        [model.isApi ? 'request_uri' : 'url']: `${scheme}://test:${port()}/a%2Fb?x=1`,
+      })
       expect(response).include({ status: 200 })
       expect(Number((response as Row).size)).within(answered.body.length + 100, answered.body.length + 400)
       expect(client_ip).equal('127.0.0.1')
@@ -164,25 +167,26 @@ function suite(isEncrypted: boolean): void {
         phases: { access: ({ incoming }) => void versions.push(incoming.httpVersion) as undefined },
       })
       await restart({ plugins: [looking] })
-      gateway.addPlugin(addApi(), 'looking')
+      forward().addPlugin('looking')
       await askHttp2(session)
       expect(versions).deep.equal(['2.0'])
     })
 
     it('joins several cookie fields into one', async () => {
-      addApi()
+      forward()
       const { rawHeaders } = seen(await askHttp2(session, { cookie: ['a=1', 'b=2'], z: '3' }))
       expect(rawHeaders.slice(2, 6)).deep.equal(['cookie', 'a=1; b=2', 'z', '3'])
     })
 
     it("keeps the client's host with preserve_host, and removes te", async () => {
-      addApi({ preserve_host: true })
+      forward({ preservesHost: true })
       const { headers } = seen(await askHttp2(session, { te: 'trailers' }))
-      expect(headers).include({ host: 'test' }).and.not.have.property('te')
+      // A route passes `TE: trailers` on, as Kong 3 does.
+      expect([headers.host, headers.te]).deep.equal(['test', model.isApi ? undefined : 'trailers'])
     })
 
     it('forwards body, Content-Length and trailers of an HTTP/2 request', async () => {
-      addApi()
+      forward({ streamsBodies: true })
       const sized = seen(await askHttp2(session, { ':method': 'POST', 'content-length': 5 }, 'hello'))
       expect(sized).include({ body: 'hello' })
       expect(sized.headers).include({ 'content-length': '5' })
@@ -199,7 +203,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('sends 100 Continue once the upstream wants the body', async () => {
-      addApi()
+      forward()
       const { informed } = await askHttp2(session, { ':method': 'POST', expect: '100-continue' }, 'x')
       expect(informed).deep.equal([100])
       const other = await askHttp2(
@@ -214,7 +218,7 @@ function suite(isEncrypted: boolean): void {
 
   describe('HTTP/2 response', () => {
     it('sends no body after HEAD, 204 and 304, whatever their Content-Length', async () => {
-      addApi()
+      forward()
       for (const [method, status] of [['HEAD', 200] as const, ['GET', 204] as const, ['GET', 304] as const]) {
         upstream.answer = (_request, response) => {
           response.writeHead(status, status === 204 ? {} : { 'Content-Length': '5' })
@@ -227,7 +231,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('sends all header fields of a response, also repeated ones, and trailers', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => {
         response.writeHead(200, {
           'Set-Cookie': ['a=1', 'b=2'],
@@ -239,7 +243,7 @@ function suite(isEncrypted: boolean): void {
         response.addTrailers({ 'X-Sum': '7' })
         response.end()
       }
-      const answered = await askHttp2(session)
+      const answered = await askHttp2(session, model.isApi ? {} : { te: 'trailers' })
       expect(answered).include({ body: 'hello' })
       expect(answered.headers['set-cookie']).deep.equal(['a=1', 'b=2'])
       expect(answered.headers).include({ trailer: 'X-Sum' }).and.not.have.property('x-gone')
@@ -247,7 +251,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('forwards informational responses', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => {
         response.writeEarlyHints({ link: '</a>; rel=preload' })
         response.end('hello')
@@ -256,18 +260,30 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('sends its own responses like over HTTP/1.1', async () => {
+      forward()
       const fields = ({
-        headers: { date, connection, 'keep-alive': _, ...rest },
+        headers: {
+          date,
+          connection,
+          'keep-alive': _,
+          'x-kong-request-id': id,
+          'x-kong-response-latency': ms,
+          ...rest
+        },
       }: Pick<Http2Answered, 'headers'>) => rest
       const headers = ['Host', 'none']
       const before = await ask(port(), '/x', { headers, ...(isEncrypted && { tls: {} }) })
       const now = await askHttp2(session, { ':authority': 'none', ':path': '/x' })
-      expect([now.status, now.body]).deep.equal([before.status, before.body])
+      const page = ({ status, body, headers }: Pick<Http2Answered, 'status' | 'body' | 'headers'>) => [
+        status,
+        body.replace(String(headers['x-kong-request-id']), ''),
+      ]
+      expect(page(now)).deep.equal(page(before))
       expect(fields(now)).deep.equal(fields(before))
     })
 
     it('sends a response before the end of an upload that it does not need', async () => {
-      gateway.addPlugin(addApi(), 'key-auth', { key_names: ['apikey'] })
+      forward().addPlugin('key-auth', { key_names: ['apikey'] })
       const stream = session.request({ ':authority': 'test', ':path': '/', ':method': 'POST' })
       // More than the window of a stream: it would never go out.
       stream.write(Buffer.alloc(1024 * 1024))
@@ -281,7 +297,7 @@ function suite(isEncrypted: boolean): void {
 
   describe('HTTP/2 streams', () => {
     it('streams both ways at once, for many requests on one connection', async () => {
-      addApi()
+      forward()
       upstream.answer = (request, response) => request.pipe(response)
       const body = Buffer.alloc(1024 * 1024, 'troop')
       const all = Array.from({ length: 8 }, () => askHttp2(session, { ':method': 'POST' }, body))
@@ -291,7 +307,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('pauses an upload for a slow upstream, without delaying other requests', async () => {
-      addApi()
+      forward()
       const taken = Promise.withResolvers<void>()
       upstream.answer = (request, response) => {
         if (request.method === 'GET') response.end('quick')
@@ -308,7 +324,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('pauses a response for a slow client', async () => {
-      addApi()
+      forward()
       let written = 0
       const size = 64 * 1024 * 1024
       const chunk = Buffer.alloc(64 * 1024)
@@ -340,7 +356,7 @@ function suite(isEncrypted: boolean): void {
 
   describe('aborted HTTP/2 streams', () => {
     it('aborts only the upstream request whose stream the client resets', async () => {
-      addApi()
+      forward()
       const arrived = Promise.withResolvers<void>()
       const aborted = Promise.withResolvers<void>()
       upstream.answer = (request, response) => {
@@ -361,7 +377,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('aborts the upstream request if the client resets its stream within the body', async () => {
-      addApi()
+      forward({ streamsBodies: true })
       const arrived = Promise.withResolvers<void>()
       const aborted = Promise.withResolvers<boolean>()
       upstream.answer = (request) => {
@@ -381,7 +397,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('resets a stream with INTERNAL_ERROR if the upstream aborts the response', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => {
         response.writeHead(200, { 'Content-Length': '10' })
         response.write('hello', () => response.destroy())
@@ -392,7 +408,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('aborts all upstream requests of a client that disconnects', async () => {
-      addApi()
+      forward()
       let closed = 0
       upstream.answer = (_request, response) => void response.on('close', () => closed++)
       for (let i = 0; i < 5; i++) void askHttp2(session, { ':path': `/${i}` })
@@ -409,7 +425,7 @@ function suite(isEncrypted: boolean): void {
 
     it('refuses streams above the limit of a connection', async () => {
       await restart({ limits: { streamsMax: 3 } })
-      addApi()
+      forward()
       const settings = session.remoteSettings
       expect(settings.maxConcurrentStreams).equal(3)
       let most = 0
@@ -425,7 +441,7 @@ function suite(isEncrypted: boolean): void {
 
     it('refuses streams above the limit of the listener, so that clients can repeat them', async () => {
       await restart({ limits: { connectionsMax: 2 } })
-      addApi()
+      forward()
       const answers: (() => void)[] = []
       upstream.answer = (_request, response) => void answers.push(() => response.end('x'))
       const first = [askHttp2(session), askHttp2(session)]
@@ -439,7 +455,7 @@ function suite(isEncrypted: boolean): void {
 
     it('closes an idle HTTP/2 connection with GOAWAY', async () => {
       await restart({ limits: { idleMs: 100 } })
-      addApi()
+      forward()
       await askHttp2(session)
       const [code] = await once(session, 'goaway')
       expect(code).equal(0)
@@ -456,7 +472,7 @@ function suite(isEncrypted: boolean): void {
     it('responds with 408 to a stalled upload, and keeps the HTTP/2 connection', async () => {
       const still = { graceMs: 200, bytesPerSecond: 0 }
       await restart({ limits: { upload: still } })
-      addApi()
+      forward()
       const stream = session.request({ ':authority': 'test', ':path': '/', ':method': 'POST' })
       stream.write('some')
       expect(await answerOf(stream)).include({ status: 408 })
@@ -466,7 +482,7 @@ function suite(isEncrypted: boolean): void {
 
     it('resets the stream of a response that the client does not read, and keeps the connection', async () => {
       await restart({ limits: { download: { graceMs: 200, bytesPerSecond: 0 } } })
-      addApi()
+      forward()
       upstream.answer = ({ url }, response) => response.end(Buffer.alloc(url === '/' ? 5 : 8 * 1024 * 1024))
       const stream = session.request({ ':authority': 'test', ':path': '/large' })
       stream.on('error', () => {})
@@ -481,7 +497,7 @@ function suite(isEncrypted: boolean): void {
 
   describe('HTTP/2 shutdown', () => {
     it('completes open requests in a drain, and names the last one', async () => {
-      addApi()
+      forward()
       const answers: (() => void)[] = []
       upstream.answer = (_request, response) => void answers.push(() => response.end('x'))
       const goodbyes: [code: number, last: number][] = []
@@ -501,7 +517,7 @@ function suite(isEncrypted: boolean): void {
     })
 
     it('sends GOAWAY with the next request once keep-alive has ended, also on new connections', async () => {
-      addApi()
+      forward()
       inbound().endKeepAlive()
       for (const client of [session, await connectClient()]) {
         const goodbye = once(client, 'goaway')
@@ -532,7 +548,7 @@ function suite(isEncrypted: boolean): void {
 
     it('aborts HTTP/2 requests after the grace period of a stop', async () => {
       await restart({ graceMs: 50 })
-      addApi()
+      forward()
       upstream.answer = () => {}
       const waiting = askHttp2(session)
       await until(() => upstream.requests === 1)

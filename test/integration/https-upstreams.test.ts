@@ -15,10 +15,11 @@ import type { KeyPair } from '../../src/plugin-api/plugin.ts'
 import { UpstreamTlsContext } from '../../src/proxy/outbound/upstream-tls-context.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
+import { forRoutesAndApis } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
 import { root } from '../support/sources.ts'
 
-describe('HTTPS upstreams', () => {
+forRoutesAndApis('HTTPS upstreams', (model) => {
   const trusting = { tlsContext: new UpstreamTlsContext({ authorities: certificate }) }
   let gateway: TestGateway
   let server: https.Server
@@ -53,16 +54,15 @@ describe('HTTPS upstreams', () => {
   }
 
   const port = () => (server.address() as AddressInfo).port
-  const addApi = (upstream_url: string, row = {}) =>
-    gateway.addApi({ request_host: 'test', upstream_url, ...row })
+  const forward = (url: string, host = 'test') => model.forward(gateway, { host, url })
 
   it('responds with 502 to an untrusted upstream certificate, and logs the reason', async () => {
-    const api = addApi(`https://localhost:${port()}`)
+    const subject = forward(`https://localhost:${port()}`)
     expect((await ask(gateway.port, '/')).status).equal(502)
     expect(names).deep.equal([])
     const { sentence, fields } = gateway.lines[0] as { sentence: string; fields: Record<string, unknown> }
     expect(sentence).equal('an upstream fails')
-    expect(fields).include({ api: api.id, reason: 'tls' })
+    expect(fields).include({ [model.subject]: subject.id, reason: 'tls' })
     expect(fields.error).include({
       code: 'upstream-invalid',
       hint: 'name the authority of its certificate in proxy.upstream_certificate_authority',
@@ -72,9 +72,9 @@ describe('HTTPS upstreams', () => {
 
   it("sends the upstream's name by SNI, and trusts configured authorities", async () => {
     await restart({ outbound: trusting })
-    addApi(`https://localhost:${port()}`)
+    forward(`https://localhost:${port()}`)
     expect((await ask(gateway.port, '/')).status).equal(200)
-    addApi(`https://localhost.:${port()}`, { request_host: 'dotted' })
+    forward(`https://localhost.:${port()}`, 'dotted')
     expect((await ask(gateway.port, '/', { headers: ['Host', 'dotted'] })).status).equal(200)
     expect(names, 'without the dot of a complete name').deep.equal(['localhost', 'localhost'])
   })
@@ -97,11 +97,11 @@ describe('HTTPS upstreams', () => {
 
   it('responds with 502 if the certificate has another name, unless verification is off', async () => {
     await restart({ outbound: trusting })
-    addApi(`https://127.0.0.1:${port()}`)
+    forward(`https://127.0.0.1:${port()}`)
     expect((await ask(gateway.port, '/')).status).equal(502)
     expect(String(gateway.lines[0]?.fields.error)).match(/does not match certificate's altnames/)
     await restart({ outbound: { tlsContext: new UpstreamTlsContext({ verify: false }) } })
-    addApi(`https://127.0.0.1:${port()}`)
+    forward(`https://127.0.0.1:${port()}`)
     expect((await ask(gateway.port, '/')).status).equal(200)
     // An address is no name.
     expect(names).deep.equal([false])
@@ -111,7 +111,7 @@ describe('HTTPS upstreams', () => {
     const plain = createServer((socket) => socket.on('error', () => {}).end('HTTP/1.1 200 OK\r\n\r\n'))
     await new Promise<void>((resolve) => plain.listen(0, '127.0.0.1', resolve))
     await restart({ outbound: trusting })
-    addApi(`https://localhost:${(plain.address() as AddressInfo).port}`)
+    forward(`https://localhost:${(plain.address() as AddressInfo).port}`)
     expect((await ask(gateway.port, '/')).status).equal(502)
     plain.close()
   })
@@ -121,7 +121,7 @@ describe('HTTPS upstreams', () => {
     const silent: Server = createServer((socket) => void accepted.add(socket.on('error', () => {})))
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
     await restart({ outbound: { ...trusting, timeouts: { connectMs: 100 } } })
-    addApi(`https://localhost:${(silent.address() as AddressInfo).port}`)
+    forward(`https://localhost:${(silent.address() as AddressInfo).port}`)
     expect((await ask(gateway.port, '/')).status).equal(504)
     expect(String(gateway.lines[0]?.fields.error)).match(/accepted no connection within 100 ms/)
     for (const socket of accepted) socket.destroy()
@@ -130,8 +130,8 @@ describe('HTTPS upstreams', () => {
 
   it('keeps separate connections for each name and port at the same address', async () => {
     await restart({ outbound: trusting })
-    addApi(`https://localhost:${port()}`)
-    addApi(`https://LOCALHOST:${port()}`, { request_host: 'other' })
+    forward(`https://localhost:${port()}`)
+    forward(`https://LOCALHOST:${port()}`, 'other')
     for (let i = 0; i < 3; i++) {
       for (const host of ['test', 'other']) await ask(gateway.port, '/', { headers: ['Host', host] })
     }

@@ -16,10 +16,11 @@ import { certificate } from '../support/certificate.ts'
 import { curl } from '../support/curl.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
+import { type Forwarding, forRoutesAndApis, type Subject } from '../support/models.ts'
 import { requireProgram } from '../support/program.ts'
 import { ask, connect, connectTls, exchange, type RawResponse } from '../support/raw-http.ts'
 
-describe('HTTPS listener', () => {
+forRoutesAndApis('HTTPS listener', (model) => {
   let upstream: Upstream
   let gateway: TestGateway
 
@@ -38,10 +39,10 @@ describe('HTTPS listener', () => {
     gateway = await new TestGateway(options).start()
   }
 
-  function addApi(row: Row = {}): Row {
-    const api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url, ...row })
-    gateway.addPlugin(api, 'recorder')
-    return api
+  function forward(forwarding: Partial<Forwarding> = {}): Subject {
+    const subject = model.forward(gateway, { host: 'test', url: upstream.url, ...forwarding })
+    subject.addPlugin('recorder')
+    return subject
   }
 
   const seen = ({ body }: RawResponse) => JSON.parse(body) as Seen
@@ -56,22 +57,24 @@ describe('HTTPS listener', () => {
         phases: { access: ({ incoming }) => void encrypted.push(incoming.encrypted) as undefined },
       })
       await restart({ plugins: [looking] })
-      gateway.addPlugin(addApi(), 'looking')
+      forward().addPlugin('looking')
       for (const version of ['TLSv1.2', 'TLSv1.3'] as const) {
         const versions = { minVersion: version, maxVersion: version }
         const reply = await ask(gateway.tlsPort, '/a%2Fb?x', { method: 'POST', body: 'hello', tls: versions })
-        expect(reply.headers).include({ via: 'troop/1.2.3', server: 'upstream/1' })
+        expect(reply.headers).include({ via: model.via, server: 'upstream/1' })
         expect(seen(reply)).include({ url: '/a%2Fb?x', body: 'hello' })
         expect(seen(reply).headers).include({ 'x-forwarded-proto': 'https', 'x-real-ip': '127.0.0.1' })
       }
       expect(encrypted).deep.equal([true, true])
       const { request, response } = await gateway.record()
-      expect(request).include({ request_uri: `https://test:${gateway.tlsPort}/a%2Fb?x` })
-      expect(Number((response as Row).size)).within(300, 1000)
+      expect(request).include({
+        [model.isApi ? 'request_uri' : 'url']: `https://test:${gateway.tlsPort}/a%2Fb?x`,
+      })
+      expect(Number((response as Row).size)).within(300, model.isApi ? 1000 : 1300)
     })
 
     it("replaces a client's X-Forwarded-Proto on both ports", async () => {
-      addApi()
+      forward()
       const headers = ['Host', 'test', 'X-Forwarded-Proto', 'ftp']
       const proto = (reply: RawResponse) => seen(reply).headers['x-forwarded-proto']
       expect(proto(await ask(gateway.tlsPort, '/', { headers, tls: {} }))).equal('https')
@@ -85,7 +88,7 @@ describe('HTTPS listener', () => {
     })
 
     it('serves many requests on one TLS connection, also while both sides stream large bodies', async () => {
-      addApi()
+      forward()
       upstream.answer = (request, response) => request.pipe(response)
       const agent = new https.Agent({ keepAlive: true, maxSockets: 1 })
       const body = Buffer.alloc(2 * 1024 * 1024, 'troop')
@@ -98,7 +101,7 @@ describe('HTTPS listener', () => {
     })
 
     it('aborts the upstream request when a TLS client disconnects', async () => {
-      addApi()
+      forward()
       const arrived = Promise.withResolvers<void>()
       const aborted = Promise.withResolvers<void>()
       upstream.answer = (_request, response) => {
@@ -115,7 +118,7 @@ describe('HTTPS listener', () => {
 
     it('serves curl with the configured certificate', async function () {
       requireProgram(this, 'curl')
-      addApi()
+      forward()
       const dir = await mkdtemp(join(tmpdir(), 'troop-curl-'))
       await writeFile(join(dir, 'ca.pem'), certificate)
       const url = `https://localhost:${gateway.tlsPort}/x`
@@ -127,6 +130,7 @@ describe('HTTPS listener', () => {
 
   describe('limits over TLS', () => {
     it('refuses the same malformed requests as on the plain port', async () => {
+      forward()
       const post = (headers: string, body = '') =>
         `POST / HTTP/1.1\r\nHost: test\r\n${headers}\r\n\r\n${body}`
       const replies: [bytes: string, status: number][] = [
@@ -134,7 +138,7 @@ describe('HTTPS listener', () => {
         [post('Content-Length: 4\r\nTransfer-Encoding: chunked', '0\r\n\r\n'), 400],
         [post('Content-Length: 4\r\nContent-Length: 5', 'abcde'), 400],
         [post('Transfer-Encoding: gzip, chunked', '0\r\n\r\n'), 501],
-        [post(`X: ${'x'.repeat(40_000)}`), 431],
+        [post(`X: ${'x'.repeat(40_000)}`), model.isApi ? 431 : 400],
         ['GET / HTTP/1.1\r\n\r\n', 400],
       ]
       for (const [bytes, status] of replies) {
@@ -148,14 +152,14 @@ describe('HTTPS listener', () => {
 
     it('responds with 408 to an incomplete head and to a stalled upload over TLS', async () => {
       await restart({ inboundTimeoutMs: 200 })
-      addApi()
+      forward()
       expect(await exchange(gateway.tlsPort, 'GET / HTTP/1.1\r\nHost: te', 'tls')).match(/^HTTP\/1\.1 408 /)
       const head = 'POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 10\r\n\r\n'
       expect(await exchange(gateway.tlsPort, `${head}abc`, 'tls')).match(/^HTTP\/1\.1 408 /)
     })
 
     it('counts connections and requests together with those of the plain port', async () => {
-      addApi()
+      forward()
       const agent = new https.Agent({ keepAlive: true })
       await ask(gateway.tlsPort, '/', { agent, tls: {} })
       await ask(gateway.tlsPort, '/', { agent, tls: {} })
@@ -220,7 +224,7 @@ describe('HTTPS listener', () => {
       const told = gateway.lines.filter(({ sentence }) => sentence === 'a TLS handshake failed')
       expect(told.length).within(3, 8)
       expect(told.map(({ fields }) => String(fields.reason)).join()).include('http request')
-      addApi()
+      forward()
       expect((await ask(gateway.tlsPort, '/', { tls: {} })).status).equal(200)
     })
 
@@ -241,7 +245,7 @@ describe('HTTPS listener', () => {
     const other = newPair()
 
     it('presents a new certificate from the next handshake on, and keeps open connections', async () => {
-      addApi()
+      forward()
       const agent = new https.Agent({ keepAlive: true, maxSockets: 1 })
       await ask(gateway.tlsPort, '/', { agent, tls: {} })
       gateway.tlsInbound.present(other)
@@ -254,7 +258,7 @@ describe('HTTPS listener', () => {
     })
 
     it('refuses a certificate that does not match its private key', async () => {
-      addApi()
+      forward()
       expect(() => gateway.tlsInbound.present({ certificate, key: other.key })).throw(/key values mismatch/)
       expect((await ask(gateway.tlsPort, '/', { tls: {} })).status).equal(200)
     })
@@ -280,130 +284,139 @@ describe('HTTPS listener', () => {
     }
   })
 
-  describe('TLS certificates by server name', () => {
-    const pairs = { one: newPair(), two: newPair() }
-    const phases: Phases = {
-      certificate: (_name, { pair }) => (pair === undefined ? undefined : pairs[pair as keyof typeof pairs]),
-    }
-    const showing = definePlugin({ name: 'showing', priority: 3000, phases })
-
-    beforeEach(() => restart({ plugins: [showing] }))
-
-    const shownTo = async (servername: string) => {
-      const socket = await connectTls(gateway.tlsPort, { servername, rejectUnauthorized: false })
-      const { raw } = socket.getPeerCertificate()
-      socket.destroy()
-      const all = { own: certificate, one: pairs.one.certificate, two: pairs.two.certificate }
-      return Object.entries(all).find(([, pem]) => new X509Certificate(pem).raw.equals(raw))?.[0]
-    }
-
-    it('presents the certificate that a plugin of the API with this host has chosen', async () => {
-      const api = addApi({ request_host: 'a.test' })
-      const wild = addApi({ request_host: '*.wild.test', request_path: '/b.test' })
-      gateway.addPlugin(wild, 'showing', { pair: 'two' })
-      expect(await shownTo('a.test')).equal('own')
-      const row = gateway.addPlugin(api, 'showing', { pair: 'one' })
-      expect(await shownTo('A.test')).equal('one')
-      expect(await shownTo('b.test')).equal('own')
-      expect(await shownTo('wild.test')).equal('own')
-      expect(await shownTo('x.Wild.test')).equal('two')
-      expect(await shownTo('')).equal('own')
-      gateway.catalog.put('plugins', { ...row, config: { pair: 'two' } })
-      expect(await shownTo('a.test')).equal('two')
-      gateway.catalog.put('plugins', { ...row, enabled: false })
-      expect(await shownTo('a.test')).equal('own')
-      gateway.catalog.put('plugins', row)
-      gateway.catalog.remove('apis', ({ id }) => id === api.id)
-      expect(await shownTo('a.test')).equal('own')
-    })
-
-    it('asks the next plugin if the first one has no certificate', async () => {
-      const next = definePlugin({ name: 'next', priority: 1, phases: { certificate: () => pairs.two } })
-      await restart({ plugins: [showing, next] })
-      const api = addApi({ request_host: 'a.test' })
-      gateway.addPlugin(api, 'next')
-      gateway.addPlugin(api, 'showing')
-      expect(await shownTo('a.test')).equal('two')
-    })
-
-    it('ignores a certificate that is removed during its lookup', async () => {
-      const api = addApi({ request_host: 'a.test' })
-      const row = gateway.addPlugin(api, 'showing', { pair: 'one' })
-      const asked = Promise.withResolvers<void>()
-      const release = Promise.withResolvers<void>()
-      gateway.catalog.onLookup = () => {
-        asked.resolve()
-        return release.promise
+  // Only plugins of APIs choose certificates. Routes have the table of server names.
+  if (model.isApi)
+    describe('TLS certificates by server name', () => {
+      function addApi(row: Row): Row {
+        const api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url, ...row })
+        gateway.addPlugin(api, 'recorder')
+        return api
       }
-      const shown = shownTo('a.test')
-      await asked.promise
-      gateway.catalog.remove('plugins', ({ id }) => id === row.id)
-      release.resolve()
-      expect(await shown).equal('own')
-    })
 
-    it('ignores a certificate whose plugin is removed while it chooses', async () => {
-      const asked = Promise.withResolvers<void>()
-      const release = Promise.withResolvers<void>()
-      const slow = definePlugin({
-        name: 'slow',
-        phases: {
-          async certificate() {
-            asked.resolve()
-            await release.promise
-            return pairs.one
-          },
-        },
-      })
-      await restart({ plugins: [slow] })
-      const api = addApi({ request_host: 'a.test' })
-      const row = gateway.addPlugin(api, 'slow')
-      const shown = shownTo('a.test')
-      await asked.promise
-      gateway.catalog.remove('plugins', ({ id }) => id === row.id)
-      release.resolve()
-      expect(await shown).equal('own')
-    })
-
-    it("fails only the affected handshake if certificates can't be looked up", async () => {
-      gateway.addPlugin(addApi({ request_host: 'a.test' }), 'showing', { pair: 'one' })
-      const back = gateway.catalog.away()
-      expect(await shownTo('a.test').catch((error) => error.code)).equal('ECONNRESET')
-      expect(await shownTo('b.test')).equal('own')
-      back()
-      expect(await shownTo('a.test')).equal('one')
-      expect(gateway.lines[0]).deep.include({ sentence: 'a TLS handshake failed' })
-      expect(String(gateway.lines[0]?.fields.reason)).match(/lookup in plugins failed/)
-    })
-
-    it('fails only one handshake if a plugin throws or its certificate does not match the key', async () => {
-      const broken = definePlugin({
-        name: 'broken',
-        phases: {
-          certificate: (name) => {
-            if (name === 'a.test') throw new Error('boom')
-            return { certificate: 'hello', key: 'hello' }
-          },
-        },
-      })
-      await restart({ plugins: [broken] })
-      for (const request_host of ['a.test', 'b.test']) gateway.addPlugin(addApi({ request_host }), 'broken')
-      for (const host of ['a.test', 'b.test']) {
-        expect(await shownTo(host).catch((error) => error.code)).equal('ECONNRESET')
+      const pairs = { one: newPair(), two: newPair() }
+      const phases: Phases = {
+        certificate: (_name, { pair }) =>
+          pair === undefined ? undefined : pairs[pair as keyof typeof pairs],
       }
-      expect(await shownTo('c.test')).equal('own')
-      expect(String(gateway.lines[0]?.fields.reason)).match(
-        /the plugin broken failed in its phase certificate.*boom/,
-      )
-      await until(() => count('active') === 0)
-      expect(open()).deep.equal([0, 0, 0, 0])
+      const showing = definePlugin({ name: 'showing', priority: 3000, phases })
+
+      beforeEach(() => restart({ plugins: [showing] }))
+
+      const shownTo = async (servername: string) => {
+        const socket = await connectTls(gateway.tlsPort, { servername, rejectUnauthorized: false })
+        const { raw } = socket.getPeerCertificate()
+        socket.destroy()
+        const all = { own: certificate, one: pairs.one.certificate, two: pairs.two.certificate }
+        return Object.entries(all).find(([, pem]) => new X509Certificate(pem).raw.equals(raw))?.[0]
+      }
+
+      it('presents the certificate that a plugin of the API with this host has chosen', async () => {
+        const api = addApi({ request_host: 'a.test' })
+        const wild = addApi({ request_host: '*.wild.test', request_path: '/b.test' })
+        gateway.addPlugin(wild, 'showing', { pair: 'two' })
+        expect(await shownTo('a.test')).equal('own')
+        const row = gateway.addPlugin(api, 'showing', { pair: 'one' })
+        expect(await shownTo('A.test')).equal('one')
+        expect(await shownTo('b.test')).equal('own')
+        expect(await shownTo('wild.test')).equal('own')
+        expect(await shownTo('x.Wild.test')).equal('two')
+        expect(await shownTo('')).equal('own')
+        gateway.catalog.put('plugins', { ...row, config: { pair: 'two' } })
+        expect(await shownTo('a.test')).equal('two')
+        gateway.catalog.put('plugins', { ...row, enabled: false })
+        expect(await shownTo('a.test')).equal('own')
+        gateway.catalog.put('plugins', row)
+        gateway.catalog.remove('apis', ({ id }) => id === api.id)
+        expect(await shownTo('a.test')).equal('own')
+      })
+
+      it('asks the next plugin if the first one has no certificate', async () => {
+        const next = definePlugin({ name: 'next', priority: 1, phases: { certificate: () => pairs.two } })
+        await restart({ plugins: [showing, next] })
+        const api = addApi({ request_host: 'a.test' })
+        gateway.addPlugin(api, 'next')
+        gateway.addPlugin(api, 'showing')
+        expect(await shownTo('a.test')).equal('two')
+      })
+
+      it('ignores a certificate that is removed during its lookup', async () => {
+        const api = addApi({ request_host: 'a.test' })
+        const row = gateway.addPlugin(api, 'showing', { pair: 'one' })
+        const asked = Promise.withResolvers<void>()
+        const release = Promise.withResolvers<void>()
+        gateway.catalog.onLookup = () => {
+          asked.resolve()
+          return release.promise
+        }
+        const shown = shownTo('a.test')
+        await asked.promise
+        gateway.catalog.remove('plugins', ({ id }) => id === row.id)
+        release.resolve()
+        expect(await shown).equal('own')
+      })
+
+      it('ignores a certificate whose plugin is removed while it chooses', async () => {
+        const asked = Promise.withResolvers<void>()
+        const release = Promise.withResolvers<void>()
+        const slow = definePlugin({
+          name: 'slow',
+          phases: {
+            async certificate() {
+              asked.resolve()
+              await release.promise
+              return pairs.one
+            },
+          },
+        })
+        await restart({ plugins: [slow] })
+        const api = addApi({ request_host: 'a.test' })
+        const row = gateway.addPlugin(api, 'slow')
+        const shown = shownTo('a.test')
+        await asked.promise
+        gateway.catalog.remove('plugins', ({ id }) => id === row.id)
+        release.resolve()
+        expect(await shown).equal('own')
+      })
+
+      it("fails only the affected handshake if certificates can't be looked up", async () => {
+        gateway.addPlugin(addApi({ request_host: 'a.test' }), 'showing', { pair: 'one' })
+        const back = gateway.catalog.away()
+        expect(await shownTo('a.test').catch((error) => error.code)).equal('ECONNRESET')
+        expect(await shownTo('b.test')).equal('own')
+        back()
+        expect(await shownTo('a.test')).equal('one')
+        expect(gateway.lines[0]).deep.include({ sentence: 'a TLS handshake failed' })
+        expect(String(gateway.lines[0]?.fields.reason)).match(/lookup in plugins failed/)
+      })
+
+      it('fails only one handshake if a plugin throws or its certificate does not match the key', async () => {
+        const broken = definePlugin({
+          name: 'broken',
+          phases: {
+            certificate: (name) => {
+              if (name === 'a.test') throw new Error('boom')
+              return { certificate: 'hello', key: 'hello' }
+            },
+          },
+        })
+        await restart({ plugins: [broken] })
+        for (const request_host of ['a.test', 'b.test']) gateway.addPlugin(addApi({ request_host }), 'broken')
+        for (const host of ['a.test', 'b.test']) {
+          expect(await shownTo(host).catch((error) => error.code)).equal('ECONNRESET')
+        }
+        expect(await shownTo('c.test')).equal('own')
+        expect(String(gateway.lines[0]?.fields.reason)).match(
+          /the plugin broken failed in its phase certificate.*boom/,
+        )
+        await until(() => count('active') === 0)
+        expect(open()).deep.equal([0, 0, 0, 0])
+      })
     })
-  })
 
   describe('HTTPS shutdown', () => {
     it('completes an open request over TLS in a drain', async () => {
       await restart({ graceMs: 50 })
-      addApi()
+      forward()
       const arrived = Promise.withResolvers<void>()
       const answering = Promise.withResolvers<void>()
       upstream.answer = async (_request, response) => {
@@ -421,7 +434,7 @@ describe('HTTPS listener', () => {
 
     it('aborts TLS requests and handshakes after the grace period of a stop', async () => {
       await restart({ graceMs: 50 })
-      addApi()
+      forward()
       const arrived = Promise.withResolvers<void>()
       upstream.answer = () => arrived.resolve()
       const reply = ask(gateway.tlsPort, '/', { tls: {} }).catch((error) => error.code)

@@ -2,13 +2,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
-import type { Row } from '../../src/base/json.ts'
 import type { Phases } from '../../src/plugin-api/plugin.ts'
 import type { BodyPipe } from '../../src/plugin-api/request.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
+import { forRoutesAndApis, type Subject } from '../support/models.ts'
 import { pluginPair } from '../support/plugin-pair.ts'
 import { ask, exchange, type RawResponse } from '../support/raw-http.ts'
 
@@ -27,10 +27,10 @@ const failing: BodyPipe = async function* (body) {
   }
 }
 
-describe('a body that a plugin changes as it passes', () => {
+forRoutesAndApis('a body that a plugin changes as it passes', (model) => {
   let upstream: Upstream
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
   let first: Phases
   let second: Phases
 
@@ -42,8 +42,8 @@ describe('a body that a plugin changes as it passes', () => {
         () => second,
       ),
     }).start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
-    for (const name of ['first', 'second', 'recorder']) gateway.addPlugin(api, name)
+    subject = model.forward(gateway, { path: '/', url: upstream.url, streamsBodies: true })
+    for (const name of ['first', 'second', 'recorder']) subject.addPlugin(name)
   })
   after(async () => {
     await gateway.stop()
@@ -93,9 +93,7 @@ describe('a body that a plugin changes as it passes', () => {
         finish = () => response.end('two')
       }
       first = answers(upper)
-      const response = await fetch(`http://127.0.0.1:${gateway.port}/`, {
-        headers: { 'x-host-override': 'test' },
-      })
+      const response = await fetch(`http://127.0.0.1:${gateway.port}/`)
       const reader = (response.body as ReadableStream<Uint8Array>).getReader()
       const piece = async () => new TextDecoder().decode((await reader.read()).value)
       expect(await piece()).to.equal('ONE ')
@@ -175,9 +173,7 @@ describe('a body that a plugin changes as it passes', () => {
         more()
       }
       first = answers(upper)
-      const response = await fetch(`http://127.0.0.1:${gateway.port}/`, {
-        headers: { 'x-host-override': 'test' },
-      })
+      const response = await fetch(`http://127.0.0.1:${gateway.port}/`)
       // What the sockets take, and then no more: the same twice in a row.
       let before = -1
       await until(async () => {
@@ -277,8 +273,9 @@ describe('a body that a plugin changes as it passes', () => {
       }
       second = asks(framed)
       expect((await post('abc')).status).to.equal(200)
-      const { status, body } = await post('abcd')
-      expect([status, JSON.parse(body)]).to.deep.equal([413, { message: 'less' }])
+      const { status, body, headers } = await post('abcd')
+      const id = model.isApi ? {} : { request_id: headers['x-kong-request-id'] }
+      expect([status, JSON.parse(body)]).to.deep.equal([413, { message: 'less', ...id }])
     })
 
     it('responds with 500 if a plugin fails within a request body, and never completes it upstream', async () => {

@@ -6,10 +6,11 @@ import { definePlugin, type Phases } from '../../src/plugin-api/plugin.ts'
 import type { PluginAnswer } from '../../src/plugin-api/request.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
-import { forEachProtocol } from '../support/protocol-variants.ts'
+import type { Forwarding, Subject } from '../support/models.ts'
+import { forEachProtocolAndModel } from '../support/protocol-variants.ts'
 import type { RawRequest, RawResponse } from '../support/raw-http.ts'
 
-forEachProtocol('faults of one request', (way) => {
+forEachProtocolAndModel('faults of one request', (way, model) => {
   let upstream: Upstream
   let gateway: TestGateway
   /** Of the plugin `odd`: a test sets the phases that it is about. */
@@ -36,10 +37,10 @@ forEachProtocol('faults of one request', (way) => {
     await upstream.stop()
   })
 
-  function addApi(row: Row = {}): Row {
-    const api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url, ...row })
-    gateway.addPlugin(api, 'recorder')
-    return api
+  function forward(forwarding: Partial<Forwarding> = {}): Subject {
+    const subject = model.forward(gateway, { host: 'test', url: upstream.url, ...forwarding })
+    subject.addPlugin('recorder')
+    return subject
   }
 
   const ask = (target: string, asked?: RawRequest) => way.ask(gateway, target, asked)
@@ -47,46 +48,54 @@ forEachProtocol('faults of one request', (way) => {
   const statusOf = (record: JsonObject) => (record.response as Row).status
   const sentences = () => gateway.lines.map(({ sentence }) => sentence)
 
-  describe('API with an invalid upstream_url, written with SQL', () => {
-    for (const upstream_url of [
-      'http://host:',
-      'http:///x',
-      'ftp://x',
-      'http://a:99999',
-      'http://a/\n',
-      '',
-      null,
-    ]) {
-      it(`responds with 500 for ${JSON.stringify(upstream_url)}, logs the API, and serves other APIs`, async () => {
-        const api = addApi({
-          upstream_url,
-          preserve_host: true,
-          request_path: '/a',
-          strip_request_path: true,
-        })
-        gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
-        expect(await status()).equal(500)
-        expect(statusOf(await gateway.record())).equal(500)
-        expect((await ask('/a', { headers: ['Host', 'none'] })).status).equal(500)
-        expect(await status('other')).equal(200)
-        const sentence = 'requests answered 500: the upstream_url of their API cannot be used'
-        expect(gateway.lines).deep.equal([{ sentence, fields: { api: api.id, keptBack: 0 } }])
-      })
-    }
+  // Only an API stores its upstream as a URL.
+  if (model.isApi)
+    describe('API with an invalid upstream_url, written with SQL', () => {
+      function addApi(row: Row): Row {
+        const api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url, ...row })
+        gateway.addPlugin(api, 'recorder')
+        return api
+      }
 
-    it('runs the plugins of an API with an invalid upstream_url, and forwards requests after a correction', async () => {
-      const api = addApi({ upstream_url: 'http://host:' })
-      const row = gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
-      expect(await status()).equal(401)
-      gateway.catalog.remove('plugins', ({ id }) => id === row.id)
-      gateway.catalog.put('apis', { ...api, upstream_url: upstream.url })
-      expect(await status()).equal(200)
+      for (const upstream_url of [
+        'http://host:',
+        'http:///x',
+        'ftp://x',
+        'http://a:99999',
+        'http://a/\n',
+        '',
+        null,
+      ]) {
+        it(`responds with 500 for ${JSON.stringify(upstream_url)}, logs the API, and serves other APIs`, async () => {
+          const api = addApi({
+            upstream_url,
+            preserve_host: true,
+            request_path: '/a',
+            strip_request_path: true,
+          })
+          gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
+          expect(await status()).equal(500)
+          expect(statusOf(await gateway.record())).equal(500)
+          expect((await ask('/a', { headers: ['Host', 'none'] })).status).equal(500)
+          expect(await status('other')).equal(200)
+          const sentence = 'requests answered 500: the upstream_url of their API cannot be used'
+          expect(gateway.lines).deep.equal([{ sentence, fields: { api: api.id, keptBack: 0 } }])
+        })
+      }
+
+      it('runs the plugins of an API with an invalid upstream_url, and forwards requests after a correction', async () => {
+        const api = addApi({ upstream_url: 'http://host:' })
+        const row = gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+        expect(await status()).equal(401)
+        gateway.catalog.remove('plugins', ({ id }) => id === row.id)
+        gateway.catalog.put('apis', { ...api, upstream_url: upstream.url })
+        expect(await status()).equal(200)
+      })
     })
-  })
 
   /** All that follows is asked for twice: what one request broke must not be missing for the next. */
-  async function twice(plugged = addApi()): Promise<RawResponse[]> {
-    gateway.addPlugin(plugged, 'odd')
+  async function twice(plugged = forward()): Promise<RawResponse[]> {
+    plugged.addPlugin('odd')
     return [await ask('/'), await ask('/')]
   }
 
@@ -107,7 +116,10 @@ forEachProtocol('faults of one request', (way) => {
       it(`responds with 500 to an invalid response of a plugin, and logs it: ${what}`, async () => {
         phases.access = () => answer as PluginAnswer
         for (const { status, body } of await twice()) {
-          expect({ status, body }).deep.equal({ status: 500, body: 'An unexpected error occurred\n' })
+          const page = model.isApi
+            ? 'An unexpected error occurred\n'
+            : '{"message":"An unexpected error occurred"}'
+          expect({ status, body }).deep.equal({ status: 500, body: page })
         }
         expect(statusOf(await gateway.record(2))).equal(500)
         expect(sentences()).deep.equal(['a request failed in the gateway'])
@@ -124,9 +136,12 @@ forEachProtocol('faults of one request', (way) => {
       'a path that is no text': (request) => {
         request.path = Symbol('path')
       },
-      'no API': (request) => {
-        request.api = null
-      },
+      // Nothing reads the API of a request that a route has matched.
+      ...(model.isApi && {
+        'no API': (request) => {
+          request.api = null
+        },
+      }),
       'no headers': (request) => {
         request.headers = null as never
       },
@@ -172,12 +187,12 @@ forEachProtocol('faults of one request', (way) => {
         throw new Error('boom')
       },
     ]
-    const other = gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
+    model.forward(gateway, { host: 'other', url: upstream.url })
     for (const access of thrown) {
       phases.access = access
       expect((await twice()).map(({ status }) => status)).deep.equal([500, 500])
       expect(gateway.lines.at(-1)?.fields.plugin).equal('odd')
-      expect((await ask('/', { headers: ['Host', String(other.request_host)] })).status).equal(200)
+      expect((await ask('/', { headers: ['Host', 'other'] })).status).equal(200)
     }
   })
 

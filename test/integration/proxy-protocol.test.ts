@@ -6,13 +6,13 @@ import { json, text } from 'node:stream/consumers'
 import tls from 'node:tls'
 import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
-import type { Row } from '../../src/base/json.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
-import { inEachLane } from '../support/lanes.ts'
+import { inEachLaneAndModel } from '../support/lanes.ts'
 import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import type { Subject } from '../support/models.ts'
 import { binaryHeader, extensions, ipv4Block, textHeader } from '../support/proxy-headers.ts'
 import { connect, exchange, trusting } from '../support/raw-http.ts'
 
@@ -21,10 +21,10 @@ const headers = { 'version 1': textHeader(client), 'version 2': binaryHeader('21
 const claims = 'X-Forwarded-For: 198.51.100.1\r\nX-Forwarded-Proto: https\r\n'
 const request = (lines = '') => `GET / HTTP/1.1\r\nHost: test\r\n${lines}Connection: close\r\n\r\n`
 
-inEachLane('the PROXY protocol', (lane) => {
+inEachLaneAndModel('the PROXY protocol', (lane, model) => {
   let upstream: Upstream
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
 
   async function start(options: TestGatewayOptions = {}): Promise<void> {
     gateway = await new TestGateway({
@@ -33,7 +33,7 @@ inEachLane('the PROXY protocol', (lane) => {
       trustedIps: ['127.0.0.1'],
       ...options,
     }).start()
-    api = gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+    subject = model.forward(gateway, { path: '/', url: upstream.url })
   }
   beforeEach(async () => {
     upstream = await new Upstream().start()
@@ -77,7 +77,7 @@ inEachLane('the PROXY protocol', (lane) => {
   for (const [version, header] of Object.entries(headers)) {
     it(`names the client of HTTP/1.1 by ${version}, to the upstream and in the log`, async () => {
       await start()
-      gateway.addPlugin(api, 'recorder')
+      subject.addPlugin('recorder')
       expect(await send(header)).to.match(/^HTTP\/1.1 200/)
       expect(lastHeaders()).to.include({ 'x-real-ip': client, 'x-forwarded-for': client })
       await until(() => gateway.records.length === 1)
@@ -132,9 +132,9 @@ inEachLane('the PROXY protocol', (lane) => {
       peer.on('message', (word) => peer.send(`${word} ${headers['x-real-ip']}`)),
     )
     await once(server, 'listening')
-    gateway.addApi({
-      request_path: '/ws',
-      upstream_url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    model.forward(gateway, {
+      path: '/ws',
+      url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     })
     const socket = await open(textHeader(client))
     const webSocket = new WebSocket('ws://test/ws', { createConnection: () => socket })
@@ -148,14 +148,14 @@ inEachLane('the PROXY protocol', (lane) => {
 
   it('lets ip-restriction decide by the client', async () => {
     await start()
-    gateway.addPlugin(api, 'ip-restriction', { whitelist: ['127.0.0.1', '2001:db8::/32'] })
+    subject.addPlugin('ip-restriction', { [model.lists[0]]: ['127.0.0.1', '2001:db8::/32'] })
     expect(await send(textHeader('2001:db8::7'))).to.match(/^HTTP\/1.1 200/)
     expect(await send(textHeader(client))).to.match(/^HTTP\/1.1 403/)
   })
 
   it('counts each client by itself in a rate limit', async () => {
     await start({ pluginClock: new ManualClock() })
-    gateway.addPlugin(api, 'rate-limiting', { hour: 1, policy: 'local' })
+    subject.addPlugin('rate-limiting', { hour: 1, policy: 'local' })
     const statuses = []
     for (const from of [client, '203.0.113.8', client])
       statuses.push((await send(textHeader(from))).slice(9, 12))

@@ -11,7 +11,8 @@ import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
-import { forEachProtocol } from '../support/protocol-variants.ts'
+import type { Forwarding, Subject } from '../support/models.ts'
+import { forEachProtocolAndModel } from '../support/protocol-variants.ts'
 import {
   answeredTo,
   connect,
@@ -21,7 +22,7 @@ import {
   type RawResponse,
 } from '../support/raw-http.ts'
 
-forEachProtocol('proxy', (way) => {
+forEachProtocolAndModel('proxy', (way, model) => {
   let upstream: Upstream
   let gateway: TestGateway
 
@@ -41,11 +42,11 @@ forEachProtocol('proxy', (way) => {
     gateway = await new TestGateway({ lane: way.lane, ...options }).start()
   }
 
-  /** An API for the host `test`, so that every path is its own; with the recorder. */
-  function addApi(row: Row = {}): Row {
-    const api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url, ...row })
-    gateway.addPlugin(api, 'recorder')
-    return api
+  /** A route or an API for the host `test`, so that every path is its own; with the recorder. */
+  function forward(forwarding: Partial<Forwarding> = {}): Subject {
+    const subject = model.forward(gateway, { host: 'test', url: upstream.url, ...forwarding })
+    subject.addPlugin('recorder')
+    return subject
   }
 
   const ask = (target: string, asked?: RawRequest) => way.ask(gateway, target, asked)
@@ -54,50 +55,58 @@ forEachProtocol('proxy', (way) => {
     begin('/', { method: 'POST', headers: ['Host', 'test', ...headers], isOpen: true })
   const seen = ({ body }: RawResponse) => JSON.parse(body) as Seen
   const request = (record: LogRecord) => record.request as Record<string, unknown>
+  const urlField = model.isApi ? 'request_uri' : 'url'
+  /** A route announces trailers only to a client that accepts them. */
+  const acceptsTrailers = model.isApi ? [] : ['TE', 'trailers']
 
   describe('routing', () => {
-    it('responds with 404 to an unknown host, and lists the hosts and path it tried [contract 91]', async () => {
-      const answered = await ask('/asdf?x=1', {
-        headers: ['Host', 'a.com:80', 'X-Host-Override', 'b.com', 'X-Host-Override', 'c.com'],
+    // Only Kong 0.8 lists the hosts that it tried.
+    if (model.isApi)
+      it('responds with 404 to an unknown host, and lists the hosts and path it tried [contract 91]', async () => {
+        const answered = await ask('/asdf?x=1', {
+          headers: ['Host', 'a.com:80', 'X-Host-Override', 'b.com', 'X-Host-Override', 'c.com'],
+        })
+        expect(answered.status).equal(404)
+        expect(answered.body).equal(
+          '{"request_path":"/asdf","message":"API not found with these values","request_host":["a.com","b.com","c.com"]}\n',
+        )
+        expect(answered.headers['content-type']).equal('application/json; charset=utf-8')
+        expect(Object.keys(answered.headers)).not.include.members(['via'])
+        expect(Object.keys(answered.headers).filter((name) => /troop|forwarded/.test(name))).deep.equal([])
       })
-      expect(answered.status).equal(404)
-      expect(answered.body).equal(
-        '{"request_path":"/asdf","message":"API not found with these values","request_host":["a.com","b.com","c.com"]}\n',
-      )
-      expect(answered.headers['content-type']).equal('application/json; charset=utf-8')
-      expect(Object.keys(answered.headers)).not.include.members(['via'])
-      expect(Object.keys(answered.headers).filter((name) => /troop|forwarded/.test(name))).deep.equal([])
-    })
 
     it('matches Host, ignoring port and surrounding blanks [contract 94, 95, 97]', async () => {
-      gateway.addApi({ request_host: 'mockbin.com', upstream_url: upstream.url })
+      model.forward(gateway, { host: 'mockbin.com', url: upstream.url })
       const reply = await ask('/get', { headers: ['Host', '  MockBin.com:8000 '] })
-      expect(seen(reply).headers).include({ 'x-forwarded-host': 'MockBin.com' })
+      expect(seen(reply).headers).include({ 'x-forwarded-host': model.isApi ? 'MockBin.com' : 'mockbin.com' })
       expect(seen(reply).headers).not.have.property('x-forwarded-prefix')
     })
 
-    it('matches X-Host-Override if Host does not match [contract 96]', async () => {
-      gateway.addApi({ request_host: 'over.com', upstream_url: upstream.url, preserve_host: true })
-      const reply = await ask('/', {
-        headers: ['Host', 'no.com', 'X-Host-Override', 'over.com'],
+    // Routes ignore X-Host-Override.
+    if (model.isApi)
+      it('matches X-Host-Override if Host does not match [contract 96]', async () => {
+        model.forward(gateway, { host: 'over.com', url: upstream.url, preservesHost: true })
+        const reply = await ask('/', {
+          headers: ['Host', 'no.com', 'X-Host-Override', 'over.com'],
+        })
+        expect(seen(reply).headers).include({ host: 'over.com' })
       })
-      expect(seen(reply).headers).include({ host: 'over.com' })
-    })
 
     it('matches wildcards at either end of a host [contract 98]', async () => {
-      gateway.addApi({ request_host: '*.wildcard.com', upstream_url: upstream.url })
-      gateway.addApi({ request_host: 'wildcard.*', upstream_url: upstream.url })
+      model.forward(gateway, { host: '*.wildcard.com', url: upstream.url })
+      model.forward(gateway, { host: 'wildcard.*', url: upstream.url })
       for (const host of ['a.wildcard.com', 'a.b.wildcard.com', 'wildcard.org', 'wildcard.co.uk']) {
         expect((await ask('/', { headers: ['Host', host] })).status, host).equal(200)
       }
     })
 
     it("matches a path, strips it if configured, and forwards the upstream's status [contract 99, 100, 102]", async () => {
-      gateway.addApi({ request_path: '/kept', upstream_url: upstream.url })
-      gateway.addApi({ request_path: '/a/b', strip_request_path: true, upstream_url: upstream.url })
+      model.forward(gateway, { path: '/kept', url: upstream.url })
+      model.forward(gateway, { path: '/a/b', stripsPath: true, url: upstream.url })
       const kept = seen(await ask('/kept/x', { headers: ['Host', 'no.com'] }))
       expect(kept.url).equal('/kept/x')
-      expect(kept.headers).not.have.any.keys('x-forwarded-prefix', 'x-forwarded-host')
+      expect(kept.headers).not.have.property('x-forwarded-prefix')
+      expect(kept.headers['x-forwarded-host']).equal(model.isApi ? undefined : 'no.com')
       const stripped = seen(await ask('/a/b/x?y', { headers: ['Host', 'no.com'] }))
       expect(stripped.url).equal('/x?y')
       expect(stripped.headers).include({ 'x-forwarded-prefix': '/a/b' })
@@ -106,62 +115,68 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('ignores the query string, and prefers longer paths to / [contract 103, 114]', async () => {
-      gateway.addApi({ request_path: '/', upstream_url: upstream.url })
-      gateway.addApi({
-        request_path: '/noroot',
-        upstream_url: `${upstream.url}/noroot`,
-        strip_request_path: true,
+      model.forward(gateway, { path: '/', url: upstream.url })
+      model.forward(gateway, {
+        path: '/noroot',
+        url: `${upstream.url}/noroot`,
+        stripsPath: true,
       })
       expect(seen(await ask('/other?/noroot')).url).equal('/other?/noroot')
       expect(seen(await ask('/noroot/x')).url).equal('/noroot/x')
     })
 
-    it('forwards path and query byte for byte [contract 112, 113]', async () => {
-      addApi()
-      const odd = '/%2Fa%2f//../%zz;x?a|b={"c"}&&=&d=%2520+%20?'
-      expect(seen(await ask(odd)).url).equal(odd)
-    })
+    // Routes normalize the path before they match and forward it.
+    if (model.isApi)
+      it('forwards path and query byte for byte [contract 112, 113]', async () => {
+        forward()
+        const odd = '/%2Fa%2f//../%zz;x?a|b={"c"}&&=&d=%2520+%20?'
+        expect(seen(await ask(odd)).url).equal(odd)
+      })
 
-    it('refuses a path that the upstream could resolve into another API', async () => {
-      const own = (path: string, more: Row = {}) =>
-        gateway.addApi({ request_path: path, upstream_url: upstream.url, ...more })
-      own('/public')
-      own('/based', { upstream_url: `${upstream.url}/files`, strip_request_path: true })
-      gateway.addApi({ request_host: 'based.com', upstream_url: `${upstream.url}/files` })
-      gateway.addApi({ request_host: 'test.com', upstream_url: upstream.url })
-      gateway.addPlugin(own('/secret'), 'key-auth', { key_names: ['apikey'], hide_credentials: false })
-      const statusOf = async (path: string, host = 'no.com') =>
-        (await ask(path, { headers: ['Host', host] })).status
-      expect(await statusOf('/secret/../secret/x')).equal(401)
-      const outside = [
-        '/public/../secret/x',
-        '/public/%2e%2e/secret/x',
-        '/public/..%2fsecret/x',
-        '/public/../x',
-      ]
-      for (const path of outside) expect(await statusOf(path), path).equal(400)
-      own('/')
-      for (const path of ['/%73ecret/x', '//secret/x', '/./secret/x', '/secret%2fx', '/secret\\x']) {
-        expect(await statusOf(path), path).equal(400)
-      }
-      for (const path of ['/based/a/../../based/x', '/based/%2e%2e/based/x']) {
-        expect(await statusOf(path), path).equal(400)
-      }
-      expect(await statusOf('/a/../../secret', 'based.com')).equal(400)
-      expect(upstream.requests).equal(0)
-      expect(gateway.lines.map(({ sentence }) => sentence)).include(
-        'requests answered 400: their path is ambiguous',
-      )
-      for (const path of ['/public/a/../%73ecret', '/public//a%2fb', '/a/%2e%2e/b', '/based/a/../b']) {
-        expect(await statusOf(path), path).equal(200)
-      }
-      expect(seen(await ask('/../secret/%2e', { headers: ['Host', 'test.com'] })).url).equal('/../secret/%2e')
-    })
+    // Routes resolve dot segments themselves, so these paths are not ambiguous for them.
+    if (model.isApi)
+      it('refuses a path that the upstream could resolve into another API', async () => {
+        const own = (path: string, more: Partial<Forwarding> = {}) =>
+          model.forward(gateway, { path, url: upstream.url, ...more })
+        own('/public')
+        own('/based', { url: `${upstream.url}/files`, stripsPath: true })
+        model.forward(gateway, { host: 'based.com', url: `${upstream.url}/files` })
+        model.forward(gateway, { host: 'test.com', url: upstream.url })
+        own('/secret').addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
+        const statusOf = async (path: string, host = 'no.com') =>
+          (await ask(path, { headers: ['Host', host] })).status
+        expect(await statusOf('/secret/../secret/x')).equal(401)
+        const outside = [
+          '/public/../secret/x',
+          '/public/%2e%2e/secret/x',
+          '/public/..%2fsecret/x',
+          '/public/../x',
+        ]
+        for (const path of outside) expect(await statusOf(path), path).equal(400)
+        own('/')
+        for (const path of ['/%73ecret/x', '//secret/x', '/./secret/x', '/secret%2fx', '/secret\\x']) {
+          expect(await statusOf(path), path).equal(400)
+        }
+        for (const path of ['/based/a/../../based/x', '/based/%2e%2e/based/x']) {
+          expect(await statusOf(path), path).equal(400)
+        }
+        expect(await statusOf('/a/../../secret', 'based.com')).equal(400)
+        expect(upstream.requests).equal(0)
+        expect(gateway.lines.map(({ sentence }) => sentence)).include(
+          'requests answered 400: their path is ambiguous',
+        )
+        for (const path of ['/public/a/../%73ecret', '/public//a%2fb', '/a/%2e%2e/b', '/based/a/../b']) {
+          expect(await statusOf(path), path).equal(200)
+        }
+        expect(seen(await ask('/../secret/%2e', { headers: ['Host', 'test.com'] })).url).equal(
+          '/../secret/%2e',
+        )
+      })
 
     it("forwards the client's Host with preserve_host, else the upstream's [contract 109]", async () => {
-      gateway.addApi({ request_host: 'own.com', upstream_url: upstream.url })
-      gateway.addApi({ request_host: 'kept.com', upstream_url: upstream.url, preserve_host: true })
-      gateway.addApi({ request_path: '/kept', upstream_url: upstream.url, preserve_host: true })
+      model.forward(gateway, { host: 'own.com', url: upstream.url })
+      model.forward(gateway, { host: 'kept.com', url: upstream.url, preservesHost: true })
+      model.forward(gateway, { path: '/kept', url: upstream.url, preservesHost: true })
       const hostFor = async (host: string, path = '/') =>
         seen(await ask(path, { headers: ['Host', host] })).headers.host
       expect(await hostFor('own.com')).equal(`127.0.0.1:${upstream.port}`)
@@ -170,8 +185,8 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('supports an IP address and localhost as upstream [contract 117, 118]', async () => {
-      gateway.addApi({ request_host: 'ip.com', upstream_url: `http://127.0.0.1:${upstream.port}` })
-      gateway.addApi({ request_host: 'name.com', upstream_url: `http://localhost:${upstream.port}` })
+      model.forward(gateway, { host: 'ip.com', url: `http://127.0.0.1:${upstream.port}` })
+      model.forward(gateway, { host: 'name.com', url: `http://localhost:${upstream.port}` })
       for (const host of ['ip.com', 'name.com']) {
         expect((await ask('/', { headers: ['Host', host] })).status, host).equal(200)
       }
@@ -186,11 +201,11 @@ forEachProtocol('proxy', (way) => {
         'name_with_underscores',
         'x',
       ]
-      addApi()
+      forward()
       const untrusted = seen(await ask('/', { headers }))
       expect(untrusted.headers).include({ 'x-real-ip': '127.0.0.1', name_with_underscores: 'x' })
       await restart({ trustedIps: ['0.0.0.0/0'] })
-      addApi()
+      forward()
       await ask('/', { headers })
       const record = await gateway.record()
       expect(record.client_ip).equal('4.4.4.4')
@@ -200,15 +215,16 @@ forEachProtocol('proxy', (way) => {
     it("reports the client's scheme behind a proxy that terminates TLS, upstream and in the log record", async () => {
       const headers = ['Host', 'test', 'X-Forwarded-Proto', 'https']
       await restart({ trustedIps: ['127.0.0.1'] })
-      addApi()
-      const told = { 'x-forwarded-proto': 'https', 'x-forwarded-port': '443' }
+      forward()
+      const { port: ownPort } = new URL(way.origin(gateway))
+      const told = { 'x-forwarded-proto': 'https', 'x-forwarded-port': model.isApi ? '443' : ownPort }
       expect(seen(await ask('/app', { headers })).headers).include(told)
       const port = way.inbound(gateway) === gateway.tlsInbound ? gateway.tlsPort : 443
-      expect(request(await gateway.record()).request_uri).equal(`https://test:${port}/app`)
+      expect(request(await gateway.record())[urlField]).equal(`https://test:${port}/app`)
     })
 
     it('forwards bodies with and without Content-Length, and adds none', async () => {
-      addApi()
+      forward()
       const counted = seen(await ask('/', { method: 'POST', body: 'a=1' }))
       expect(counted).include({ body: 'a=1', method: 'POST' })
       expect(counted.headers).include({ 'content-length': '3' }).not.have.property('transfer-encoding')
@@ -219,7 +235,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('forwards trailers in both directions, except forbidden fields', async () => {
-      addApi()
+      forward()
       const answer = new Promise<Seen['trailers']>((resolve) => {
         upstream.answer = (request, response) => {
           request.resume().on('end', () => {
@@ -232,7 +248,7 @@ forEachProtocol('proxy', (way) => {
       })
       const { headers, trailers } = await ask('/', {
         method: 'POST',
-        headers: ['Host', 'test', 'Trailer', 'X-In'],
+        headers: ['Host', 'test', 'Trailer', 'X-In', ...acceptsTrailers],
         body: ['a'],
         trailers: ['X-In', '1', 'X-Consumer-ID', 'spoofed'],
       })
@@ -244,23 +260,25 @@ forEachProtocol('proxy', (way) => {
 
   describe('proxied responses', () => {
     it('sends the upstream’s Server header, Via and both latencies [contract 106, 108]', async () => {
-      addApi()
+      forward()
       const { headers } = await ask('/')
-      expect(headers).include({ server: 'upstream/1', via: 'troop/1.2.3' })
-      expect(headers['x-troop-upstream-latency']).match(/^\d+$/)
-      expect(headers['x-troop-proxy-latency']).match(/^\d+$/)
+      expect(headers).include({ server: 'upstream/1', via: model.via })
+      const product = model.isApi ? 'troop' : 'kong'
+      expect(headers[`x-${product}-upstream-latency`]).match(/^\d+$/)
+      expect(headers[`x-${product}-proxy-latency`]).match(/^\d+$/)
     })
 
     it("sends Troop's Server header with the response of a plugin, and neither Via nor latencies [contract 107]", async () => {
-      gateway.addPlugin(addApi(), 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const { status, headers } = await ask('/')
       expect(status).equal(401)
       expect(headers).include({ server: 'troop/1.2.3' })
       expect(headers).not.have.any.keys('via', 'x-troop-upstream-latency', 'x-troop-proxy-latency')
+      expect(headers).not.have.any.keys('x-kong-upstream-latency', 'x-kong-proxy-latency')
     })
 
     it('forwards repeated headers, redirects and unusual bytes, and removes hop-by-hop headers', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => {
         const raw = [
           'Set-Cookie',
@@ -286,7 +304,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('keeps the connection open after HEAD, 204 and 304', async () => {
-      addApi()
+      forward()
       upstream.answer = (request, response) => {
         const status = Number(request.url?.slice(1))
         response.writeHead(status, status === 200 ? { 'Content-Length': 5 } : {})
@@ -301,7 +319,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('forwards informational responses without hop-by-hop headers', async () => {
-      addApi()
+      forward()
       upstream.answer = informative
       const { informed, body } = await ask('/')
       expect(informed.map(([status, headers]) => [status, { ...headers }])).deep.equal([
@@ -314,7 +332,7 @@ forEachProtocol('proxy', (way) => {
 
   describe('streaming', () => {
     it('pauses a fast upstream for a slow client, with little buffering', async () => {
-      addApi()
+      forward()
       const total = 64 * 1024 * 1024
       let written = 0
       const stalled = new Promise<void>((resolve) => {
@@ -352,7 +370,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('pauses a fast client for a slow upstream, with little buffering', async () => {
-      addApi()
+      forward()
       const resumed = Promise.withResolvers<http.IncomingMessage>()
       upstream.answer = (request, response) => {
         request.pause()
@@ -388,7 +406,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('forwards each chunk before the next one arrives', async () => {
-      addApi()
+      forward()
       const next = Promise.withResolvers<void>()
       upstream.answer = async (_request, response) => {
         response.write('first')
@@ -405,7 +423,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('forwards request and response head before their bodies', async () => {
-      addApi()
+      forward({ streamsBodies: true })
       upstream.answer = (request, response) => {
         response.writeHead(200).flushHeaders()
         request.on('data', (chunk) => response.write(`heard ${chunk}`))
@@ -419,7 +437,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('aborts the upstream request when the client disconnects before the response, and logs 499', async () => {
-      addApi()
+      forward()
       const aborted = Promise.withResolvers<void>()
       const arrived = Promise.withResolvers<void>()
       upstream.answer = (request, response) => {
@@ -435,7 +453,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('aborts the upstream request when the client disconnects during its upload', async () => {
-      addApi()
+      forward()
       const aborted = Promise.withResolvers<void>()
       const arrived = Promise.withResolvers<void>()
       upstream.answer = (request) => {
@@ -450,7 +468,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('aborts the response if the upstream dies within the body', async () => {
-      addApi()
+      forward()
       for (const framing of [{ 'Content-Length': 100 }, {}]) {
         upstream.answer = (_request, response) => {
           response.writeHead(200, framing)
@@ -465,7 +483,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('delivers an early response to a refused upload, and keeps the connection', async () => {
-      gateway.addPlugin(addApi(), 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
       const body = Buffer.alloc(5 * 1024 * 1024)
       for (let i = 0; i < 3; i++) expect((await ask('/', { method: 'POST', body, agent })).status).equal(401)
@@ -474,7 +492,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('reads an upload to its end although the upstream does not, and keeps the connection', async () => {
-      addApi()
+      forward()
       upstream.answer = (request, response) => {
         request.once('data', () => {
           request.pause()
@@ -494,13 +512,13 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('sends 100 Continue only if the upstream or a plugin wants the body', async () => {
-      const api = addApi()
+      const subject = forward()
       const headers = ['Host', 'test', 'Expect', '100-continue']
       const asked = await ask('/', { method: 'POST', headers, body: 'ok' })
       expect(asked.informed.map(([status]) => status)).deep.equal([100])
       expect(seen(asked)).include({ body: 'ok' })
       expect(seen(asked).headers).not.have.property('expect')
-      gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const refused = await ask('/', { method: 'POST', headers, body: 'ok' })
       expect([refused.status, refused.informed]).deep.equal([401, []])
     })
@@ -508,13 +526,13 @@ forEachProtocol('proxy', (way) => {
 
   describe('upstream connections', () => {
     it('reuses connections', async () => {
-      addApi()
+      forward()
       for (let i = 0; i < 5; i++) await ask(`/${i}`)
       expect(upstream).include({ connections: 1, requests: 5 })
     })
 
     it('closes idle connections on stop, and busy ones after their request', async () => {
-      addApi()
+      forward()
       const closed: Promise<void>[] = []
       const answering = Promise.withResolvers<void>()
       const arrived = Promise.withResolvers<void>()
@@ -537,7 +555,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('repeats a GET, but no POST, if the upstream has closed the idle connection', async () => {
-      addApi()
+      forward()
       let kill = true
       upstream.answer = (request, response) => {
         // The second request on the connection meets its end: as if it had been closed just before.
@@ -554,7 +572,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('repeats no request on a new connection, or after a part of the response', async () => {
-      addApi()
+      forward()
       upstream.answer = (request) => request.socket.destroy()
       expect((await ask('/')).status).equal(502)
       expect(upstream.requests).equal(1)
@@ -570,8 +588,19 @@ forEachProtocol('proxy', (way) => {
     const pages: [accept: string | undefined, type: string, body: (text: string) => string][] = [
       [undefined, 'text/plain', (text) => `${text}\n`],
       ['text/html', 'text/html', (text) => `<p>${text}.</p>`],
-      ['application/json', 'application/json', (text) => `{"message":"${text}"}\n`],
-      ['application/xml', 'application/xml', (text) => `<error><message>${text}</message></error>\n`],
+      [
+        'application/json',
+        'application/json',
+        (text) => (model.isApi ? `{"message":"${text}"}\n` : `{\n  "message":"${text}",\n`),
+      ],
+      [
+        'application/xml',
+        'application/xml',
+        (text) =>
+          model.isApi
+            ? `<error><message>${text}</message></error>\n`
+            : `<error>\n  <message>${text}</message>\n`,
+      ],
     ]
 
     async function expectPages(status: number, text: string): Promise<void> {
@@ -580,22 +609,24 @@ forEachProtocol('proxy', (way) => {
           headers: ['Host', 'test', ...(accept ? ['Accept', accept] : [])],
         })
         expect(reply.status).equal(status)
-        expect(reply.headers)
-          .include({ 'content-type': type, server: 'troop/1.2.3' })
-          .not.have.property('via')
+        expect(reply.headers).include({
+          'content-type': model.isApi ? type : `${type}; charset=utf-8`,
+          server: 'troop/1.2.3',
+        })
+        expect(reply.headers.via).equal(model.isApi ? undefined : model.via)
         expect(reply.body).include(body(text))
       }
       expect((await gateway.record(pages.length)).response).include({ status })
     }
 
     it('responds with 502 if the upstream refuses the connection, in four formats, and logs that', async () => {
-      addApi({ upstream_url: 'http://127.0.0.1:1' })
+      forward({ url: 'http://127.0.0.1:1' })
       await expectPages(502, 'An invalid response was received from the upstream server')
     })
 
     it("responds with 502 if the upstream's name can't be resolved", async () => {
-      addApi({ upstream_url: 'http://nobody.invalid' })
-      expect((await ask('/')).status).equal(502)
+      forward({ url: 'http://nobody.invalid' })
+      expect((await ask('/')).status).equal(model.isApi ? 502 : 503)
     })
 
     it('responds with 502 if the response is not HTTP or switches protocols unasked', async () => {
@@ -605,7 +636,7 @@ forEachProtocol('proxy', (way) => {
       )
       await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
       const { port } = server.address() as { port: number }
-      addApi({ upstream_url: `http://127.0.0.1:${port}` })
+      forward({ url: `http://127.0.0.1:${port}` })
       expect((await ask('/')).status).equal(502)
       bytes = 'HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\nConnection: Upgrade\r\n\r\n'
       expect((await ask('/')).status).equal(502)
@@ -616,7 +647,7 @@ forEachProtocol('proxy', (way) => {
 
     it('responds with 504 to a silent upstream, in four formats, and closes the connection', async () => {
       await restart({ outbound: { timeouts: { readMs: 100 } } })
-      addApi()
+      forward()
       const closed: Promise<void>[] = []
       upstream.answer = (request) => {
         closed.push(new Promise((resolve) => request.socket.once('close', () => resolve())))
@@ -627,7 +658,7 @@ forEachProtocol('proxy', (way) => {
 
     it('aborts a response that stalls, but not one for a slow client', async () => {
       await restart({ outbound: { timeouts: { readMs: 100 } } })
-      addApi()
+      forward()
       upstream.answer = (_request, response) => {
         response.write('some')
       }
@@ -644,7 +675,7 @@ forEachProtocol('proxy', (way) => {
 
     it('responds with 503 if no upstream connection becomes free in time', async () => {
       await restart({ outbound: { socketsMax: 1, timeouts: { connectMs: 100 } } })
-      addApi()
+      forward()
       const busy = Promise.withResolvers<void>()
       upstream.answer = (request, response) => {
         if (request.url === '/slow') busy.resolve()
@@ -652,15 +683,14 @@ forEachProtocol('proxy', (way) => {
       }
       const slow = begin('/slow')
       await busy.promise
-      expect(await ask('/')).include({
-        status: 503,
-        body: 'The upstream server is currently unavailable\n',
-      })
+      const { status, headers, body } = await ask('/')
+      const id = model.isApi ? '' : `request_id: ${headers['x-kong-request-id']}\n`
+      expect([status, body]).deep.equal([503, `The upstream server is currently unavailable\n${id}`])
       slow.abandon()
     })
 
     it('forwards 5xx responses of the upstream unchanged', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => response.writeHead(503, { 'X-Own': '1' }).end('own page')
       expect(await ask('/')).include({ status: 503, body: 'own page' })
     })
@@ -675,15 +705,15 @@ forEachProtocol('proxy', (way) => {
 
     it('runs the headers and log phases for every request, also for refused and failed ones', async () => {
       await restart({ plugins: [stamping] })
-      const api = addApi({ upstream_url: 'http://127.0.0.1:1' })
-      gateway.addPlugin(api, 'stamping')
+      const subject = forward({ url: 'http://127.0.0.1:1' })
+      subject.addPlugin('stamping')
       const failed = await ask('/')
       expect(failed.headers).include({ 'x-stamped': 'yes' })
-      gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const refused = await ask('/')
       expect(refused.headers).include({ 'x-stamped': 'yes' })
       const back = gateway.catalog.away()
-      expect((await ask('/')).status).equal(503)
+      expect((await ask('/?apikey=any')).status).equal(503)
       back()
       const statuses = [await gateway.record(1), await gateway.record(2)].map(({ response }) => response)
       expect(statuses.map((response) => (response as Row).status)).deep.equal([502, 401])
@@ -706,7 +736,7 @@ forEachProtocol('proxy', (way) => {
         },
       })
       await restart({ plugins: [evil] })
-      gateway.addPlugin(addApi(), 'evil')
+      forward().addPlugin('evil')
       for (const way of ['header', 'path', 'host', 'response']) {
         const { status, headers } = await ask('/', { headers: ['Host', 'test', 'X-Way', way] })
         expect(status, way).equal(500)
@@ -721,28 +751,28 @@ forEachProtocol('proxy', (way) => {
       }
       const boom = definePlugin({ name: 'boom', priority: 10, phases: { log } })
       await restart({ plugins: [boom] })
-      gateway.addPlugin(addApi(), 'boom')
+      forward().addPlugin('boom')
       expect((await ask('/')).status).equal(200)
       await gateway.record()
       expect(gateway.lines.map(({ sentence }) => sentence)).include('a plugin failed to log')
     })
 
     it('applies changes of plugins, upstreams and APIs to the next request [contract 81, 84, 87-89]', async () => {
-      const api = addApi()
-      const row = gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      const subject = forward()
+      const row = subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const status = async () => (await ask('/')).status
       expect(await status()).equal(401)
-      gateway.catalog.put('plugins', { ...row, enabled: false })
+      gateway.catalog.put(model.tableOf('plugins'), { ...row, enabled: false })
       expect(await status()).equal(200)
-      gateway.catalog.put('plugins', row)
+      gateway.catalog.put(model.tableOf('plugins'), row)
       expect(await status()).equal(401)
-      gateway.catalog.remove('plugins', ({ id }) => id === row.id)
+      gateway.catalog.remove(model.tableOf('plugins'), ({ id }) => id === row.id)
       expect(await status()).equal(200)
-      gateway.catalog.put('apis', { ...api, upstream_url: `${upstream.url}/new` })
+      subject.pointTo(`${upstream.url}/new`)
       expect(seen(await ask('/x')).url).equal('/new/x')
-      gateway.addApi({ request_host: 'second', upstream_url: upstream.url })
+      model.forward(gateway, { host: 'second', url: upstream.url })
       expect((await ask('/', { headers: ['Host', 'second'] })).status).equal(200)
-      gateway.catalog.remove('apis', ({ id }) => id === api.id)
+      subject.remove()
       expect(await status()).equal(404)
     })
 
@@ -759,7 +789,7 @@ forEachProtocol('proxy', (way) => {
         }),
       })
       await restart({ plugins: [late] })
-      gateway.addPlugin(addApi(), 'late')
+      forward().addPlugin('late')
       const answering = Promise.withResolvers<void>()
       const arrived = Promise.withResolvers<void>()
       upstream.answer = async (_request, response) => {
@@ -776,18 +806,18 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('responds with 404 if API and key-auth are deleted during the access phase, and forwards nothing', async () => {
-      const api = addApi()
-      gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      const subject = forward()
+      subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const release = Promise.withResolvers<void>()
       const waiting = Promise.withResolvers<void>()
       gateway.catalog.onLookup = () => {
         waiting.resolve()
         return release.promise
       }
-      const reply = ask('/')
+      const reply = ask('/?apikey=any')
       await waiting.promise
-      gateway.catalog.remove('plugins', () => true)
-      gateway.catalog.remove('apis', () => true)
+      gateway.catalog.remove(model.tableOf('plugins'), () => true)
+      subject.remove()
       release.resolve()
       expect((await reply).status).equal(404)
       expect(upstream.requests).equal(0)
@@ -796,23 +826,25 @@ forEachProtocol('proxy', (way) => {
 
   describe('log record', () => {
     it('logs request, response, latencies, API and client [contract 455, 456]', async () => {
-      const api = addApi()
+      const subject = forward()
       upstream.answer = (request, response) => {
         request
           .resume()
           .on('end', () => response.writeHead(201, { 'X-Up': '1', 'Content-Length': 4 }).end('body'))
       }
       const before = Date.now()
-      await ask('/get?x=1&y=%20b&y=c&z', {
+      const { headers: replied } = await ask('/get?x=1&y=%20b&y=c&z', {
         method: 'POST',
         body: 'hello',
         headers: ['Host', 'test', 'X-Mine', 'm', 'X-Name', 'küm'],
       })
       const record = await gateway.record()
-      const { headers, ...told } = request(record)
+      const { headers, tls, ...told } = request(record)
+      expect(tls !== undefined).equal(!model.isApi && way.inbound(gateway) === gateway.tlsInbound)
       expect(told).deep.equal({
         uri: '/get?x=1&y=%20b&y=c&z',
-        request_uri: `${way.origin(gateway)}/get?x=1&y=%20b&y=c&z`,
+        ...(!model.isApi && { id: replied['x-kong-request-id'] }),
+        [urlField]: `${way.origin(gateway)}/get?x=1&y=%20b&y=c&z`,
         querystring: Object.assign(Object.create(null), { x: '1', y: [' b', 'c'], z: true }),
         method: 'POST',
         size: told.size,
@@ -821,7 +853,7 @@ forEachProtocol('proxy', (way) => {
       expect(headers).include({ 'x-name': 'küm' })
       expect(Number(told.size)).within('POST /get'.length + 5, 300)
       expect(record.response).deep.include({ status: 201 })
-      expect((record.response as Row).headers).include({ 'x-up': '1', via: 'troop/1.2.3' })
+      expect((record.response as Row).headers).include({ 'x-up': '1', via: model.via })
       expect(Number((record.response as Row).size)).above(4)
       const {
         kong,
@@ -830,44 +862,51 @@ forEachProtocol('proxy', (way) => {
       } = record.latencies as { kong: number; proxy: number; request: number }
       for (const value of [kong, proxy, whole]) expect(value).satisfy(Number.isInteger)
       expect(whole).least(kong + proxy)
-      expect(record.api).deep.include({ id: api.id, upstream_url: upstream.url })
-      expect(record.api).not.have.property('request_path')
+      if (model.isApi) {
+        expect(record.api).deep.include({ id: subject.id, upstream_url: upstream.url })
+        expect(record.api).not.have.property('request_path')
+      } else {
+        expect(record.route).deep.include({ id: subject.id, hosts: ['test'] })
+        expect(record.route).not.have.property('paths')
+        expect(record.service).include({ host: '127.0.0.1', port: upstream.port })
+      }
       expect(record.client_ip).equal('127.0.0.1')
       expect(record.started_at).within(before, Date.now())
       expect(record).not.have.property('authenticated_entity')
     })
 
     it('logs the time of the upstream, or −1 without an upstream request [contract 456]', async () => {
-      const api = addApi()
+      const subject = forward()
       upstream.answer = (_request, response) => fairClock.after(150, () => response.end())
       await ask('/')
       expect(((await gateway.record(1)).latencies as Row).proxy).within(140, 3000)
-      gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       await ask('/')
       expect(((await gateway.record(2)).latencies as Row).proxy).equal(-1)
     })
 
     it('logs no hidden credentials, and only ids of others', async () => {
-      const api = addApi()
-      const row = gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: true })
-      const bob = gateway.addConsumer('bob')
-      const key = gateway.addKey(bob, 'hush')
+      const subject = forward()
+      const row = subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: true })
+      const { consumer: bob, key } = model.addKeyHolder(gateway, 'bob', 'hush')
       await ask('/?apikey=hush&x=1')
       await ask('/', { headers: ['Host', 'test', 'apikey', 'hush'] })
       // Not known whether it is right: hidden all the same.
       gateway.catalog.onLookup = (key) => {
-        if (key.startsWith('keyauth')) throw Object.assign(new Error(), { code: 'unknown' })
+        if (key.startsWith(model.tableOf('keyauth_credentials')))
+          throw Object.assign(new Error(), { code: 'unknown' })
       }
       await ask('/?apikey=hush')
       for (const n of [1, 2, 3]) expect(JSON.stringify(await gateway.record(n))).not.include('hush')
-      expect((await gateway.record(1)).authenticated_entity).deep.equal({ id: key.id, consumer_id: bob.id })
+      const entity = model.isApi ? { id: key.id, consumer_id: bob.id } : { id: key.id }
+      expect((await gateway.record(1)).authenticated_entity).deep.equal(entity)
       expect(row.name).equal('key-auth')
     })
   })
 
   describe('listener', () => {
     it('counts connections and requests', async () => {
-      addApi()
+      forward()
       const counters = new ProxyCounters(gateway.counters)
       const all = () => ['active', 'reading', 'writing', 'waiting', 'accepted', 'requests', 'routed'] as const
       const now = () => all().map((name) => counters.get(name))
@@ -892,7 +931,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('counts responses by status, and measures their duration', async () => {
-      addApi()
+      forward()
       const counters = new ProxyCounters(gateway.counters)
       const taken = () =>
         String((['proxy', 'upstream', 'request'] as const).map((name) => counters.latency(name).count))
@@ -913,7 +952,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('drains after the end of a response whose head was already sent', async () => {
-      addApi()
+      forward()
       const answering = Promise.withResolvers<void>()
       upstream.answer = async (_request, response) => {
         response.write('begun ')
@@ -933,7 +972,7 @@ forEachProtocol('proxy', (way) => {
 
     it('aborts requests after the grace period of a stop', async () => {
       await restart({ graceMs: 50 })
-      addApi()
+      forward()
       const arrived = Promise.withResolvers<void>()
       upstream.answer = () => arrived.resolve()
       const reply = ask('/').catch((error: NodeJS.ErrnoException) => error.code)
@@ -954,12 +993,12 @@ forEachProtocol('proxy', (way) => {
 
     it('responds with 408 to a stalled upload, but not to a slow one', async () => {
       await restart({ inboundTimeoutMs: 200 })
-      addApi()
+      forward()
       const still = upload(['Content-Length', '10'])
       still.body.write('abc')
       const refused = await answeredTo(still)
       expect(refused).include({ status: 408 })
-      expect(refused.body).include('The body came too slowly')
+      expect(refused.body).include(model.isApi ? 'The body came too slowly' : 'Request timeout')
       const moving = upload(['Content-Length', '10'])
       for (let i = 0; i < 10; i++) {
         await fairClock.sleep(60)
@@ -973,21 +1012,22 @@ forEachProtocol('proxy', (way) => {
   if (way.isHttp2) return
 
   describe('HTTP/1.1 details', () => {
-    it('lists no hosts in the 404 for a request without Host', async () => {
-      const reply = await exchange(gateway.port, 'GET /x HTTP/1.0\r\n\r\n')
-      expect(reply)
-        .match(/^HTTP\/1\.1 404 /)
-        .match(/"request_host":\[\]/)
-    })
+    if (model.isApi)
+      it('lists no hosts in the 404 for a request without Host', async () => {
+        const reply = await exchange(gateway.port, 'GET /x HTTP/1.0\r\n\r\n')
+        expect(reply)
+          .match(/^HTTP\/1\.1 404 /)
+          .match(/"request_host":\[\]/)
+      })
 
     it('forwards the upstream’s reason phrase [contract 102]', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => response.writeHead(418, 'Short And Stout').end()
       expect(await ask('/')).include({ status: 418, reason: 'Short And Stout' })
     })
 
     it('forwards a POST without a body with Content-Length 0', async () => {
-      addApi()
+      forward()
       const bare = 'POST / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n'
       expect(await exchange(gateway.port, bare))
         .include('"content-length":"0"')
@@ -995,19 +1035,23 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('sends trailers behind the last chunk', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => {
         response.writeHead(200, { Trailer: 'X-Sum' }).addTrailers({ 'X-Sum': '42' })
         response.end('body')
       }
-      const reply = await exchange(gateway.port, 'GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n')
+      const te = model.isApi ? '' : 'TE: trailers\r\n'
+      const reply = await exchange(
+        gateway.port,
+        `GET / HTTP/1.1\r\nHost: test\r\n${te}Connection: close\r\n\r\n`,
+      )
       expect(reply)
         .match(/Trailer: X-Sum/i)
         .match(/0\r\nX-Sum: 42\r\n\r\n$/)
     })
 
     it('sends reason phrases with informational responses, and none of these to HTTP/1.0 clients', async () => {
-      addApi()
+      forward()
       upstream.answer = informative
       const reply = await exchange(gateway.port, 'GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n')
       const early = 'HTTP/1.1 103 Early Hints\r\nLink: </a.css>; rel=preload, </b.js>; rel=preload\r\n\r\n'
@@ -1020,7 +1064,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('sends an HTTP/1.0 client a body without chunks, ended by closing the connection', async () => {
-      addApi()
+      forward()
       upstream.answer = (_request, response) => {
         response.write('one ')
         response.end('two')
@@ -1032,7 +1076,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('responds to pipelined requests in order, and forwards one at a time', async () => {
-      addApi()
+      forward()
       const get = (path: string, more = '') => `GET ${path} HTTP/1.1\r\nHost: test\r\n${more}\r\n`
       const reply = await exchange(gateway.port, get('/1') + get('/2') + get('/3', 'Connection: close\r\n'))
       expect([...reply.matchAll(/"url":"(\/\d)"/g)].map(([, url]) => url)).deep.equal(['/1', '/2', '/3'])
@@ -1047,7 +1091,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('delivers an error to a client that sends everything before it reads, before the connection closes', async () => {
-      gateway.addPlugin(addApi(), 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const socket = await connect(gateway.port)
       const failed = Promise.withResolvers<never>()
       socket.on('error', failed.reject)
@@ -1058,7 +1102,7 @@ forEachProtocol('proxy', (way) => {
       await Promise.race([sent, failed.promise])
       let reply = ''
       for await (const chunk of socket) reply += String(chunk)
-      expect(reply).match(/^HTTP\/1\.1 401 .*\}\n$/s)
+      expect(reply).match(model.isApi ? /^HTTP\/1\.1 401 .*\}\n$/s : /^HTTP\/1\.1 401 .*\}$/s)
     })
 
     for (const [version, end] of [
@@ -1066,7 +1110,7 @@ forEachProtocol('proxy', (way) => {
       ['1.0', 'no'],
     ]) {
       it(`delivers a last response without Content-Length to a client that uploads first: HTTP/${version}`, async () => {
-        addApi()
+        forward()
         upstream.answer = (_request, response) => response.writeHead(401).write('no', () => response.end())
         for (const socket of [await connect(gateway.port), await connectTls(gateway.tlsPort)]) {
           const failed = Promise.withResolvers<never>()
@@ -1085,7 +1129,7 @@ forEachProtocol('proxy', (way) => {
     }
 
     it('counts no refused request if a client disconnects after an early response', async () => {
-      gateway.addPlugin(addApi(), 'request-size-limiting', { allowed_payload_size: 1 })
+      forward().addPlugin('request-size-limiting', { allowed_payload_size: 1 })
       for (const framing of [
         'Content-Length: 3000000\r\n\r\n',
         'Transfer-Encoding: chunked\r\n\r\n200000\r\n',
@@ -1104,7 +1148,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('closes the connection after a refused request with Expect: 100-continue', async () => {
-      const api = addApi()
+      const subject = forward()
       const head = 'POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 2\r\nExpect: 100-continue\r\n'
       const socket = await connect(gateway.port)
       socket.write(`${head}Connection: close\r\n\r\n`)
@@ -1114,7 +1158,7 @@ forEachProtocol('proxy', (way) => {
       let rest = ''
       for await (const chunk of socket) rest += String(chunk)
       expect(rest).include('"body":"ok"').not.include('"expect"')
-      gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       // The connection is closed by the gateway: what would follow could be body or request.
       expect(await exchange(gateway.port, `${head}\r\n`))
         .match(/^HTTP\/1\.1 401 /)
@@ -1122,19 +1166,21 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('responds with 400 to a malformed request, 431 to an endless head, 501 to an unknown transfer coding', async () => {
-      addApi()
+      forward()
       expect(await exchange(gateway.port, 'NOT HTTP\r\n\r\n')).match(
         /^HTTP\/1\.1 400 .*\r\nServer: troop\/1\.2\.3/,
       )
       const long = `GET / HTTP/1.1\r\nHost: test\r\nX: ${'x'.repeat(40_000)}\r\n\r\n`
-      expect(await exchange(gateway.port, long)).match(/^HTTP\/1\.1 431 /)
+      expect(await exchange(gateway.port, long)).match(
+        model.isApi ? /^HTTP\/1\.1 431 / : /^HTTP\/1\.1 400 .*Request header or cookie too large/s,
+      )
       const coded = 'POST / HTTP/1.1\r\nHost: test\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n'
       expect(await exchange(gateway.port, coded)).match(/^HTTP\/1\.1 501 /)
       expect(upstream.requests).equal(0)
     })
 
     it('refuses conflicting framing, a bare CR and folded headers, without a request to the upstream', async () => {
-      addApi()
+      forward()
       const post = (headers: string, body: string) =>
         `POST / HTTP/1.1\r\nHost: test\r\n${headers}\r\n\r\n${body}`
       for (const bytes of [
@@ -1157,7 +1203,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('refuses new connections during a drain, completes open requests, and sends Connection: close', async () => {
-      addApi()
+      forward()
       const answering = Promise.withResolvers<void>()
       const arrived = Promise.withResolvers<void>()
       upstream.answer = async (_request, response) => {
@@ -1181,7 +1227,7 @@ forEachProtocol('proxy', (way) => {
     })
 
     it('keeps an idle connection until its next response once keep-alive has ended, and accepts new ones', async () => {
-      addApi()
+      forward()
       const agent = new http.Agent({ keepAlive: true })
       await ask('/', { agent })
       gateway.inbound.endKeepAlive()

@@ -4,17 +4,17 @@ import { expect } from 'chai'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
-import { inEachLane } from '../support/lanes.ts'
+import { inEachLaneAndModel } from '../support/lanes.ts'
 import { until } from '../support/log.ts'
 import { connect, connectTls, exchange } from '../support/raw-http.ts'
 
-inEachLane('slow clients', (lane) => {
+inEachLaneAndModel('slow clients', (lane, model) => {
   let upstream: Upstream
   let gateway: TestGateway
 
   async function start(options: TestGatewayOptions): Promise<void> {
     gateway = await new TestGateway({ lane, ...options }).start()
-    gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    model.forward(gateway, { host: 'test', url: upstream.url })
   }
 
   beforeEach(async () => {
@@ -42,6 +42,7 @@ inEachLane('slow clients', (lane) => {
   }
 
   const get = 'GET / HTTP/1.1\r\nHost: test\r\n'
+  const timeoutPage = '\r\n\r\nRequest timeout\n'
   const upload = 'POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 1000000\r\n\r\n'
 
   it('responds with 408 to a head that arrives too slowly, as first and as later request', async () => {
@@ -51,7 +52,9 @@ inEachLane('slow clients', (lane) => {
     const next = await connect(gateway.port)
     next.write(`${get}\r\n${get}`)
     const [one, two] = await Promise.all([trickle(first, 'x'), trickle(next, 'x')])
-    expect(one).match(/^HTTP\/1\.1 408 .*Server: troop.*"The header took too long"/s)
+    expect(one)
+      .match(/^HTTP\/1\.1 408 .*Server: troop/s)
+      .include(model.isApi ? '"The header took too long"' : timeoutPage)
     expect(two).match(/^HTTP\/1\.1 200 .*HTTP\/1\.1 408 /s)
     expect(refusals()['slow-head']).equal(2)
   })
@@ -78,7 +81,9 @@ inEachLane('slow clients', (lane) => {
       upstream.answer = (request) => void request.on('error', () => gone.resolve()).resume()
       const socket = await (port === 'tls' ? connectTls(gateway.tlsPort) : connect(gateway.port))
       socket.write(upload)
-      expect(await trickle(socket, 'x')).match(/^HTTP\/1\.1 408 .*"The body came too slowly"/s)
+      expect(await trickle(socket, 'x'))
+        .match(/^HTTP\/1\.1 408 /)
+        .include(model.isApi ? '"The body came too slowly"' : timeoutPage)
       await gone.promise
       expect(refusals()['slow-upload']).equal(1)
     })
@@ -149,13 +154,14 @@ inEachLane('slow clients', (lane) => {
     const limits = { requestLineBytesMax: 300, fieldLineBytesMax: 400, fieldsMax: 16, headBytesMax: 1024 }
     await start({ limits })
     const status = async (bytes: string) => Number((await exchange(gateway.port, bytes)).slice(9, 12))
+    const tooLarge = model.isApi ? 431 : 400
     const close = 'Connection: close\r\n'
     expect(await status(`GET /${'a'.repeat(286)} HTTP/1.1\r\nHost: test\r\n${close}\r\n`)).equal(200)
     expect(await status(`GET /${'a'.repeat(287)} HTTP/1.1\r\nHost: test\r\n${close}\r\n`)).equal(414)
     expect(await status(`${get}X: ${'y'.repeat(395)}\r\n${close}\r\n`)).equal(200)
-    expect(await status(`${get}X: ${'y'.repeat(396)}\r\n${close}\r\n`)).equal(431)
+    expect(await status(`${get}X: ${'y'.repeat(396)}\r\n${close}\r\n`)).equal(tooLarge)
     expect(await status(`${get}${'X: y\r\n'.repeat(14)}${close}\r\n`)).equal(200)
-    expect(await status(`${get}${'X: y\r\n'.repeat(15)}${close}\r\n`)).equal(431)
-    expect(await status(`${get}${`X: ${'y'.repeat(295)}\r\n`.repeat(4)}${close}\r\n`)).equal(431)
+    expect(await status(`${get}${'X: y\r\n'.repeat(15)}${close}\r\n`)).equal(tooLarge)
+    expect(await status(`${get}${`X: ${'y'.repeat(295)}\r\n`.repeat(4)}${close}\r\n`)).equal(tooLarge)
   })
 })

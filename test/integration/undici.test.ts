@@ -4,17 +4,17 @@ import { expect } from 'chai'
 import { Client, type Dispatcher, Pool } from 'undici'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
-import { inEachLane } from '../support/lanes.ts'
+import { inEachLaneAndModel } from '../support/lanes.ts'
 import { trusting } from '../support/raw-http.ts'
 
-inEachLane('undici', (lane) => {
+inEachLaneAndModel('undici', (lane, model) => {
   let upstream: Upstream
   let gateway: TestGateway
 
   beforeEach(async () => {
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ lane }).start()
-    gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+    model.forward(gateway, { path: '/', url: upstream.url })
   })
   afterEach(async () => {
     await gateway.stop()

@@ -5,7 +5,8 @@ import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { askHttp2, connectHttp2 } from '../support/http2-client.ts'
-import { inEachLane } from '../support/lanes.ts'
+import { inEachLaneAndModel } from '../support/lanes.ts'
+import { api, route } from '../support/models.ts'
 import { connect, connectTls, exchange } from '../support/raw-http.ts'
 
 const cafe = Buffer.from('café').toString('latin1')
@@ -20,15 +21,13 @@ async function send(socket: Socket, request: string): Promise<string> {
   return text
 }
 
-inEachLane('a target that is not percent-encoded', (lane) => {
+inEachLaneAndModel('a target that is not percent-encoded', (lane, model) => {
   let gateway: TestGateway
   let upstream: Upstream
-  let service: string
   beforeEach(async () => {
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ lane }).start()
-    service = gateway.add('services', { host: '127.0.0.1', port: upstream.port }).id as string
-    gateway.add('routes', { paths: ['/'], service })
+    model.forward(gateway, { path: '/', url: upstream.url })
   })
   afterEach(async () => {
     await gateway.stop()
@@ -60,10 +59,8 @@ inEachLane('a target that is not percent-encoded', (lane) => {
   })
 
   it('meets the guard of its route or API', async () => {
-    const route = gateway.add('routes', { paths: ['/r/café'], service }).id as string
-    gateway.add('plugins', { name: 'key-auth', route, enabled: true, config: {} })
-    const api = gateway.addApi({ request_path: '/a', upstream_url: upstream.url })
-    gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'] })
+    route.forward(gateway, { path: '/r/café', url: upstream.url }).addPlugin('key-auth')
+    api.forward(gateway, { path: '/a', url: upstream.url }).addPlugin('key-auth', { key_names: ['apikey'] })
     for (const path of [`/r/${cafe}`, `/a/${cafe}`]) {
       expect(await exchange(gateway.port, last(path)), path).match(/^HTTP\/1.1 401/)
       expect((await askOverHttp2(path)).status, path).equal(401)

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
-import { forEachProtocol } from '../support/protocol-variants.ts'
+import { forEachProtocolAndModel } from '../support/protocol-variants.ts'
 import type { RawRequest } from '../support/raw-http.ts'
 
 /** Reads as many bytes as `Content-Length` announces, and responds with them, as wsgiref does. */
@@ -42,7 +42,7 @@ class OldServer {
 
 const inPieces = (...body: string[]): RawRequest => ({ method: 'POST', body })
 
-forEachProtocol('request bodies without Content-Length', (way) => {
+forEachProtocolAndModel('request bodies without Content-Length', (way, model) => {
   let gateway: TestGateway
   let old: OldServer
 
@@ -65,20 +65,20 @@ forEachProtocol('request bodies without Content-Length', (way) => {
   })
 
   it('sends a body with Content-Length to an HTTP/1.0 upstream, from the first request on', async () => {
-    gateway.addApi({ request_host: 'test', upstream_url: old.url })
+    model.forward(gateway, { host: 'test', url: old.url })
     for (const body of [['hello ', 'world'], ['x'.repeat(10_000)], ['']])
       expect(await way.ask(gateway, '/', inPieces(...body))).include({ status: 200, body: body.join('') })
     expect(old.heads.join()).not.match(/transfer-encoding/i)
   })
 
   it('sends a body that plugins have changed with Content-Length', async () => {
-    const api = gateway.addApi({ request_host: 'test', upstream_url: old.url })
-    gateway.addPlugin(api, 'doubled')
+    const subject = model.forward(gateway, { host: 'test', url: old.url })
+    subject.addPlugin('doubled')
     expect((await way.ask(gateway, '/', { method: 'POST', body: 'hello' })).body).equal('hellohello')
   })
 
   it('responds with 411 if the body is too large to buffer for an HTTP/1.0 upstream', async () => {
-    gateway.addApi({ request_host: 'test', upstream_url: old.url })
+    model.forward(gateway, { host: 'test', url: old.url })
     await way.ask(gateway, '/')
     const { status, body } = await way.ask(gateway, '/', inPieces('x'.repeat(10_001)))
     expect(status).equal(411)
@@ -87,13 +87,13 @@ forEachProtocol('request bodies without Content-Length', (way) => {
   })
 
   it('responds with 502 if an upstream turns out to speak HTTP/1.0 after it got chunks', async () => {
-    gateway.addApi({ request_host: 'test', upstream_url: old.url })
+    model.forward(gateway, { host: 'test', url: old.url })
     expect((await way.ask(gateway, '/', inPieces('x'.repeat(10_001)))).status).equal(502)
     expect(String(gateway.lines[0]?.fields.error)).match(/speaks HTTP\/1\.0/)
   })
 
   it('sends chunks if the last successful response was HTTP/1.1', async () => {
-    gateway.addApi({ request_host: 'test', upstream_url: old.url })
+    model.forward(gateway, { host: 'test', url: old.url, streamsBodies: true })
     old.version = '1.1'
     await way.ask(gateway, '/')
     Object.assign(old, { version: '1.0', status: '503 Busy' })
@@ -104,7 +104,7 @@ forEachProtocol('request bodies without Content-Length', (way) => {
   it('streams a body to an upstream that has not responded yet', async () => {
     const upstream = await new Upstream().start()
     upstream.answer = (request, response) => request.pipe(response)
-    gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    model.forward(gateway, { host: 'test', url: upstream.url, streamsBodies: true })
     const begun = way.begin(gateway, '/', { method: 'POST', body: ['one'], isOpen: true })
     const { body } = await begun.answer
     expect(String((await once(body, 'data'))[0])).equal('one')

@@ -13,11 +13,12 @@ import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
-import { inEachLane } from '../support/lanes.ts'
+import { inEachLaneAndModel } from '../support/lanes.ts'
 import { until } from '../support/log.ts'
+import type { Forwarding, Subject } from '../support/models.ts'
 import { connect, connectTls, exchange } from '../support/raw-http.ts'
 
-inEachLane('WebSocket', (lane) => {
+inEachLaneAndModel('WebSocket', (lane, model) => {
   let gateway: TestGateway
   let server: http.Server
   let sockets: WebSocketServer
@@ -55,11 +56,11 @@ inEachLane('WebSocket', (lane) => {
     gateway = await new TestGateway({ lane, ...options }).start()
   }
 
-  function addApi(row: Row = {}): Row {
+  function forward(forwarding: Partial<Forwarding> = {}): Subject {
     const { port } = server.address() as AddressInfo
-    const api = gateway.addApi({ request_host: 'test', upstream_url: `http://127.0.0.1:${port}`, ...row })
-    gateway.addPlugin(api, 'recorder')
-    return api
+    const subject = model.forward(gateway, { host: 'test', url: `http://127.0.0.1:${port}`, ...forwarding })
+    subject.addPlugin('recorder')
+    return subject
   }
 
   const client = (path = '/', options: object = {}) =>
@@ -88,12 +89,13 @@ inEachLane('WebSocket', (lane) => {
 
   describe('forwarding', () => {
     it('carries text and binary messages of any size both ways, with subprotocol and close code', async () => {
-      addApi()
+      forward()
       const socket = client('/chat?room=1')
       const opened = once(socket, 'open')
       const [response] = (await once(socket, 'upgrade')) as [IncomingMessage]
-      expect(response.headers).include({ via: 'troop/1.2.3', 'sec-websocket-protocol': 'b' })
-      expect(response.headers).include.keys('x-troop-upstream-latency', 'x-troop-proxy-latency')
+      expect(response.headers).include({ via: model.via, 'sec-websocket-protocol': 'b' })
+      const product = model.isApi ? 'troop' : 'kong'
+      expect(response.headers).include.keys(`x-${product}-upstream-latency`, `x-${product}-proxy-latency`)
       await opened
       expect(await echoed(socket, 'hello')).equal('hello')
       const large = Buffer.alloc(4 * 1024 * 1024, 'troop')
@@ -104,7 +106,7 @@ inEachLane('WebSocket', (lane) => {
       expect(asked[0]).include({ url: '/chat?room=1' })
       expect(asked[0]?.headers).include({
         upgrade: 'websocket',
-        connection: 'Upgrade',
+        connection: model.isApi ? 'Upgrade' : 'keep-alive, Upgrade',
         'x-forwarded-for': '127.0.0.1',
         'x-forwarded-proto': 'http',
         'x-forwarded-host': 'test',
@@ -116,7 +118,7 @@ inEachLane('WebSocket', (lane) => {
     })
 
     it('accepts a handshake with Content-Length 0', async () => {
-      addApi()
+      forward()
       const socket = client('/', { headers: { host: 'test', 'content-length': '0' } })
       await once(socket, 'open')
       expect(await echoed(socket, 'hello')).equal('hello')
@@ -124,7 +126,7 @@ inEachLane('WebSocket', (lane) => {
     })
 
     it('counts an open WebSocket, and logs the bytes of both directions at its end', async () => {
-      addApi()
+      forward()
       const socket = client()
       await once(socket, 'open')
       expect([count('active'), count('writing'), count('requests'), count('routed')]).deep.equal([1, 1, 1, 1])
@@ -133,7 +135,7 @@ inEachLane('WebSocket', (lane) => {
       socket.close()
       const { request, response, latencies } = await gateway.record()
       expect((response as Row).status).equal(101)
-      expect((response as Row).headers).include({ via: 'troop/1.2.3' })
+      expect((response as Row).headers).include({ via: model.via })
       expect(Number((response as Row).size)).within(10_000, 11_000)
       expect(Number((request as Row).size)).within(10_000, 11_000)
       expect(Number((latencies as Row).proxy)).least(0)
@@ -145,7 +147,7 @@ inEachLane('WebSocket', (lane) => {
       echoOn(secure)
       await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve))
       await restart({ outbound: { tlsContext: new UpstreamTlsContext({ authorities: certificate }) } })
-      addApi({ upstream_url: `https://localhost:${(secure.address() as AddressInfo).port}` })
+      forward({ url: `https://localhost:${(secure.address() as AddressInfo).port}` })
       const socket = tlsClient()
       await once(socket, 'open')
       expect(await echoed(socket, 'hello')).equal('hello')
@@ -171,7 +173,7 @@ inEachLane('WebSocket', (lane) => {
         })
       })
       await new Promise<void>((resolve) => upstream.listen(0, '127.0.0.1', resolve))
-      addApi({ upstream_url: `http://127.0.0.1:${(upstream.address() as AddressInfo).port}` })
+      forward({ url: `http://127.0.0.1:${(upstream.address() as AddressInfo).port}` })
       const reply = await exchange(gateway.port, `${handshake()}over`)
       expect(reply)
         .match(/^HTTP\/1\.1 101 Switching Protocols\r\n/)
@@ -183,7 +185,7 @@ inEachLane('WebSocket', (lane) => {
       const upstream = await rawUpstream((socket) => {
         socket.once('end', () => socket.end('the rest'))
       })
-      addApi({ upstream_url: upstream.url })
+      forward({ url: upstream.url })
       const socket = await connect(gateway.port)
       socket.write(handshake())
       let told = ''
@@ -213,7 +215,7 @@ inEachLane('WebSocket', (lane) => {
         }
         more()
       })
-      addApi({ upstream_url: upstream.url })
+      forward({ url: upstream.url })
       const socket = await connect(gateway.port)
       socket.write(handshake())
       await once(socket, 'readable')
@@ -231,19 +233,19 @@ inEachLane('WebSocket', (lane) => {
 
   describe('open WebSocket', () => {
     it("survives changes of its API's configuration", async () => {
-      const api = addApi()
+      const subject = forward()
       const socket = client()
       await once(socket, 'open')
-      gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       expect(await echoed(socket, 'one')).equal('one')
-      gateway.catalog.remove('apis', ({ id }) => id === api.id)
+      subject.remove()
       expect(await echoed(socket, 'two')).equal('two')
       socket.terminate()
     })
 
     it('stays open while data moves, and closes after the read timeout without any', async () => {
       await restart({ outbound: { timeouts: { readMs: 200 } } })
-      addApi()
+      forward()
       const socket = client()
       await once(socket, 'open')
       for (let i = 0; i < 8; i++) {
@@ -259,7 +261,7 @@ inEachLane('WebSocket', (lane) => {
 
     it('survives silence that exceeds the idle timeouts of both sides', async () => {
       await restart({ outbound: { idleMs: 80 }, inboundTimeoutMs: 80 })
-      addApi()
+      forward()
       const socket = client()
       await once(socket, 'open')
       await fairClock.sleep(400)
@@ -268,7 +270,7 @@ inEachLane('WebSocket', (lane) => {
     })
 
     it('closes when either side disconnects', async () => {
-      addApi()
+      forward()
       const [one, two] = [client(), client()]
       await Promise.all([once(one, 'open'), once(two, 'open')])
       await until(() => sockets.clients.size === 2)
@@ -281,7 +283,7 @@ inEachLane('WebSocket', (lane) => {
 
     it('delays a drain, and is closed after the grace period of a stop', async () => {
       await restart({ graceMs: 50 })
-      addApi()
+      forward()
       const socket = client()
       await once(socket, 'open')
       let drained = false
@@ -299,7 +301,7 @@ inEachLane('WebSocket', (lane) => {
 
   describe('declined handshake', () => {
     it('runs plugins before it forwards a handshake, which they can decline', async () => {
-      gateway.addPlugin(addApi(), 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+      forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const [, response] = (await once(client(), 'unexpected-response')) as [unknown, IncomingMessage]
       expect(response.statusCode).equal(401)
       expect(response.headers).include({ connection: 'close', server: 'troop/1.2.3' })
@@ -317,13 +319,13 @@ inEachLane('WebSocket', (lane) => {
         return response.statusCode
       }
       expect(await statusOf(client())).equal(404)
-      addApi({ upstream_url: 'http://127.0.0.1:1' })
+      forward({ url: 'http://127.0.0.1:1' })
       expect(await statusOf(client())).equal(502)
     })
 
     it('forwards the response of an upstream that declines a handshake, and closes the connection', async () => {
       const upstream = await new Upstream().start()
-      addApi({ upstream_url: upstream.url })
+      forward({ url: upstream.url })
       const total = 8 * 1024 * 1024
       upstream.answer = ({ url }, response) => {
         if (url === '/counted') response.writeHead(403, { 'Content-Length': 4 }).end('nope')
@@ -361,7 +363,7 @@ inEachLane('WebSocket', (lane) => {
         },
       })
       await restart({ plugins: [broken] })
-      gateway.addPlugin(addApi(), 'broken')
+      forward().addPlugin('broken')
       const [, response] = (await once(client(), 'unexpected-response')) as [unknown, IncomingMessage]
       expect(response.resume().statusCode).equal(500)
       await until(() => sockets.clients.size === 0 && count('active') === 0)
@@ -379,7 +381,7 @@ inEachLane('WebSocket', (lane) => {
           return agree.promise
         },
       )
-      addApi({ upstream_url: upstream.url })
+      forward({ url: upstream.url })
       const socket = await connect(gateway.port)
       socket.write(handshake())
       await arrived.promise
@@ -396,7 +398,7 @@ inEachLane('WebSocket', (lane) => {
 
     beforeEach(async () => {
       upstream = await new Upstream().start()
-      addApi({ upstream_url: upstream.url })
+      forward({ url: upstream.url })
     })
     afterEach(() => upstream.stop())
 
@@ -439,17 +441,17 @@ inEachLane('WebSocket', (lane) => {
     it('responds with 502 if the upstream switches to another protocol', async () => {
       for (const protocol of ['h2c', 'websocket, x']) {
         const other = await rawUpstream(() => {}, undefined, protocol)
-        const api = gateway.addApi({ request_path: '/', upstream_url: other.url })
+        const subject = model.forward(gateway, { path: '/', url: other.url })
         const reply = await exchange(gateway.port, handshake().replace('Host: test', 'Host: other'))
         expect(reply).match(/^HTTP\/1\.1 502 /)
-        gateway.catalog.remove('apis', ({ id }) => id === api.id)
+        subject.remove()
         other.close()
       }
     })
   })
 
   it('responds to a declined handshake over TLS before the connection closes', async () => {
-    gateway.addPlugin(addApi(), 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+    forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
     const socket = await connectTls(gateway.tlsPort)
     socket.write(handshake())
     let told = ''

@@ -11,9 +11,10 @@ import { deafServer } from '../support/deaf-server.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
+import { forRoutesAndApis } from '../support/models.ts'
 import { ask, connect } from '../support/raw-http.ts'
 
-describe('upstream connections', () => {
+forRoutesAndApis('upstream connections', (model) => {
   let gateway: TestGateway
 
   beforeEach(async () => {
@@ -26,7 +27,7 @@ describe('upstream connections', () => {
     gateway = await new TestGateway({ outbound: { timeouts } }).start()
   }
 
-  const addApi = (upstream_url: string) => gateway.addApi({ request_host: 'test', upstream_url })
+  const forward = (url: string) => model.forward(gateway, { host: 'test', url })
   const failure = () => gateway.lines[0]?.fields.error as UpstreamFailed
 
   describe('request on a kept connection that closes before the response', () => {
@@ -67,7 +68,7 @@ describe('upstream connections', () => {
     beforeEach(async () => {
       fickle = new Fickle()
       url = await fickle.start()
-      addApi(url)
+      forward(url)
       await ask(gateway.port, '/')
     })
     afterEach(() => fickle.stop())
@@ -97,8 +98,9 @@ describe('upstream connections', () => {
     it('responds with 502, without repeating, if a request has a body or is not idempotent', async () => {
       expect(await status('POST')).equal(502)
       await ask(gateway.port, '/')
-      expect(await status('PUT', 'body')).equal(502)
-      expect(fickle.requests).deep.equal(['GET', 'POST', 'GET', 'PUT'])
+      // A route keeps a short body, so it can repeat an idempotent request that has one.
+      expect(await status('PUT', 'body')).equal(model.isApi ? 502 : 200)
+      expect(fickle.requests).deep.equal(['GET', 'POST', 'GET', 'PUT', ...(model.isApi ? [] : ['PUT'])])
     })
 
     it('repeats a request once, and not after a part of the response', async () => {
@@ -115,7 +117,7 @@ describe('upstream connections', () => {
     it('responds with 502, without repeating, if a new connection closes', async () => {
       await gateway.stop()
       gateway = await new TestGateway().start()
-      addApi(url)
+      forward(url)
       fickle.isDown = true
       expect(await status('GET')).equal(502)
       expect(fickle.requests).deep.equal(['GET', 'GET'])
@@ -124,7 +126,7 @@ describe('upstream connections', () => {
 
   it('counts open, busy, new, failed and reused connections', async () => {
     const upstream = await new Upstream().start()
-    addApi(upstream.url)
+    forward(upstream.url)
     const counters = new ProxyCounters(gateway.counters)
     const names = ['upstreamOpen', 'upstreamInUse', 'upstreamOpened', 'upstreamNotOpened', 'upstreamReused']
     const now = () => String(names.map((name) => counters.get(name as Counter)))
@@ -156,7 +158,7 @@ describe('upstream connections', () => {
     it('closes an upstream connection after the maximum idle time', async () => {
       await gateway.stop()
       gateway = await new TestGateway({ outbound: { idleMs: 50, timeouts: { readMs: 200 } } }).start()
-      addApi(upstream.url)
+      forward(upstream.url)
       await ask(gateway.port, '/')
       await until(() => new ProxyCounters(gateway.counters).get('upstreamOpen') === 0)
       await ask(gateway.port, '/')
@@ -164,7 +166,7 @@ describe('upstream connections', () => {
     })
 
     it('closes an upstream connection at once if the upstream announces that', async () => {
-      addApi(upstream.url)
+      forward(upstream.url)
       upstream.answer = (_request, response) =>
         response.writeHead(200, { Connection: 'keep-alive', 'Keep-Alive': 'timeout=1' }).end('fine')
       for (let i = 0; i < 3; i++) expect((await ask(gateway.port, '/')).body).equal('fine')
@@ -172,7 +174,7 @@ describe('upstream connections', () => {
     })
 
     it('reuses an upstream connection after a declined upgrade', async () => {
-      addApi(upstream.url)
+      forward(upstream.url)
       const upgrade = ['Connection', 'Upgrade', 'Upgrade', 'websocket', 'Sec-WebSocket-Version', '13']
       expect((await ask(gateway.port, '/', { headers: ['Host', 'test', ...upgrade] })).status).equal(200)
       expect((await ask(gateway.port, '/')).status).equal(200)
@@ -182,7 +184,7 @@ describe('upstream connections', () => {
     it('closes an idle connection to make room for an upgrade request', async () => {
       await gateway.stop()
       gateway = await new TestGateway({ outbound: { socketsMax: 1 } }).start()
-      addApi(upstream.url)
+      forward(upstream.url)
       expect((await ask(gateway.port, '/')).status).equal(200)
       const upgrade = ['Connection', 'Upgrade', 'Upgrade', 'websocket', 'Sec-WebSocket-Version', '13']
       expect((await ask(gateway.port, '/', { headers: ['Host', 'test', ...upgrade] })).status).equal(200)
@@ -207,8 +209,8 @@ describe('upstream connections', () => {
       })
     }
     for (const length of ['3', '9']) {
-      const api = gateway.addApi({ request_host: `${length}.test`, upstream_url: upstream.url })
-      gateway.addPlugin(api, `says-${length}`)
+      const subject = model.forward(gateway, { host: `${length}.test`, url: upstream.url })
+      subject.addPlugin(`says-${length}`)
       const headers = ['Host', `${length}.test`]
       const reply = await ask(gateway.port, '/', { method: 'POST', body: 'hello', headers })
       expect(reply.status).equal(502)
@@ -228,7 +230,7 @@ describe('upstream connections', () => {
     it('responds with 504 if a connection takes longer than connectMs', async () => {
       const deaf = await deafServer()
       await restart({ connectMs: 150 })
-      addApi(`http://127.0.0.1:${deaf.port}`)
+      forward(`http://127.0.0.1:${deaf.port}`)
       const since = fairClock.monotonic()
       expect((await ask(gateway.port, '/')).status).equal(504)
       expect(fairClock.monotonic() - since).within(140, 3000)
@@ -241,7 +243,7 @@ describe('upstream connections', () => {
 
     it('responds with 504 if the upstream stops reading an upload for sendMs', async () => {
       await restart({ sendMs: 150 })
-      addApi(upstream.url)
+      forward(upstream.url)
       upstream.answer = (request) => void request.pause()
       const reply = await ask(gateway.port, '/', { method: 'POST', body: Buffer.alloc(32 * 1024 * 1024) })
       expect(reply.status).equal(504)
@@ -250,7 +252,7 @@ describe('upstream connections', () => {
 
     it('waits for a slow client beyond the timeouts of the upstream', async () => {
       await restart({ sendMs: 150, readMs: 150 })
-      addApi(upstream.url)
+      forward(upstream.url)
       const socket = await connect(gateway.port)
       socket.write('POST / HTTP/1.1\r\nHost: test\r\nConnection: close\r\nContent-Length: 3\r\n\r\n')
       for (const letter of 'abc') {
@@ -266,7 +268,7 @@ describe('upstream connections', () => {
 
     it('responds with 504 if the upstream is silent for readMs, but not if it continues', async () => {
       await restart({ readMs: 200 })
-      addApi(upstream.url)
+      forward(upstream.url)
       upstream.answer = () => {}
       expect((await ask(gateway.port, '/')).status).equal(504)
       expect(failure().message).equal('the upstream sent nothing for 200 ms')
@@ -282,7 +284,7 @@ describe('upstream connections', () => {
 
     it('starts readMs again with each informational response', async () => {
       await restart({ readMs: 200 })
-      addApi(upstream.url)
+      forward(upstream.url)
       upstream.answer = async (_request, response) => {
         for (let i = 0; i < 6; i++) {
           response.writeProcessing()

@@ -53,6 +53,8 @@ export interface TestGatewayOptions
 export class TestGateway extends DataPlane {
   readonly lines: { sentence: string; fields: LogFields }[]
   declare readonly tlsInbound: HttpInbound
+  /** The upstream timeouts of APIs. Each service has its own. */
+  readonly timeouts: HttpOutboundOptions['timeouts']
   #ids = 0
 
   constructor(options: TestGatewayOptions = {}) {
@@ -66,6 +68,7 @@ export class TestGateway extends DataPlane {
       tls: { pair: { certificate, key: certificateKey }, ...options.tls },
     })
     this.lines = lines
+    this.timeouts = options.outbound?.timeouts
   }
 
   addApi(row: Row): Row {

@@ -1,4 +1,4 @@
-// One gateway for requests to `Host: test`, configured for an API or for a route: what both models share is tested once.
+// Configures a gateway with routes or with APIs of Kong 0.8, so that the behaviour of both models is tested by one suite.
 
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
@@ -10,12 +10,43 @@ import type { Entity } from '../../src/model/schema.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { validate } from '../../src/tables/validate.ts'
 import type { Upstream } from '../../src/testing/upstream.ts'
+import { slowTag } from '../runner/jobs.ts'
 import type { TestGateway } from './gateway.ts'
 
 type Table = 'plugins' | 'consumers' | 'acls' | 'jwt_secrets' | `${'key' | 'basic' | 'hmac'}auth_credentials`
 
+/** A route with its service, or an API. */
+export interface Forwarding {
+  readonly url: string
+  readonly host?: string
+  readonly path?: string
+  /** Default false, in both models. */
+  readonly stripsPath?: boolean
+  readonly preservesHost?: boolean
+  /** A route reads a request body without a length ahead, unless this is true. An API always streams it. */
+  readonly streamsBodies?: boolean
+}
+
+/** A route or an API that a gateway has. */
+export interface Subject {
+  readonly id: string
+  /** Stores the configuration as it is given, without defaults. Returns the row. */
+  addPlugin(name: string, config?: JsonObject): Row
+  /** Changes the upstream. */
+  pointTo(url: string): void
+  remove(): void
+}
+
 export interface Model {
   readonly isApi: boolean
+  /** The field that names a route or an API in log lines and log records. */
+  readonly subject: 'api' | 'route'
+  /** The header `Via` of a response from an HTTP/1.1 upstream. */
+  readonly via: string
+  /** Adds a route or an API that forwards the requests for a host or a path to a URL. */
+  forward(gateway: TestGateway, forwarding: Forwarding): Subject
+  /** Adds a consumer with a key for key-auth. Returns both rows. */
+  addKeyHolder(gateway: TestGateway, username: string, key: string): { consumer: Row; key: Row }
   tableOf(name: Table): string
   /** Makes what the requests match. Returns what plugins are configured for. */
   open(gateway: TestGateway, upstream: Upstream): Row
@@ -29,6 +60,24 @@ export interface Model {
 
 export const api: Model = {
   isApi: true,
+  subject: 'api',
+  via: 'troop/1.2.3',
+  forward(gateway, { url, host = null, path = null, stripsPath = false, preservesHost = false }) {
+    const row = gateway.addApi({
+      ...{ request_host: host, request_path: path, upstream_url: url },
+      ...{ strip_request_path: stripsPath, preserve_host: preservesHost },
+    })
+    return {
+      id: row.id as string,
+      addPlugin: (name, config) => gateway.addPlugin(row, name, config),
+      pointTo: (upstream_url) => gateway.catalog.put('apis', { ...row, upstream_url }),
+      remove: () => gateway.catalog.remove('apis', ({ id }) => id === row.id),
+    }
+  },
+  addKeyHolder(gateway, username, key) {
+    const consumer = gateway.addConsumer(username)
+    return { consumer, key: gateway.addKey(consumer, key) }
+  },
   tableOf: (name) => name,
   open: (gateway, { url }) => ({
     api_id: gateway.addApi({ request_host: 'test', upstream_url: url }).id as string,
@@ -51,6 +100,25 @@ const plugins = gatewayModel.entities.get('plugins') as Entity
 
 export const route: Model = {
   isApi: false,
+  subject: 'route',
+  via: '1.1 troop/1.2.3',
+  forward(gateway, { url, host, path, stripsPath = false, preservesHost = false, streamsBodies = false }) {
+    const service = gateway.add('services', serviceOf(url, gateway))
+    const id = gateway.add('routes', {
+      ...{ hosts: host ? [host] : null, paths: path ? [path] : null, service: service.id as string },
+      ...{ strip_path: stripsPath, preserve_host: preservesHost, request_buffering: !streamsBodies },
+    }).id as string
+    return {
+      id,
+      addPlugin: (name, config = {}) => gateway.add('plugins', { name, config, route: id, enabled: true }),
+      pointTo: (url) => gateway.catalog.put('gateway_services', { ...service, ...serviceOf(url, gateway) }),
+      remove: () => gateway.catalog.remove('gateway_routes', (row) => row.id === id),
+    }
+  },
+  addKeyHolder(gateway, username, key) {
+    const consumer = gateway.add('consumers', { username, custom_id: null })
+    return { consumer, key: gateway.add('keyauth_credentials', { consumer: consumer.id as string, key }) }
+  },
   tableOf: (name) => `gateway_${name}`,
   open(gateway, { port }) {
     const service = gateway.add('services', { host: '127.0.0.1', port })
@@ -65,6 +133,20 @@ export const route: Model = {
   lists: ['allow', 'deny'],
 }
 
+/** Returns a service that is called as an API's upstream is: with the gateway's timeouts, and without retries. */
+function serviceOf(url: string, { timeouts = {} }: TestGateway): Row {
+  // `URL` would change the case of the host.
+  const [, protocol = '', host = '', port, path = null] =
+    /^(\w+):\/\/([^:/]+)(?::(\d+))?(\/.*)?$/.exec(url) ?? []
+  return {
+    ...{ protocol, host, port: Number(port ?? (protocol.endsWith('s') ? 443 : 80)), path, retries: 0 },
+    connect_timeout: timeouts.connectMs ?? null,
+    write_timeout: timeouts.sendMs ?? null,
+    read_timeout: timeouts.readMs ?? null,
+  }
+}
+
+/** One route or API for requests to `Host: test`, with its plugins and consumers. */
 export class ModelSetup {
   readonly #gateway: TestGateway
   readonly #model: Model
@@ -125,4 +207,10 @@ export class ModelSetup {
 export function forEachModel(define: (model: Model) => void): void {
   describe('for an API', () => define(api))
   describe('for a route', () => define(route))
+}
+
+/** Defines a suite of the proxy: for routes in `npm test`, and for APIs in the full run. */
+export function forRoutesAndApis(title: string, suite: (model: Model) => void): void {
+  describe(`${title}, for a route`, () => suite(route))
+  describe(`${title}, for an API ${slowTag}`, () => suite(api))
 }

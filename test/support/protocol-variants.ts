@@ -1,9 +1,11 @@
 // Runs a suite with both HTTP/1.1 parsers and with HTTP/2. Tests skip HTTP/2 where they are about HTTP/1.1 syntax.
 import type { ClientHttp2Session } from 'node:http2'
 import type { HttpInbound } from '../../src/proxy/inbound/http-inbound.ts'
+import { slowTag } from '../runner/jobs.ts'
 import type { TestGateway } from './gateway.ts'
 import { beginHttp2, openHttp2 } from './http2-client.ts'
-import { type Lane, lanes } from './lanes.ts'
+import type { Lane } from './lanes.ts'
+import { forRoutesAndApis, type Model, route } from './models.ts'
 import { answeredTo, begin, type PendingExchange, type RawRequest, type RawResponse } from './raw-http.ts'
 
 export interface ProtocolVariant {
@@ -21,10 +23,24 @@ export interface ProtocolVariant {
   begin(gateway: TestGateway, target: string, asked?: RawRequest): PendingExchange
 }
 
+/** Most requests take these variants, so `npm test` runs them. The rare ones belong to the full run. */
+const commonVariants = () => [http1('fast'), http2(true)]
+export const rareVariants = () => [http1('ordinary'), http2(false)]
+
 /** Even in the fast lane, the node:http path serves unusual requests. */
 export function forEachProtocol(title: string, suite: (way: ProtocolVariant) => void): void {
-  for (const way of [...lanes.map(http1), http2(true), http2(false)])
-    describe(`${title}, ${way.title}`, () => suite(way))
+  for (const way of commonVariants()) describe(`${title}, ${way.title}`, () => suite(way))
+  for (const way of rareVariants()) describe(`${title}, ${way.title} ${slowTag}`, () => suite(way))
+}
+
+/** Like `forEachProtocol` for routes. APIs run in the common variants only. */
+export function forEachProtocolAndModel(
+  title: string,
+  suite: (way: ProtocolVariant, model: Model) => void,
+): void {
+  for (const way of commonVariants()) forRoutesAndApis(`${title}, ${way.title}`, (model) => suite(way, model))
+  for (const way of rareVariants())
+    describe(`${title}, ${way.title}, for a route ${slowTag}`, () => suite(way, route))
 }
 
 function http1(lane: Lane): ProtocolVariant {
