@@ -733,6 +733,20 @@ describe('sign-in by OpenID Connect', () => {
       for (const secret of [seen['x-access'], seen['x-id'], cookie[1]]) expect(records).not.include(secret)
     })
 
+    it('redeems a code once although access runs again', async () => {
+      const row = await configure()
+      const [, session] = await signIn()
+      const begun = await plugin.send('/')
+      const { catalog } = plugin.gateway
+      // The lookup of the earlier session finds the change.
+      catalog.onLookup = () => {
+        catalog.onLookup = () => {}
+        plugin.setup.put('plugins', { ...row, tags: ['new'] })
+      }
+      const cookies = ['Cookie', `${session}; ${cookieOf(begun)[1]}`]
+      expect(await statusOf(cookies, issuer.approve(locationOf(begun)))).equal(302)
+    })
+
     it('refuses callbacks with a wrong state, nonce, audience or signature, and a used code', async () => {
       await configure()
       const [begun, other] = [await plugin.send('/'), await plugin.send('/')]

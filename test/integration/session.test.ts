@@ -96,6 +96,18 @@ describe('session', () => {
     })
   }
 
+  it('confirms a logout although access runs again, and no longer finds the session', async () => {
+    await configure({ storage: 'kong' })
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    await until(() => writer.rows(sessions).length === 1)
+    gateway.catalog.onLookup = () => {
+      gateway.catalog.onLookup = () => {}
+      setup.put('plugins', { ...plugin, tags: ['new'] })
+    }
+    const logout = await post('/?session_logout', 'Cookie', cookie)
+    expect([logout.status, jar(logout)]).deep.equal([200, 'session='])
+  })
+
   const pass = (seconds: number) => clock.advance(seconds * 1000)
   const isIn = async (cookie: string) => {
     const answered = await get('/', 'Cookie', cookie)
