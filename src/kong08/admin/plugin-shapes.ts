@@ -69,5 +69,5 @@ function shapeOfPlugin({
 function unknownPlugin(name: string): Shape {
   const { immutable: _, ...nameField } = plugin.fields.name
   const fields = { ...plugin.fields, name: nameField }
-  return { fields, check: () => ({ config: `ShippedPlugin "${name}" not found` }) }
+  return { fields, check: () => ({ config: `Plugin "${name}" not found` }) }
 }
