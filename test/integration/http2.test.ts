@@ -546,17 +546,15 @@ function suite(isEncrypted: boolean, model: Model): void {
       socket.destroy()
     })
 
-    // A route's log record crashes Node.js when it reads the TLS version of a connection that the stop has destroyed.
-    if (model.isApi || !isEncrypted)
-      it('aborts HTTP/2 requests after the grace period of a stop', async () => {
-        await restart({ graceMs: 50 })
-        forward()
-        upstream.answer = () => {}
-        const waiting = askHttp2(session)
-        await until(() => upstream.requests === 1)
-        await inbound().stop()
-        expect(await waiting).include({ status: 0 })
-        expect((await gateway.record()).response).include({ status: 499 })
-      })
+    it('aborts HTTP/2 requests after the grace period of a stop', async () => {
+      await restart({ graceMs: 50 })
+      forward()
+      upstream.answer = () => {}
+      const waiting = askHttp2(session)
+      await until(() => upstream.requests === 1)
+      await inbound().stop()
+      expect(await waiting).include({ status: 0 })
+      expect((await gateway.record()).response).include({ status: 499 })
+    })
   })
 }

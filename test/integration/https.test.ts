@@ -432,22 +432,20 @@ forRoutesAndApis('HTTPS listener', (model) => {
       await drained
     })
 
-    // A route's log record crashes Node.js when it reads the TLS version of a connection that the stop has destroyed.
-    if (model.isApi)
-      it('aborts TLS requests and handshakes after the grace period of a stop', async () => {
-        await restart({ graceMs: 50 })
-        forward()
-        const arrived = Promise.withResolvers<void>()
-        upstream.answer = () => arrived.resolve()
-        const reply = ask(gateway.tlsPort, '/', { tls: {} }).catch((error) => error.code)
-        const shaking = await connect(gateway.tlsPort)
-        shaking.on('error', () => undefined)
-        await arrived.promise
-        await gateway.tlsInbound.stop()
-        expect(await reply).equal('ECONNRESET')
-        await (shaking.closed || once(shaking.resume(), 'close'))
-        expect(open()).deep.equal([0, 0, 0, 0])
-      })
+    it('aborts TLS requests and handshakes after the grace period of a stop', async () => {
+      await restart({ graceMs: 50 })
+      forward()
+      const arrived = Promise.withResolvers<void>()
+      upstream.answer = () => arrived.resolve()
+      const reply = ask(gateway.tlsPort, '/', { tls: {} }).catch((error) => error.code)
+      const shaking = await connect(gateway.tlsPort)
+      shaking.on('error', () => undefined)
+      await arrived.promise
+      await gateway.tlsInbound.stop()
+      expect(await reply).equal('ECONNRESET')
+      await (shaking.closed || once(shaking.resume(), 'close'))
+      expect(open()).deep.equal([0, 0, 0, 0])
+    })
   })
 })
 

@@ -970,18 +970,16 @@ forEachProtocolAndModel('proxy', (way, model) => {
       agent.destroy()
     })
 
-    // A route's log record crashes Node.js when it reads the TLS version of a connection that the stop has destroyed.
-    if (model.isApi || way.title !== 'HTTP/2')
-      it('aborts requests after the grace period of a stop', async () => {
-        await restart({ graceMs: 50 })
-        forward()
-        const arrived = Promise.withResolvers<void>()
-        upstream.answer = () => arrived.resolve()
-        const reply = ask('/').catch((error: NodeJS.ErrnoException) => error.code)
-        await arrived.promise
-        await way.inbound(gateway).stop()
-        expect(await reply).equal('ECONNRESET')
-      })
+    it('aborts requests after the grace period of a stop', async () => {
+      await restart({ graceMs: 50 })
+      forward()
+      const arrived = Promise.withResolvers<void>()
+      upstream.answer = () => arrived.resolve()
+      const reply = ask('/').catch((error: NodeJS.ErrnoException) => error.code)
+      await arrived.promise
+      await way.inbound(gateway).stop()
+      expect(await reply).equal('ECONNRESET')
+    })
 
     it('reports an address in use', async () => {
       const other = new TestGateway({ lane: way.lane })

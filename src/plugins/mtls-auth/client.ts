@@ -30,7 +30,9 @@ const presentedMax = 6
  */
 export const presentedOn = memoize((connection: object): readonly X509Certificate[] => {
   const presented: X509Certificate[] = []
-  let next = (connection as Partial<TLSSocket>).getPeerCertificate?.(true)
+  const socket = connection as Partial<TLSSocket>
+  // Node.js can crash if it is asked about a connection whose TLS state it has freed.
+  let next = socket.destroyed ? undefined : socket.getPeerCertificate?.(true)
   while (next?.raw && presented.length < presentedMax) {
     presented.push(new X509Certificate(pemOf(next.raw)))
     next = next.issuerCertificate === next ? undefined : next.issuerCertificate

@@ -49,6 +49,8 @@ export function recordParts(completed: CompletedRequest) {
 }
 
 export function tlsOf(socket: TLSSocket): JsonObject {
+  // Node.js can crash if it is asked about a connection whose TLS state it has freed.
+  if (socket.destroyed) return { version: null, cipher: null, client_verify: 'NONE' }
   return { version: socket.getProtocol(), cipher: socket.getCipher()?.name ?? null, client_verify: 'NONE' }
 }
 
