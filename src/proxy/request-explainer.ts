@@ -28,7 +28,7 @@ import type { Match } from './pipeline/match.ts'
 import { PluginChains, type PluginStep } from './pipeline/plugin-chains.ts'
 import type { ProxyRequest } from './pipeline/proxy-request.ts'
 import type { RequestResolver, Resolution } from './pipeline/request-resolver.ts'
-import { isGrpcType } from './routing/error-message.ts'
+import { isGrpcType } from './routing/dialect/error-message.ts'
 import type { Comparison } from './routing/route-comparison.ts'
 import type { RouteRouting } from './routing/route-routing.ts'
 

@@ -326,7 +326,7 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a changed service is used as before by its routes',
-    'src/proxy/routing/route-plans.ts',
+    'src/proxy/routing/plans/route-plans.ts',
     'if (cached?.sources.every((source, i) => source === sources[i])) {',
     'if (cached) {',
   ),
@@ -338,7 +338,7 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a plugin that moves to another route stays at the old one, too',
-    'src/proxy/routing/grouped-rows.ts',
+    'src/proxy/routing/plans/grouped-rows.ts',
     'this.remove(row.id as string)\n',
     '\n',
   ),

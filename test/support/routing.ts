@@ -3,8 +3,8 @@
 import { normalizePath } from '../../src/base/request-path.ts'
 import { clientAddressRule } from '../../src/proxy/http/client-address.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
-import { hostAttributes, type RequestAttributes } from '../../src/proxy/routing/request-attributes.ts'
-import type { Route } from '../../src/proxy/routing/route.ts'
+import { hostAttributes, type RequestAttributes } from '../../src/proxy/routing/router/request-attributes.ts'
+import type { Route } from '../../src/proxy/routing/router/route.ts'
 
 export interface RequestText {
   readonly method?: string

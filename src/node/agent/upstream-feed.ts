@@ -6,9 +6,9 @@ import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { ChangeListener, ChangeMessage } from '../../catalog/change-broadcaster.ts'
 import type { Patch } from '../../catalog/projected-tables.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { GroupedRows } from '../../proxy/routing/grouped-rows.ts'
-import { tableLimits } from '../../proxy/routing/table-limits.ts'
-import { type VaultOptions, Vaults } from '../../proxy/routing/vaults.ts'
+import { GroupedRows } from '../../proxy/routing/plans/grouped-rows.ts'
+import { type VaultOptions, Vaults } from '../../proxy/routing/plans/vaults.ts'
+import { tableLimits } from '../../proxy/routing/router/table-limits.ts'
 
 const { upstreams, targets, certificates, vaults, services, routes } = gatewayTables
 

@@ -15,9 +15,9 @@ import {
   findConfigFault,
   notInstalled,
 } from '../../proxy/pipeline/stored-config.ts'
-import type { Route } from '../../proxy/routing/route.ts'
-import { findAddressFault } from '../../proxy/routing/stream-index.ts'
-import type { Vaults } from '../../proxy/routing/vaults.ts'
+import type { Vaults } from '../../proxy/routing/plans/vaults.ts'
+import type { Route } from '../../proxy/routing/router/route.ts'
+import { findAddressFault } from '../../proxy/routing/router/stream-index.ts'
 import type { Suspects } from '../../store/suspect-rows.ts'
 import type { Table } from '../../tables/define.ts'
 import { referenceStart } from '../../tables/reference-text.ts'

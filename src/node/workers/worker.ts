@@ -33,8 +33,8 @@ import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts
 import { PluginActivityTracker } from '../../proxy/pipeline/plugin-activity-tracker.ts'
 import { createProxy, type Gateway } from '../../proxy/proxy.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
-import { responseHeaders } from '../../proxy/routing/gateway-headers.ts'
-import { RouteTables } from '../../proxy/routing/route-tables.ts'
+import { responseHeaders } from '../../proxy/routing/dialect/gateway-headers.ts'
+import { RouteTables } from '../../proxy/routing/plans/route-tables.ts'
 import { RecentRefusals } from '../../proxy/stats/recent-refusals.ts'
 import {
   forEachKind,

@@ -4,9 +4,9 @@ import { isIP } from 'node:net'
 import { comparedName } from '../../base/host-name.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
-import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
-import { isForRequests, type Route } from './route.ts'
-import type { RouteTables } from './route-tables.ts'
+import type { RouteTables } from './plans/route-tables.ts'
+import { isNameMatch, type NamePattern, parseNamePattern } from './router/name-pattern.ts'
+import { isForRequests, type Route } from './router/route.ts'
 
 /** The names for which one configuration asks. */
 interface Demand {

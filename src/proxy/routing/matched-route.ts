@@ -10,11 +10,11 @@ import type { Upstream } from '../http/upstream.ts'
 import type { Dialect, Match, OpenOptions, RoutedRequest } from '../pipeline/match.ts'
 import type { Chain, PluginStep } from '../pipeline/plugin-chains.ts'
 import { ProxyRequest } from '../pipeline/proxy-request.ts'
-import { claims } from './forwarded-headers.ts'
-import type { RouteMatch } from './route-index.ts'
-import type { RoutePlan } from './route-plan.ts'
-import type { RoutePlans } from './route-plans.ts'
-import { upstreamHost, upstreamPath } from './upstream-request.ts'
+import { claims } from './dialect/forwarded-headers.ts'
+import type { RoutePlan } from './plans/route-plan.ts'
+import type { RoutePlans } from './plans/route-plans.ts'
+import { upstreamHost, upstreamPath } from './plans/upstream-request.ts'
+import type { RouteMatch } from './router/route-index.ts'
 
 export class MatchedRoute implements Match {
   readonly answer: GatewayResponse | undefined

@@ -4,10 +4,10 @@ import { statusPage } from '../../base/status-page.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import { type GatewayResponse, http2Version } from '../http/request.ts'
 import type { RoutedRequest } from '../pipeline/match.ts'
-import { errorMessage, isGrpcType } from './error-message.ts'
+import { errorMessage, isGrpcType } from './dialect/error-message.ts'
 import { schemeOf } from './matched-route.ts'
-import { splitHost } from './request-attributes.ts'
-import { isForGrpc, type Route } from './route.ts'
+import { splitHost } from './router/request-attributes.ts'
+import { isForGrpc, type Route } from './router/route.ts'
 
 /** Returns undefined for a request that may pass. */
 export function protocolAnswer(

@@ -12,11 +12,11 @@ import type { Upstream } from '../http/upstream.ts'
 import type { IncomingStream } from '../inbound/stream-inbound.ts'
 import type { StreamMatch } from '../pipeline/active-stream.ts'
 import type { Chain, PluginChains } from '../pipeline/plugin-chains.ts'
-import { selectPlugins } from './plugin-scopes.ts'
-import type { Route } from './route.ts'
-import type { RouteTables } from './route-tables.ts'
-import { serviceUpstream } from './service-upstream.ts'
-import { findAddressFault } from './stream-index.ts'
+import { selectPlugins } from './plans/plugin-scopes.ts'
+import type { RouteTables } from './plans/route-tables.ts'
+import { serviceUpstream } from './plans/service-upstream.ts'
+import type { Route } from './router/route.ts'
+import { findAddressFault } from './router/stream-index.ts'
 
 export interface StreamRoutingOptions {
   readonly tables: RouteTables

@@ -6,7 +6,7 @@ import { packRows } from '../../../src/catalog/packed-rows.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { type CatalogMessage, openLink } from '../../../src/catalog/worker-link.ts'
 import { Router } from '../../../src/kong08/routing/router.ts'
-import { RouteTables } from '../../../src/proxy/routing/route-tables.ts'
+import { RouteTables } from '../../../src/proxy/routing/plans/route-tables.ts'
 
 export interface Taken {
   readonly partsMs: readonly number[]

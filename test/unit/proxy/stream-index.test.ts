@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import type { Route } from '../../../src/proxy/routing/route.ts'
-import { RouteIndex } from '../../../src/proxy/routing/route-index.ts'
+import type { Route } from '../../../src/proxy/routing/router/route.ts'
+import { RouteIndex } from '../../../src/proxy/routing/router/route-index.ts'
 
 describe('the index of stream routes', () => {
   const connection = {

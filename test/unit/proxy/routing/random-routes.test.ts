@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Exactness } from '../../../../src/proxy/pipeline/match.ts'
-import { Explanation } from '../../../../src/proxy/routing/explanation.ts'
-import type { Route } from '../../../../src/proxy/routing/route.ts'
-import { RouteIndex } from '../../../../src/proxy/routing/route-index.ts'
+import { Explanation } from '../../../../src/proxy/routing/router/explanation.ts'
+import type { Route } from '../../../../src/proxy/routing/router/route.ts'
+import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
 import { makeRoute, requestOf } from '../../../support/routing.ts'
 
 describe('RouteIndex, with random routes', () => {

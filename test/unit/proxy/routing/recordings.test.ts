@@ -1,8 +1,8 @@
 // Requests to a real Kong 3.9.3: which service took them, and what it received.
 import { expect } from 'chai'
-import type { Route } from '../../../../src/proxy/routing/route.ts'
-import { RouteIndex } from '../../../../src/proxy/routing/route-index.ts'
-import { upstreamHost, upstreamPath } from '../../../../src/proxy/routing/upstream-request.ts'
+import { upstreamHost, upstreamPath } from '../../../../src/proxy/routing/plans/upstream-request.ts'
+import type { Route } from '../../../../src/proxy/routing/router/route.ts'
+import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
 import { makeRoute, requestOf } from '../../../support/routing.ts'
 import { requireSample } from '../../../support/sample.ts'
 

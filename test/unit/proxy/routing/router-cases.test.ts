@@ -1,8 +1,8 @@
 // The cases of Kong's own specs that hold on a real Kong 3.9.3.
 import { expect } from 'chai'
-import type { Route } from '../../../../src/proxy/routing/route.ts'
-import { RouteIndex } from '../../../../src/proxy/routing/route-index.ts'
-import { upstreamHost, upstreamPath } from '../../../../src/proxy/routing/upstream-request.ts'
+import { upstreamHost, upstreamPath } from '../../../../src/proxy/routing/plans/upstream-request.ts'
+import type { Route } from '../../../../src/proxy/routing/router/route.ts'
+import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
 import { makeRoute, type RequestText, requestOf, routeId } from '../../../support/routing.ts'
 import { requireSample } from '../../../support/sample.ts'
 

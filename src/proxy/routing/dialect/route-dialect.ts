@@ -1,0 +1,175 @@
+// How requests to services are forwarded, answered and logged, as in Kong 3.9.
+
+import { withCharset } from '../../../base/charset.ts'
+import { plainMessage } from '../../../base/error-formats.ts'
+import { grpcStatus } from '../../../base/grpc-codes.ts'
+import { statusPage } from '../../../base/status-page.ts'
+import { failureTexts, refusalPage, statusOf, UpstreamFailed } from '../../http/errors.ts'
+import { headerFlags, headerNameOf } from '../../http/field-names.ts'
+import { makeHeaderField, makeNamedField } from '../../http/header-field.ts'
+import { Headers } from '../../http/headers.ts'
+import type { GatewayResponse, IncomingRequest } from '../../http/request.ts'
+import type { Dialect, ResponseContext } from '../../pipeline/match.ts'
+import { errorMessage, isGrpcRequest } from './error-message.ts'
+import { forwardedHeaders, listsTrailers } from './forwarded-headers.ts'
+import type { GatewayHeaders } from './gateway-headers.ts'
+import type { RequestIds } from './request-ids.ts'
+import { routeLogRecord } from './route-log-record.ts'
+
+/** Looked up once instead of for each request. */
+const names = {
+  upstreamLatency: headerNameOf('X-Kong-Upstream-Latency'),
+  proxyLatency: headerNameOf('X-Kong-Proxy-Latency'),
+  requestId: headerNameOf('X-Kong-Request-Id'),
+}
+const own = ['x-kong-upstream-latency', 'x-kong-proxy-latency', 'x-kong-request-id']
+
+const noTarget = { status: 503, message: 'failure to get a peer from the ring-balancer' }
+
+/** By the status of Troop's own pages, or the reason. */
+const refusals: Readonly<Record<number | string, readonly [status: number, message?: string]>> = {
+  'unknown-coding': [501],
+  unencoded: [400, 'Bad request: characters beyond ASCII in the URL have to be percent-encoded'],
+  tunnel: [400, 'Bad request'],
+  400: [400, 'Bad request'],
+  405: [405, 'Method not allowed'],
+  408: [408, 'Request timeout'],
+  413: [413, 'Payload too large'],
+  414: [414, 'URI too long'],
+  431: [400, 'Request header or cookie too large'],
+  501: [501],
+  505: [505],
+}
+
+export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect {
+  const { product, sends } = gateway
+  const server = makeHeaderField('Server', product)
+  const http1Via = makeHeaderField('Via', `1.1 ${product}`)
+  const http2Via = makeHeaderField('Via', `2 ${product}`)
+  const addResponseHeaders = (headers: Headers, context: ResponseContext, status: number) => {
+    const { incoming, request, upstream, proxyMs, upstreamMs } = context
+    let seen = 0
+    for (const { flags } of headers.fields) seen |= flags
+    if ((seen & headerFlags.kong) !== 0) for (const name of own) headers.remove(name)
+    if ((seen & headerFlags.trailer) !== 0 && !listsTrailers(incoming.headers.get('te') ?? ''))
+      headers.remove('Trailer')
+    if (sends.server && (seen & headerFlags.server) === 0) headers.add(server)
+    const via = upstream?.isGrpc ? http2Via : http1Via
+    if (sends.via && (seen & headerFlags.via) === 0) headers.add(via)
+    else if (sends.via) headers.set('Via', [...headers.all('via'), via.value].join(', '))
+    addCharset(headers, status)
+    if (sends.upstreamStatus) headers.set('X-Kong-Upstream-Status', String(status))
+    if (sends.upstreamLatency) headers.add(makeNamedField(names.upstreamLatency, wholeMs(upstreamMs)))
+    if (sends.proxyLatency) headers.add(makeNamedField(names.proxyLatency, wholeMs(proxyMs)))
+    if (sends.requestId) headers.add(makeNamedField(names.requestId, request?.id ?? ids.next()))
+  }
+  return {
+    subject: 'route',
+    upstreamHeaders: (request) => forwardedHeaders(request, gateway),
+    addResponseHeaders,
+    encode(response, context) {
+      const { content, fields } = contentOf(response, context.incoming)
+      const headers = new Headers(sends.server ? [server] : [])
+      for (const [name, value] of Object.entries(fields)) headers.set(name, value)
+      const id = headers.get('x-kong-request-id') ?? context.request?.id ?? ids.next()
+      // 502 and 504 count as responses of the upstream.
+      if (context.upstream) addResponseHeaders(headers, context, response.status)
+      else if (sends.responseLatency) headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs))
+      addCharset(headers, response.status)
+      // The same as in the body.
+      if (sends.requestId) headers.set('X-Kong-Request-Id', id)
+      else headers.remove('X-Kong-Request-Id')
+      return { body: Buffer.from(content), headers }
+    },
+    refusalPage(reason) {
+      const page = refusalPage(reason)
+      if (!page) return undefined
+      const id = ids.next()
+      const { message } = page.body as { readonly message: string }
+      const [status, text] = refusals[reason] ?? refusals[page.status] ?? [page.status, message]
+      const type = { 'Content-Type': 'text/plain; charset=utf-8' }
+      const { body, headers } = text ? { body: plainMessage(text, id), headers: type } : statusPage(status)
+      return {
+        status,
+        body,
+        headers: {
+          ...headers,
+          ...(sends.responseLatency && { 'X-Kong-Response-Latency': '0' }),
+          ...(sends.requestId && { 'X-Kong-Request-Id': id }),
+        },
+      }
+    },
+    targetRefused: (incoming) => badRequest(incoming, ids.next()),
+    notFound: ({ incoming }) => noRouteMatched(incoming, ids.next()),
+    refusal({ answer, hasBody }, { incoming, id = '' }) {
+      const { message } = (answer.body ?? {}) as { readonly message?: unknown }
+      if (hasBody || typeof message !== 'string') return answer
+      return errorMessage({ status: answer.status, message, headers: answer.headers ?? {} }, incoming, id)
+    },
+    withoutUpstream: ({ incoming, id = '' }) =>
+      errorMessage({ status: 503, message: 'no Service found with those values' }, incoming, id),
+    errorPage(error, incoming, request) {
+      if (!(error instanceof UpstreamFailed) || !request?.id)
+        return { status: 500, body: { message: failureTexts[500] } }
+      if (error.reason === 'unresolved')
+        return errorMessage({ status: 503, message: 'name resolution failed' }, incoming, request.id)
+      if (error.reason === 'no-target') return errorMessage(noTarget, incoming, request.id)
+      const status = statusOf(error)
+      const message = failureTexts[status] as string
+      if (isGrpcRequest(incoming)) {
+        // As in Kong: without a type, some clients go by the HTTP status.
+        const { 'Content-Type': _, ...headers } = grpcStatus(status, message)
+        return { status, headers }
+      }
+      const type = incoming.headers.get('content-type') ?? 'text/plain'
+      return errorMessage({ status, message }, incoming, request.id, type)
+    },
+    logRecord: routeLogRecord,
+  }
+}
+
+export function badRequest(incoming: IncomingRequest, id: string): GatewayResponse {
+  return errorMessage({ status: 400, message: 'Bad request' }, incoming, id, 'text/plain')
+}
+
+export function noRouteMatched(incoming: IncomingRequest, id: string): GatewayResponse {
+  // gRPC calls an unknown method `UNIMPLEMENTED`, and clients then try an older one.
+  if (isGrpcRequest(incoming)) return { status: 404, headers: grpcStatus(501) }
+  return errorMessage({ status: 404, message: 'no Route matched with those values' }, incoming, id)
+}
+
+/** Tells the client to send the request again on a connection of its own (RFC 9110, 15.5.20). */
+export function misdirected(incoming: IncomingRequest, id: string): GatewayResponse {
+  const message = 'The host differs from the server name of the TLS connection'
+  return errorMessage({ status: 421, message }, incoming, id)
+}
+
+/** An object is sent as compact JSON, without a newline. */
+function contentOf(
+  { status, body, headers = {} }: GatewayResponse,
+  incoming: IncomingRequest,
+): { content: string | Uint8Array; fields: Readonly<Record<string, string>> } {
+  if (body instanceof Uint8Array) return { content: body, fields: headers }
+  const isObject = typeof body === 'object'
+  const content = isObject ? JSON.stringify(body) : (body ?? '')
+  if (isGrpcRequest(incoming) && headers['grpc-status'] === undefined) {
+    const { message } = (isObject ? body : { message: content }) as { readonly message?: unknown }
+    return {
+      content: '',
+      fields: { ...headers, ...grpcStatus(status, message ? String(message) : undefined) },
+    }
+  }
+  if (body === undefined) return { content, fields: headers }
+  const type = isObject ? 'application/json; charset=utf-8' : 'text/plain; charset=utf-8'
+  return { content, fields: { 'Content-Type': type, ...headers } }
+}
+
+/** Services behind Kong rely on it: without a charset, Python's requests and some browsers take UTF-8 for Latin-1. */
+function addCharset(headers: Headers, status: number): void {
+  const type = withCharset(headers.get('content-type') ?? '', status)
+  if (type !== undefined) headers.set('Content-Type', type)
+}
+
+function wholeMs(ms: number): string {
+  return String(Math.floor(ms))
+}

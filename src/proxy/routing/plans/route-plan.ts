@@ -1,0 +1,44 @@
+// What follows from a route, as long as no row changes that it depends on.
+import type { Row } from '../../../base/json.ts'
+import type { Upstream } from '../../http/upstream.ts'
+import type { Chain, PluginStep } from '../../pipeline/plugin-chains.ts'
+import type { Route } from '../router/route.ts'
+
+export interface RoutePlan {
+  readonly route: Route | null
+  /** The route takes requests of all protocols. */
+  readonly takesAll: boolean
+  readonly service: Row | null
+  /** Undefined without a service. */
+  readonly upstream: Upstream | undefined
+  /** Configurations without a consumer that apply to the route, the most specific and others. */
+  readonly plugins: readonly Row[]
+  /** Those that run. */
+  readonly chain: Chain
+  /** The configurations that apply to all routes, of plugins with the phase `rewrite`. */
+  readonly rewrites: readonly PluginStep[]
+  /** The configurations whose `rewrite` runs before the route is chosen. They are not among `rewrites`. */
+  readonly earlyRewrites: readonly PluginStep[]
+  /** What an API with the same host, path and upstream would be, for plugins that know only APIs. */
+  readonly api: Row
+}
+
+export interface CachedPlan extends RoutePlan {
+  /** Others have other plugins. */
+  readonly maker: object
+  /** Of the tables when the plan was last right. */
+  revision: number
+  readonly sources: Sources
+}
+
+/** What a plan depends on besides the route. */
+export type Sources = readonly [
+  service: Row | null,
+  certificate: Row | null,
+  /** Changes the configurations of plugins that refer to vaults. */
+  vaults: object,
+  sharedPlugins: readonly Row[],
+  servicePlugins: readonly Row[] | null,
+  routePlugins: readonly Row[] | null,
+  ...authorities: (Row | null)[],
+]

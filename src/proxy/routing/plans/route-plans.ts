@@ -1,0 +1,153 @@
+// What follows from a route: its service, their plugins and the upstream. Worked out at the first request, and again only if a
+// row has changed that it depends on.
+import type { Row } from '../../../base/json.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import { findPatternFault } from '../../../model/route-patterns.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import { concernsRequests } from '../../../model/stream-plugins.ts'
+import { andThen } from '../../../plugin-api/plugin.ts'
+import { lookupBy } from '../../../tables/define.ts'
+import { isUuid } from '../../../tables/uuid.ts'
+import { RowUnusable } from '../../http/errors.ts'
+import type { Upstream } from '../../http/upstream.ts'
+import type { Chain, PluginChains } from '../../pipeline/plugin-chains.ts'
+import type { Candidate } from '../router/candidate.ts'
+import type { Route } from '../router/route.ts'
+import { selectPlugins } from './plugin-scopes.ts'
+import type { CachedPlan, RoutePlan, Sources } from './route-plan.ts'
+import type { RouteTables } from './route-tables.ts'
+import { serviceUpstream } from './service-upstream.ts'
+
+const { plugins: pluginEntity } = gatewayTables
+const ofConsumer = lookupBy(pluginEntity, 'consumer')
+
+export class RoutePlans {
+  readonly #tables: RouteTables
+  readonly #chains: PluginChains
+  /** For requests that no route matches. */
+  readonly #unrouted: Pick<Candidate, 'plan'> = { plan: undefined }
+  /** By the consumer's configurations, and by the plan. */
+  readonly #consumerChains = new WeakMap<readonly Row[], WeakMap<RoutePlan, Chain>>()
+
+  constructor(tables: RouteTables, chains: PluginChains) {
+    this.#tables = tables
+    this.#chains = chains
+  }
+
+  /** Returns the same object as long as it is right. */
+  planOf(candidate: Candidate | undefined): RoutePlan {
+    const { revision } = this.#tables
+    const place = candidate ?? this.#unrouted
+    const cached = place.plan?.maker === this ? place.plan : undefined
+    if (cached?.revision === revision) return cached
+    const route = candidate?.route ?? null
+    const sources = this.#sourcesOf(route)
+    if (cached?.sources.every((source, i) => source === sources[i])) {
+      cached.revision = revision
+      return cached
+    }
+    place.plan = this.#makePlan(candidate, sources)
+    return place.plan
+  }
+
+  /** Rejects as a lookup does. */
+  chainForConsumer(view: View, consumer: Row, plan: RoutePlan): Chain | Promise<Chain> {
+    // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
+    if (!isUuid(consumer.id)) return plan.chain
+    const rows = view.many(pluginEntity, ofConsumer, consumer.id)
+    return andThen(rows, (rows) => (rows.length === 0 ? plan.chain : this.#consumerChain(rows, plan)))
+  }
+
+  /** @param changes  values that plugins have set in place of the service's own */
+  changedUpstream(service: Row, changes: Row): Upstream {
+    const certificate = this.#tables.certificate(service.client_certificate)
+    return serviceUpstream({ ...service, ...changes }, certificate, this.#tables.authoritiesOf(service))
+  }
+
+  #consumerChain(rows: readonly Row[], plan: RoutePlan): Chain {
+    const chains = this.#consumerChains.get(rows) ?? new WeakMap<RoutePlan, Chain>()
+    this.#consumerChains.set(rows, chains)
+    let chain = chains.get(plan)
+    if (!chain) {
+      chain = this.#chainOf([...plan.plugins, ...rows], plan.route, plan.service)
+      chains.set(plan, chain)
+    }
+    return chain
+  }
+
+  #chainOf(plugins: readonly Row[], route: Row | null, service: Row | null): Chain {
+    const roleOf = ({ name }: Row) => this.#chains.pluginNamed(name as string)?.streams
+    const rows = plugins.filter((row) => concernsRequests(row, roleOf(row)))
+    return this.#chains.makeChain(selectPlugins(rows, route, service), this.#tables.vaults)
+  }
+
+  #sourcesOf(route: Route | null): Sources {
+    const { plugins, vaults } = this.#tables
+    const service = this.#tables.service(route?.service)
+    return [
+      service,
+      this.#tables.certificate(service?.client_certificate),
+      vaults.version,
+      plugins.list(''),
+      service && plugins.list(service.id as string),
+      route && plugins.list(route.id),
+      ...this.#tables.authoritiesOf(service),
+    ]
+  }
+
+  #makePlan(candidate: Candidate | undefined, sources: Sources): CachedPlan {
+    const route = candidate?.route ?? null
+    const [service, certificate, , shared, ofService, ofRoute, ...authorities] = sources
+    const upstream = service ? serviceUpstream(service, certificate, authorities) : undefined
+    const plugins = [...shared, ...(ofService ?? []), ...(ofRoute ?? [])]
+    const chain = this.#chainOf(plugins, route, service)
+    // A route's own configuration does not replace the global one in the phase `rewrite`, which may be a guard.
+    const unusable = candidate && (findUnusable(candidate) ?? this.planOf(undefined).chain.unusableRewrite)
+    const { rewrites, earlyRewrites } = candidate ? this.planOf(undefined) : rewritesOf(chain)
+    return {
+      maker: this,
+      revision: this.#tables.revision,
+      sources,
+      route,
+      service,
+      upstream,
+      plugins,
+      chain: unusable ? { ...chain, unusable } : chain,
+      rewrites,
+      earlyRewrites,
+      takesAll: route !== null && (!route.protocols?.length || route.protocols.includes('http')),
+      api: route ? apiOf(route, upstream) : {},
+    }
+  }
+}
+
+function rewritesOf({ steps }: Chain): Pick<RoutePlan, 'rewrites' | 'earlyRewrites'> {
+  const all = steps.filter(({ phases }) => phases.rewrite)
+  const earlyRewrites = all.filter(({ plugin, config }) => plugin.rewritesFirst?.(config))
+  return { rewrites: all.filter((step) => !earlyRewrites.includes(step)), earlyRewrites }
+}
+
+/** A candidate with a pattern that can't run takes all requests that the pattern could mean. The other paths of its route serve. */
+function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
+  const fault = findPatternFault({
+    paths: route.paths?.slice(rank, rank + 1) ?? null,
+    headers: route.headers ?? null,
+    expression: route.expression ?? null,
+  })
+  return fault && new RowUnusable('route', route as Row, fault.reason)
+}
+
+function apiOf(route: Route & Row, upstream: Upstream | undefined): Row {
+  const { id, name, created_at, hosts, paths, strip_path, preserve_host } = route
+  const scheme = upstream && `${upstream.isGrpc ? 'grpc' : 'http'}${upstream.encrypted ? 's' : ''}`
+  return {
+    id,
+    name: name ?? id,
+    created_at: Number(created_at) * 1000,
+    request_host: hosts?.[0] ?? null,
+    request_path: paths?.[0] ?? null,
+    strip_request_path: strip_path !== false,
+    preserve_host: preserve_host === true,
+    upstream_url: upstream ? `${scheme}://${upstream.authority}${upstream.path}` : null,
+  }
+}

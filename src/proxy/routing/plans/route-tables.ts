@@ -1,0 +1,184 @@
+// The tables of services, routes, plugins and certificates, each whole and patched row by row.
+import { isDeepStrictEqual } from 'node:util'
+import type { Row } from '../../../base/json.ts'
+import type { Projection, ProjectionBuilder } from '../../../catalog/catalog.ts'
+import type { Route } from '../router/route.ts'
+import { RouteIndex } from '../router/route-index.ts'
+import { ShardedMap } from '../router/sharded-map.ts'
+import { tableLimits } from '../router/table-limits.ts'
+import { PluginScopes } from './plugin-scopes.ts'
+import type { CachedPlan } from './route-plan.ts'
+import { ServerNames } from './server-names.ts'
+import { type VaultOptions, Vaults } from './vaults.ts'
+
+/** Rows by id, with what else finds them. */
+interface Table {
+  readonly size: number
+  get(id: string): Row | undefined
+  /** Replaces the row with the same id. */
+  insert(row: Row): void
+  remove(id: string): void
+}
+
+export class RouteTables {
+  readonly #vaultOptions: VaultOptions
+  #revision = 0
+  readonly #services = this.#follow(() => new RowTable())
+  readonly #certificates = this.#follow(() => new CertificateTable())
+  readonly #authorities = this.#follow(() => new RowTable())
+  readonly #vaults = this.#follow(() => new Vaults(() => this.#vaultOptions))
+  readonly #routes = this.#follow(
+    () => new RouteIndex({ isServed: (route, plan) => this.isServed(route, plan) }),
+  )
+  readonly #plugins = this.#follow(() => new PluginScopes(tableLimits.mapMax))
+  readonly #serverNames = this.#follow(() => new ServerNames())
+
+  /** By the names of their entities. */
+  readonly projections: Readonly<Record<string, Projection>> = {
+    gateway_services: this.#services,
+    gateway_certificates: this.#certificates,
+    gateway_ca_certificates: this.#authorities,
+    gateway_vaults: this.#vaults,
+    gateway_routes: this.#routes,
+    gateway_plugins: this.#plugins,
+    gateway_snis: this.#serverNames,
+  }
+
+  constructor(vaultOptions: VaultOptions = {}) {
+    this.#vaultOptions = vaultOptions
+  }
+
+  /** Rises with every change. */
+  get revision(): number {
+    return this.#revision
+  }
+
+  get routes(): RouteIndex {
+    return this.#routes.table
+  }
+
+  get plugins(): PluginScopes {
+    return this.#plugins.table
+  }
+
+  get vaults(): Vaults {
+    return this.#vaults.table
+  }
+
+  get serverNames(): ServerNames {
+    return this.#serverNames.table
+  }
+
+  /** True if a certificate has `cert_alt` or a route compares the server name. Both need the hellos of TLS clients. */
+  get needsHellos(): boolean {
+    return this.#certificates.table.withAlternative.size > 0 || this.routes.hasServerNames
+  }
+
+  service(id: Row[string] | undefined): Row | null {
+    return id == null ? null : (this.#services.table.get(id as string) ?? null)
+  }
+
+  /** False if the service of the route is disabled. */
+  isServed({ service }: Route, plan?: CachedPlan): boolean {
+    // The plan saves a look-up in a large table.
+    const row = plan?.revision === this.#revision ? plan.service : this.service(service)
+    return row?.enabled !== false
+  }
+
+  /** With the values of vaults, null for one that is missing. */
+  certificate(id: Row[string] | undefined): Row | null {
+    const row = id == null ? undefined : this.#certificates.table.get(id as string)
+    return row ? this.#vaults.table.fillCertificate(row) : null
+  }
+
+  /** Returns the rows that `ca_certificates` of the service name, null for one that does not exist. */
+  authoritiesOf(service: Row | null): readonly (Row | null)[] {
+    const ids = (service?.ca_certificates ?? none) as readonly string[]
+    return ids.length === 0 ? none : ids.map((id) => this.authority(id))
+  }
+
+  /** Returns a row of `ca_certificates`. */
+  authority(id: string): Row | null {
+    return this.#authorities.table.get(id.toLowerCase()) ?? null
+  }
+
+  #follow<T extends Table>(makeTable: () => T): FollowedTable<T> {
+    return new FollowedTable(makeTable, () => this.#revision++)
+  }
+}
+
+const none: readonly never[] = []
+
+class FollowedTable<T extends Table> implements Projection {
+  table: T
+  readonly #makeTable: () => T
+  readonly #onChange: () => void
+
+  constructor(makeTable: () => T, onChange: () => void) {
+    this.table = makeTable()
+    this.#makeTable = makeTable
+    this.#onChange = onChange
+  }
+
+  rebuild(): ProjectionBuilder {
+    const table = this.#makeTable()
+    let isChanged = false
+    return {
+      add: (row) => {
+        const current = this.table.get(row.id as string)
+        const kept = current && isDeepStrictEqual(current, row) ? current : row
+        isChanged ||= kept !== current
+        table.insert(kept)
+        return kept
+      },
+      commit: () => {
+        if (!isChanged && table.size === this.table.size) return
+        this.table = table
+        this.#onChange()
+      },
+    }
+  }
+
+  /** Replaces the row with this id, even if `old` differs from it: the old row can't stay behind. */
+  patch(old: Row | null, next: Row | null): void {
+    if (next) this.table.insert(next)
+    else if (old) this.table.remove(old.id as string)
+    this.#onChange()
+  }
+}
+
+class RowTable implements Table {
+  readonly #rows = new ShardedMap<string, Row>(tableLimits.mapMax)
+
+  get size(): number {
+    return this.#rows.size
+  }
+
+  get(id: string): Row | undefined {
+    return this.#rows.get(id)
+  }
+
+  insert(row: Row): void {
+    this.#rows.set(row.id as string, row)
+  }
+
+  remove(id: string): void {
+    this.#rows.delete(id)
+  }
+}
+
+class CertificateTable extends RowTable {
+  /** The ids of the rows that have `cert_alt`. */
+  readonly withAlternative = new Set<string>()
+
+  override insert(row: Row): void {
+    super.insert(row)
+    if (row.cert_alt) this.withAlternative.add(row.id as string)
+    else this.withAlternative.delete(row.id as string)
+  }
+
+  override remove(id: string): void {
+    super.remove(id)
+    this.withAlternative.delete(id)
+  }
+}

@@ -1,0 +1,24 @@
+// The names that certificates are for (Kong's SNIs).
+import { comparedName } from '../../../base/host-name.ts'
+import type { Row } from '../../../base/json.ts'
+import { tableLimits } from '../router/table-limits.ts'
+import { GroupedRows } from './grouped-rows.ts'
+
+/** Lists by the name in lower case: stored names can differ by case alone. */
+export class ServerNames extends GroupedRows {
+  constructor() {
+    super(({ name }) => comparedName(String(name)), tableLimits.mapMax)
+  }
+
+  /** Returns the most exact row for a name. A star stands for one label. */
+  find(serverName: string): { readonly row: Row; readonly exactness: number } | undefined {
+    const name = comparedName(serverName)
+    const wildcards = [name.replace(/^[^.]*/, '*'), name.replace(/[^.]*$/, '*')]
+    for (const [i, candidate] of [name, ...wildcards, '*'].entries()) {
+      // The same on all nodes, whichever came first.
+      const [row] = this.list(candidate).toSorted((a, b) => (String(a.id) < String(b.id) ? -1 : 1))
+      if (row) return { row, exactness: [2, 1, 1, 0][i] as number }
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,104 @@
+// Whether a request meets an expression, and which part of its path the expression matched.
+import type { Comparison, Expression, Test } from '../../../model/expression/expression.ts'
+import type { Captures } from '../../../model/path-regex.ts'
+import { type Value, valuesOf } from './expression-values.ts'
+import type { RequestAttributes } from './request-attributes.ts'
+
+export interface ExpressionMatch {
+  /** The beginning of the path that `strip_path` removes. */
+  readonly path: string
+  readonly captures: Captures | undefined
+}
+
+interface Evaluation {
+  readonly request: RequestAttributes
+  /** Called for each value that passes a comparison. */
+  readonly onPass: ((comparison: Comparison, value: Value) => void) | undefined
+}
+
+export function isExpressionMet(expression: Expression, request: RequestAttributes): boolean {
+  return holds(expression, { request, onPass: undefined }, false)
+}
+
+/**
+ * As in Kong, the last comparison of `http.path` that passes gives the path, and all regular expressions give captures.
+ * @param request  meets the expression
+ */
+export function expressionMatch(expression: Expression, request: RequestAttributes): ExpressionMatch {
+  let path = ''
+  let captures: Captures | undefined
+  const onPass = (comparison: Comparison, value: Value) => {
+    const found = comparison.operator === '~' ? comparison.operand.match(value as string) : undefined
+    if (found?.captures) captures = Object.assign(Object.create(null), captures, found.captures)
+    if (comparison.subject.name !== 'http.path' || !stripping.includes(comparison.operator)) return
+    const text = found?.text ?? (comparison.operand as string)
+    // Kong would cut the length of a later part off the beginning.
+    path = (value as string).startsWith(text) ? request.path.slice(0, text.length) : ''
+  }
+  holds(expression, { request, onPass }, false)
+  return { path, captures }
+}
+
+const stripping: readonly string[] = ['==', '^=', '=^', '~']
+
+/** @param isNegated  true within an odd number of `!` */
+function holds(expression: Expression, evaluation: Evaluation, isNegated: boolean): boolean {
+  switch (expression.kind) {
+    case 'and':
+      return expression.parts.every((part) => holds(part, evaluation, isNegated))
+    case 'or':
+      return expression.parts.some((part) => holds(part, evaluation, isNegated))
+    case 'not':
+      return !holds(expression.part, evaluation, !isNegated)
+    case 'comparison':
+      // A regular expression that can't run matches in doubt, so that its route refuses the request. `!` must not undo that.
+      if (isNegated && expression.operator === '~' && expression.operand.fault) return false
+      return comparisonHolds(expression, evaluation)
+  }
+}
+
+/** A field without a value fails each comparison, `!=` too. */
+function comparisonHolds(comparison: Comparison, evaluation: Evaluation): boolean {
+  const values = valuesOf(comparison.subject, evaluation.request)
+  if (typeof values !== 'object') return values !== undefined && passes(comparison, values, evaluation)
+  const isPassing = (value: Value) => passes(comparison, value, evaluation)
+  return comparison.isAny ? values.some(isPassing) : values.length > 0 && values.every(isPassing)
+}
+
+function passes(comparison: Comparison, given: Value, { onPass }: Evaluation): boolean {
+  const value = comparison.isLower ? (given as string).toLowerCase() : given
+  const hasPassed = compare(value, comparison)
+  if (hasPassed) onPass?.(comparison, value)
+  return hasPassed
+}
+
+/** The parser has checked that the operator fits the type of the value. */
+function compare(value: Value, { operator, operand }: Test): boolean {
+  const text = value as string
+  const number = value as number
+  switch (operator) {
+    case '==':
+      return value === operand
+    case '!=':
+      return value !== operand
+    case '^=':
+    case 'in':
+      return text.startsWith(operand)
+    case 'not in':
+      return !text.startsWith(operand)
+    case '=^':
+      return text.endsWith(operand)
+    case 'contains':
+      return text.includes(operand)
+    case '~':
+      return text.startsWith(operand.beginning) && operand.matches(text)
+    case '<':
+      return number < operand
+    case '<=':
+      return number <= operand
+    case '>':
+      return number > operand
+    case '>=':
+      return number >= operand
+  }
+}

@@ -1,0 +1,80 @@
+// The values that the fields of an expression have in a request.
+import { decodeParameter } from '../../../base/query.ts'
+import { addressBits } from '../../../model/expression/address-bits.ts'
+import type { Subject } from '../../../model/expression/subjects.ts'
+import { plainAddress } from '../../http/client-address.ts'
+import { headerValues } from './header-condition.ts'
+import type { RequestAttributes } from './request-attributes.ts'
+
+export type Value = string | number
+
+/** Headers and parameters can have several values. A field that the request lacks is undefined, or an empty list. */
+export function valuesOf(subject: Subject, request: RequestAttributes): Value | readonly Value[] | undefined {
+  switch (subject.name) {
+    case 'http.method':
+      return request.method
+    case 'http.host':
+      return request.hostName
+    case 'http.path':
+      return request.path
+    case 'http.path.segments': {
+      const segments = segmentsOf(request.path)
+      return subject.last < segments.length
+        ? segments.slice(subject.first, subject.last + 1).join('/')
+        : undefined
+    }
+    case 'http.path.segments.len':
+      return segmentsOf(request.path).length
+    case 'http.headers':
+      return headerValues(request.headers, subject.key).map(textOf)
+    case 'http.queries':
+      return parameterValues(request.query ?? '', subject.key)
+    case 'net.protocol':
+      return request.serverName === undefined ? 'http' : 'https'
+    case 'tls.sni':
+      return request.serverName || undefined
+    case 'net.src.ip':
+      return addressBits(clientAddressOf(request))
+    case 'net.src.port':
+      // The port of a proxy says nothing about the client behind it.
+      return clientAddressOf(request) === plainAddress(request.peer.remoteAddress)
+        ? socketOf(request).remotePort
+        : undefined
+    case 'net.dst.ip':
+      return addressBits(plainAddress(socketOf(request).localAddress ?? ''))
+    case 'net.dst.port':
+      return request.publicPort
+  }
+}
+
+/** Only the last segment of a normalized path can be empty, and Kong does not count it. */
+function segmentsOf(path: string): string[] {
+  return path.split('/').filter((segment) => segment !== '')
+}
+
+/** @param bytes  of UTF-8, each one character */
+function textOf(bytes: string): string {
+  return /[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
+}
+
+/** `?a` counts as `?a=`. */
+function parameterValues(query: string, name: string): string[] {
+  const values: string[] = []
+  for (const part of query.split('&')) {
+    const mark = part.includes('=') ? part.indexOf('=') : part.length
+    if (decodeParameter(part.slice(0, mark)) === name) values.push(decodeParameter(part.slice(mark + 1)))
+  }
+  return values
+}
+
+function clientAddressOf({ clientAddress, peer, headers }: RequestAttributes): string {
+  return clientAddress(peer, headers)
+}
+
+/** A request that is only explained has no socket. */
+function socketOf({ peer }: RequestAttributes): {
+  readonly remotePort?: number
+  readonly localAddress?: string
+} {
+  return peer.connection ?? {}
+}

@@ -1,0 +1,45 @@
+// What routes look at in a request.
+import { comparedName } from '../../../base/host-name.ts'
+import type { ClientAddress, Peer } from '../../http/client-address.ts'
+import type { Headers } from '../../http/headers.ts'
+import type { IncomingRequest } from '../../http/request.ts'
+
+export interface RequestAttributes {
+  readonly method: string
+  /** As `comparedName` returns it, without port; undefined for a request without host (HTTP/1.0). */
+  readonly hostName: string | undefined
+  /** The port in `Host`, else that of the listener. */
+  readonly port: number
+  /** The port of the listener, or the one that `port_maps` gives it. A client cannot choose it by `Host`. */
+  readonly publicPort: number
+  /** As `normalizePath` returns it. */
+  readonly path: string
+  readonly headers: Headers
+  /** The name that the TLS client asked for, empty if it named none; undefined without TLS. */
+  readonly serverName: string | undefined
+  /** As sent, without `?`. */
+  readonly query: string | undefined
+  /** Only expressions ask for addresses, so these are worked out on demand. */
+  readonly peer: Peer & Pick<IncomingRequest, 'connection'>
+  readonly clientAddress: ClientAddress
+}
+
+/**
+ * @param host          value of `Host` or `:authority`
+ * @param listenerPort  of the listener that took the request
+ */
+export function hostAttributes(
+  host: string | undefined,
+  listenerPort: number,
+): Pick<RequestAttributes, 'hostName' | 'port'> {
+  if (!host) return { hostName: undefined, port: listenerPort }
+  const { name, port = listenerPort } = splitHost(host)
+  return { hostName: comparedName(name), port }
+}
+
+/** @param host  `name`, `name:port` or an IP address in brackets with an optional port */
+export function splitHost(host: string): { name: string; port: number | undefined } {
+  const colon = host.endsWith(']') ? -1 : host.lastIndexOf(':')
+  if (colon < 0) return { name: host, port: undefined }
+  return { name: host.slice(0, colon), port: Number(host.slice(colon + 1)) || undefined }
+}

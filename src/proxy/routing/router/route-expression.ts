@@ -1,0 +1,46 @@
+// The whole condition of a route with an expression, and the parts of it that a request fails.
+import { comparisonsOf, type Expression, termsOf } from '../../../model/expression/expression.ts'
+import { parseExpression } from '../../../model/expression/parser.ts'
+import type { Subject } from '../../../model/expression/subjects.ts'
+import { isExpressionMet } from './expression-evaluation.ts'
+import type { RequestAttributes } from './request-attributes.ts'
+import type { Attribute, Route } from './route.ts'
+
+/** Stands for an expression that can't be parsed. It could concern any request, and its route refuses them. */
+const always: Expression = { kind: 'and', parts: [], source: '', isEnclosed: false }
+
+/** @param route  has an expression */
+export function conditionOf({ expression, protocols }: Route): Expression {
+  const own = parseExpression(expression ?? '')
+  if (own instanceof SyntaxError) return always
+  const scheme = onlySchemeOf(protocols ?? [])
+  if (!scheme) return own
+  const parts = [own, parseExpression(`net.protocol == "${scheme}"`) as Expression]
+  return { kind: 'and', parts, source: own.source, isEnclosed: false }
+}
+
+/** In Kong, `protocols` is a part of the expression. A route for `https` alone still matches plain requests, to refuse them. */
+function onlySchemeOf(protocols: readonly string[]): string | undefined {
+  if (protocols.length !== 1 || protocols[0] === 'https') return undefined
+  return protocols[0] === 'grpcs' ? 'https' : 'http'
+}
+
+export function unmetTerms(condition: Expression, request: RequestAttributes): Expression[] {
+  return termsOf(condition).filter((term) => !isExpressionMet(term, request))
+}
+
+const attributes: Readonly<Partial<Record<Subject['name'], Attribute>>> = {
+  'http.method': 'methods',
+  'http.host': 'hosts',
+  'http.path': 'paths',
+  'http.path.segments': 'paths',
+  'http.path.segments.len': 'paths',
+  'http.headers': 'headers',
+  'tls.sni': 'snis',
+}
+
+/** Returns the attribute of other routes that `term` corresponds to, if it corresponds to exactly one. */
+export function attributeOf(term: Expression): Attribute {
+  const [first, ...others] = new Set(comparisonsOf(term).map(({ subject }) => attributes[subject.name]))
+  return first && others.length === 0 ? first : 'expression'
+}

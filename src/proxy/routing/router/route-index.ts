@@ -1,0 +1,106 @@
+// Finds the route of a request. Every route is one or more candidates (candidate.ts), which the tables hold:
+//
+//   host-table.ts    by the name of the host; a list of candidates there grows into a
+//   path-table.ts    by the beginning of the path; a list there grows into a
+//   header-table.ts  by the value of a header
+//
+// The tables only narrow the choice. The search compares priorities and checks the conditions (route-search.ts).
+import type { Captures } from '../../../model/path-regex.ts'
+import type { Exactness } from '../../pipeline/match.ts'
+import { type Candidate, candidatesOf } from './candidate.ts'
+import { matchedHost } from './conditions.ts'
+import { expressionMatch } from './expression-evaluation.ts'
+import { HostTable } from './host-table.ts'
+import type { RequestAttributes } from './request-attributes.ts'
+import { comparesServerName, type Route } from './route.ts'
+import { type IsServed, RouteSearch } from './route-search.ts'
+import { ShardedMap } from './sharded-map.ts'
+import { StreamIndex } from './stream-index.ts'
+import { type TableLimits, tableLimits } from './table-limits.ts'
+
+export interface RouteMatch {
+  readonly candidate: Candidate
+  readonly route: Route
+  /** The value of `hosts` that matched, an exact name if there is one; undefined for a route without hosts. */
+  readonly host: string | undefined
+  /** The beginning of the path that matched; empty for a route without paths. */
+  readonly path: string
+  readonly isRegex: boolean
+  /** Groups of the regular expression, if it has any. */
+  readonly captures: Captures | undefined
+}
+
+export interface RouteIndexOptions {
+  /** Returns false for a route whose service is disabled. Asked in each match, so that switching a service changes no table. */
+  readonly isServed?: IsServed
+  readonly limits?: TableLimits
+}
+
+export class RouteIndex {
+  /** Has the routes of connections. */
+  readonly streams = new StreamIndex()
+  readonly #isServed: IsServed
+  readonly #routes: ShardedMap<string, Route>
+  readonly #table: HostTable
+  #withServerNames = 0
+
+  constructor({ isServed = () => true, limits = tableLimits }: RouteIndexOptions = {}) {
+    this.#isServed = isServed
+    this.#routes = new ShardedMap(limits.mapMax)
+    this.#table = new HostTable(limits)
+  }
+
+  get size(): number {
+    return this.#routes.size
+  }
+
+  /** Whether any route compares the server name. */
+  get hasServerNames(): boolean {
+    return this.#withServerNames > 0
+  }
+
+  get(id: string): Route | undefined {
+    return this.#routes.get(id)
+  }
+
+  all(): Iterable<Route> {
+    return this.#routes.values()
+  }
+
+  /** Replaces the route with the same id. */
+  insert(route: Route): void {
+    this.remove(route.id)
+    this.#routes.set(route.id, route)
+    if (comparesServerName(route)) this.#withServerNames++
+    this.streams.insert(route)
+    for (const candidate of candidatesOf(route)) this.#table.insert(candidate)
+  }
+
+  remove(id: string): void {
+    const route = this.#routes.get(id)
+    if (!route) return
+    this.#routes.delete(id)
+    if (comparesServerName(route)) this.#withServerNames--
+    this.streams.remove(route)
+    for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
+  }
+
+  /** @param kong08  the exactness of another router's match: only routes that are more exact compete */
+  match(request: RequestAttributes, kong08?: Exactness): RouteMatch | null {
+    const search = new RouteSearch(request, this.#isServed, kong08)
+    this.#table.search(search)
+    return search.best ? matchOf(search.best, request) : null
+  }
+}
+
+function matchOf(candidate: Candidate, request: RequestAttributes): RouteMatch {
+  const { route, path, further } = candidate
+  const host = matchedHost(route, request)
+  if (further?.expression) {
+    const { path, captures } = expressionMatch(further.expression, request)
+    return { candidate, route, host, path, isRegex: false, captures }
+  }
+  const regex = further?.regex?.match(request.path)
+  if (!regex) return { candidate, route, host, path, isRegex: false, captures: undefined }
+  return { candidate, route, host, path: regex.text, isRegex: true, captures: regex.captures }
+}

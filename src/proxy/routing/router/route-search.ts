@@ -1,0 +1,38 @@
+// The search for the route of one request. The tables offer it candidates in any order.
+
+import type { Exactness } from '../../pipeline/match.ts'
+import type { CachedPlan } from '../plans/route-plan.ts'
+import { type Candidate, compareCandidates } from './candidate.ts'
+import { isMet } from './conditions.ts'
+import { exactnessOf, isMoreExact } from './exactness.ts'
+import type { RequestAttributes } from './request-attributes.ts'
+import type { Route } from './route.ts'
+
+/** @param plan  of the route, if one was made; it may be outdated */
+export type IsServed = (route: Route, plan?: CachedPlan) => boolean
+
+export class RouteSearch {
+  readonly request: RequestAttributes
+  readonly #isServed: IsServed
+  readonly #kong08: Exactness | undefined
+  #best: Candidate | undefined
+
+  constructor(request: RequestAttributes, isServed: IsServed, kong08: Exactness | undefined) {
+    this.request = request
+    this.#isServed = isServed
+    this.#kong08 = kong08
+  }
+
+  get best(): Candidate | undefined {
+    return this.#best
+  }
+
+  /** Returns true when no worse candidate can win any more. The caller has compared host names without port. */
+  offer(candidate: Candidate): boolean {
+    if (this.#best && compareCandidates(this.#best, candidate) <= 0) return true
+    if (!isMet(candidate, this.request) || !this.#isServed(candidate.route, candidate.plan)) return false
+    if (this.#kong08 && !isMoreExact(exactnessOf(candidate, this.request), this.#kong08)) return false
+    this.#best = candidate
+    return true
+  }
+}

@@ -1,0 +1,142 @@
+// Finds the route of a connection (tcp, tls, tls_passthrough), by its addresses and the server name that a TLS client asks for.
+import type { Address } from '../../../base/address.ts'
+import { AddressList, faultOfRange } from '../../../base/address-list.ts'
+import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
+import type { Route, RouteAddress } from './route.ts'
+
+export interface StreamAttributes {
+  readonly source: Address
+  readonly destination: Address
+  /** In lower case. It is empty if a TLS client has named no server, and undefined on a listener without `ssl`. */
+  readonly serverName: string | undefined
+}
+
+interface StreamCandidate {
+  readonly route: Route
+  readonly priority: number
+  readonly takesPlain: boolean
+  readonly takesTls: boolean
+  /** An empty list is no condition. */
+  readonly serverNames: readonly NamePattern[]
+  readonly sources: readonly AddressCondition[]
+  readonly destinations: readonly AddressCondition[]
+}
+
+interface AddressCondition {
+  readonly range: AddressList | undefined
+  readonly port: number | undefined
+}
+
+/** The key of the candidates that neither a server name nor a port can find. */
+const anyKey = ''
+
+export class StreamIndex {
+  /** By the keys of `keysOf`, and by the id of the route. */
+  readonly #candidates = new Map<string | number, Map<string, StreamCandidate>>()
+
+  /** Ignores routes that no connection can match. */
+  insert(route: Route): void {
+    const candidate = candidateOf(route)
+    if (!candidate) return
+    for (const key of keysOf(candidate))
+      this.#candidates.set(key, (this.#candidates.get(key) ?? new Map()).set(route.id, candidate))
+  }
+
+  remove(route: Route): void {
+    const candidate = candidateOf(route)
+    for (const key of candidate ? keysOf(candidate) : []) {
+      const candidates = this.#candidates.get(key)
+      candidates?.delete(route.id)
+      if (candidates?.size === 0) this.#candidates.delete(key)
+    }
+  }
+
+  /** @param isServed  returns false if the route's service is disabled */
+  match(stream: StreamAttributes, isServed: (route: Route) => boolean): Route | null {
+    let best: StreamCandidate | undefined
+    for (const key of new Set([stream.serverName ?? anyKey, stream.destination.port, anyKey]))
+      for (const candidate of this.#candidates.get(key)?.values() ?? [])
+        if ((!best || beats(candidate, best)) && isMatch(candidate, stream) && isServed(candidate.route))
+          best = candidate
+    return best?.route ?? null
+  }
+}
+
+/** Names an address that can't be read. It matches all addresses, so that no other route gets the connections that it means. */
+export function findAddressFault(
+  route: Route,
+): { readonly field: string; readonly reason: string } | undefined {
+  for (const field of ['sources', 'destinations'] as const) {
+    const wrong = route[field]?.find(({ ip }) => ip != null && faultOfRange(ip))
+    if (wrong) return { field, reason: `${wrong.ip} is neither an IP address nor a range` }
+  }
+  return undefined
+}
+
+function candidateOf(route: Route): StreamCandidate | undefined {
+  const takesTls = route.protocols?.some((protocol) => protocol.startsWith('tls')) ?? false
+  const hasAddresses = Boolean(route.sources?.length || route.destinations?.length)
+  // Server names are no condition for plain connections, so a route that has only these would take them all.
+  const takesPlain = hasAddresses && (route.protocols?.includes('tcp') ?? false)
+  if (!takesPlain && !(takesTls && (hasAddresses || route.snis?.length))) return undefined
+  const serverNames = route.snis?.map(parseNamePattern) ?? []
+  return {
+    route,
+    priority: 2 * kongPriority(route) + Number(areExact(serverNames)),
+    takesPlain,
+    takesTls,
+    serverNames,
+    sources: route.sources?.map(conditionOf) ?? [],
+    destinations: route.destinations?.map(conditionOf) ?? [],
+  }
+}
+
+function conditionOf({ ip, port }: RouteAddress): AddressCondition {
+  const range = ip == null || faultOfRange(ip) ? undefined : new AddressList([ip])
+  return { range, port: port ?? undefined }
+}
+
+function areExact(names: readonly NamePattern[]): boolean {
+  return names.length > 0 && names.every(({ kind }) => kind === 'exact')
+}
+
+/** A server name, or source and destination together, count most. Then the source counts, and last the destination. */
+function kongPriority({ snis, sources, destinations }: Route): number {
+  const isNarrow = Boolean(snis?.length || (sources?.length && destinations?.length))
+  return (Number(isNarrow) << 6) | (weightOf(sources ?? []) << 3) | weightOf(destinations ?? [])
+}
+
+/** An address counts more than a port, and a port more than a range. */
+function weightOf(addresses: readonly RouteAddress[]): number {
+  const hasAddress = addresses.some(({ ip }) => ip != null && !ip.includes('/'))
+  const hasPort = addresses.some(({ port }) => port != null)
+  const hasRange = addresses.some(({ ip }) => ip?.includes('/'))
+  return (Number(hasAddress) << 2) | (Number(hasPort) << 1) | Number(hasRange)
+}
+
+/** Each connection that the candidate matches has one of these server names or ports. */
+function keysOf({ takesPlain, serverNames, destinations }: StreamCandidate): readonly (string | number)[] {
+  if (!takesPlain && areExact(serverNames)) return serverNames.map(({ text }) => text)
+  const ports = destinations.flatMap(({ port }) => port ?? [])
+  return ports.length > 0 && ports.length === destinations.length ? ports : [anyKey]
+}
+
+/** The id decides ties, so that all nodes choose the same route. */
+function beats(a: StreamCandidate, b: StreamCandidate): boolean {
+  return a.priority === b.priority ? a.route.id > b.route.id : a.priority > b.priority
+}
+
+function isMatch(candidate: StreamCandidate, { source, destination, serverName }: StreamAttributes): boolean {
+  const { takesPlain, takesTls, serverNames, sources, destinations } = candidate
+  const isTaken =
+    serverName === undefined
+      ? takesPlain
+      : takesTls && (serverNames.length === 0 || serverNames.some((name) => isNameMatch(name, serverName)))
+  return isTaken && hasAddress(destinations, destination) && hasAddress(sources, source)
+}
+
+function hasAddress(conditions: readonly AddressCondition[], address: Address): boolean {
+  const isMet = ({ range, port = address.port }: AddressCondition) =>
+    port === address.port && (range?.has(address.host) ?? true)
+  return conditions.length === 0 || conditions.some(isMet)
+}

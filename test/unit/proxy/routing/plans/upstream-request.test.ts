@@ -1,0 +1,89 @@
+import { expect } from 'chai'
+import { serviceUpstream } from '../../../../../src/proxy/routing/plans/service-upstream.ts'
+import {
+  type UpstreamPath,
+  upstreamHost,
+  upstreamPath,
+} from '../../../../../src/proxy/routing/plans/upstream-request.ts'
+import type { Route } from '../../../../../src/proxy/routing/router/route.ts'
+import { RouteIndex } from '../../../../../src/proxy/routing/router/route-index.ts'
+import { makeRoute, requestOf } from '../../../../support/routing.ts'
+
+function forwarded(fields: Omit<Route, 'id'>, uri: string, servicePath?: string): UpstreamPath | undefined {
+  const index = new RouteIndex()
+  index.insert(makeRoute('1', fields))
+  const request = requestOf({ uri })
+  const match = index.match(request)
+  return match ? upstreamPath(match, request.path, servicePath) : undefined
+}
+
+describe('upstreamPath', () => {
+  it('joins the path of the service and the rest with one slash', () => {
+    const requests = ['/r', '/r/', '/r/x', '/rx']
+    const cases: [service: string, route: string, strip_path: boolean, paths: (string | undefined)[]][] = [
+      ['/', '/r', true, ['/', '/', '/x', '/x']],
+      ['/', '/r/', true, [undefined, '/', '/x', undefined]],
+      ['/', '/r', false, ['/r', '/r/', '/r/x', '/rx']],
+      ['/s', '/r', true, ['/s', '/s/', '/s/x', '/s/x']],
+      ['/s', '/r/', true, [undefined, '/s/', '/s/x', undefined]],
+      ['/s', '/r', false, ['/s/r', '/s/r/', '/s/r/x', '/s/rx']],
+      ['/s/', '/r', true, ['/s', '/s/', '/s/x', '/s/x']],
+      ['/s/', '/r/', true, [undefined, '/s/', '/s/x', undefined]],
+      ['/s/', '/', true, ['/s/r', '/s/r/', '/s/r/x', '/s/rx']],
+    ]
+    for (const [service, route, strip_path, paths] of cases) {
+      for (const path of [route, `~${route}`]) {
+        const found = requests.map((uri) => forwarded({ paths: [path], strip_path }, uri, service)?.path)
+        expect(found, `${service} ${path} ${strip_path}`).deep.equal(paths)
+      }
+    }
+  })
+
+  it('keeps the path of the service for the root', () => {
+    const paths = ['/', '/s', '/s/'].map((service) => forwarded({ hosts: ['s.test'] }, '/', service)?.path)
+    expect(paths).deep.equal(['/', '/s', '/s/'])
+  })
+
+  it('does not leave the path of the service by dots behind the prefix', () => {
+    const paths = ['/r../x', '/r./x', '/r..', '/r..x'].map(
+      (uri) => forwarded({ paths: ['/r'] }, uri, '/s')?.path,
+    )
+    expect(paths).deep.equal(['/s/x', '/s/x', '/s', '/s/..x'])
+  })
+
+  it('escapes what a request line can not contain', () => {
+    expect(forwarded({ hosts: ['s.test'] }, '/%C3%A9%20%5C%2F"[;]')?.path).equal('/%C3%A9%20%5C%2F%22[;]')
+  })
+
+  it('tells the prefix that was cut off, in bytes of UTF-8 and without line ends', () => {
+    expect(forwarded({ paths: ['/é b'] }, '/%C3%A9%20b/x')).deep.equal({ path: '/x', prefix: '/\xc3\xa9 b' })
+    expect(forwarded({ paths: ['~/[^x]+'] }, '/a%0D%0AHost:b/x')?.prefix).equal('/a%0D%0AHost:b/')
+    expect(forwarded({ paths: ['/'] }, '/x')?.prefix).equal(undefined)
+    expect(forwarded({ paths: ['/x'], strip_path: false }, '/x')?.prefix).equal(undefined)
+  })
+
+  it('cuts nothing off for gRPC', () => {
+    expect(forwarded({ protocols: ['grpc'], paths: ['/a.B'] }, '/a.B/C')?.path).equal('/a.B/C')
+  })
+})
+
+describe('upstreamHost', () => {
+  it('is that of the client with preserve_host, else that of the service', () => {
+    const route = makeRoute('1', { preserve_host: true })
+    expect(upstreamHost(route, 'S.test:77', 'u.test')).equal('S.test:77')
+    expect(upstreamHost(route, undefined, 'u.test')).equal('u.test')
+    expect(upstreamHost(makeRoute('1', {}), 's.test', 'u.test')).equal('u.test')
+  })
+})
+
+describe('serviceUpstream', () => {
+  it('names the port unless it is that of the scheme', () => {
+    const services = [
+      { protocol: 'http', port: 8080 },
+      { protocol: 'grpc', port: 80 },
+      { protocol: 'https', port: 443 },
+    ]
+    const names = services.map((one) => serviceUpstream({ host: 'u.test', ...one }, null).authority)
+    expect(names).deep.equal(['u.test:8080', 'u.test', 'u.test'])
+  })
+})
