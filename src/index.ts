@@ -3,7 +3,7 @@ export { type Kysely, sql } from 'kysely'
 export type { Migration } from 'kysely/migration'
 export type { Clock } from './base/clock.ts'
 export type { Json, JsonObject, Row } from './base/json.ts'
-export type { Logger } from './base/logger.ts'
+export type { Logger } from './base/logs/logger.ts'
 export type { View } from './catalog/catalog.ts'
 export type {
   AdminHost,

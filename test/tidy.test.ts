@@ -58,7 +58,7 @@ describe('the repository', () => {
     expect(linesWith(/^(export )?(let|var) /)).to.deep.equal([])
   })
 
-  it('imports nothing but types of node:http: src/base/http.ts says why', () => {
+  it('imports nothing but types of node:http: src/base/http/http.ts says why', () => {
     expect(linesWith(/^import (?!type ).*'node:http'$/)).to.deep.equal([])
   })
 

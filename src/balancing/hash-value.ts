@@ -1,5 +1,5 @@
 // The value of a request that decides about its address under consistent hashing.
-import { cookieOf } from '../base/cookie.ts'
+import { cookieOf } from '../base/http/cookie.ts'
 import type { Row } from '../base/json.ts'
 import type { BalancerSettings, HashSource } from './upstream-state.ts'
 

@@ -1,11 +1,11 @@
 // An upstream as the main thread sees it: which addresses its targets have, and how these are.
 import type { ConnectionOptions } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
-import { formatAddress, parseAddress } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import type { Row } from '../base/json.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
+import { formatAddress, parseAddress } from '../base/net/address.ts'
 import type { AddressFailure, Outage } from '../reports/cluster-activity.ts'
 import type { Outcome } from './health.ts'
 import { MonitoredAddress, type ProbeContext } from './monitored-address.ts'

@@ -4,8 +4,9 @@
 //
 //   - An event changes only entries below its own position (`invalidate` and `update`).
 //   - A loaded value is stored only if it was read at its flight's floor or above (`fill`; see single-flight.ts).
-import { SharedCounters } from '../base/shared-counters.ts'
+
 import type { Position } from '../base/stamp.ts'
+import { SharedCounters } from '../base/threads/shared-counters.ts'
 import type { Entry } from './entry.ts'
 import { entryBytes } from './entry-size.ts'
 import { type Floor, Floors } from './floor.ts'

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Json, Row } from '../base/json.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import { Throttle } from '../base/throttle.ts'
 import {

@@ -2,7 +2,7 @@
 // and projected rows of the main thread and of its workers.
 import { type Clock, withTimeout } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Stamp } from '../base/stamp.ts'
 import type { ConsistencyReport, Mismatch } from '../reports/node-reports.ts'
 import type { TakeRows } from '../store/store.ts'

@@ -1,6 +1,6 @@
 // A set of keys in memory that threads share: one thread writes, the others read. It stores 64-bit hashes, so a key that
 // was never added is found by about one lookup in 2^60.
-import { type Hash, sipHash } from '../base/sip-hash.ts'
+import { type Hash, sipHash } from '../base/threads/sip-hash.ts'
 
 const headerInts = 4
 const slotInts = 2

@@ -1,6 +1,6 @@
 // Logs the progress of long loads.
 import type { Clock } from '../base/clock.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 
 /** Most loads end before the first line. */
 const lineGapMs = 2000

@@ -4,7 +4,7 @@
 import { endianness } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { codeOf, describeError } from '../base/errors.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Position } from '../base/stamp.ts'
 import type { AgentCatalog } from './agent-catalog.ts'
 import type { CachedValue } from './apply.ts'

@@ -1,5 +1,5 @@
 // Translates a curl command, so that `troop explain` can stand before it.
-import { type CurlRequest, parseCurlCommand, requestOf, valuesOf } from '../base/curl-command.ts'
+import { type CurlRequest, parseCurlCommand, requestOf, valuesOf } from '../base/http/curl-command.ts'
 
 /** Flags of troop that take a value. curl has no flags of these names. */
 const ownFlags = ['consumer', 'from', 'admin']

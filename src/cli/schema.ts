@@ -2,7 +2,7 @@
 
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
-import { silentLogger } from '../base/logger.ts'
+import { silentLogger } from '../base/logs/logger.ts'
 import { systemRandom } from '../base/random.ts'
 import type { LoadedConfig } from '../config/config.ts'
 import { Database } from '../database/database.ts'

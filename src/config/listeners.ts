@@ -1,7 +1,7 @@
 // The listeners of a node: the defaults that depend on other listeners, and the ports that two settings share.
 import { isIPv4, isIPv6 } from 'node:net'
-import { formatAddress } from '../base/address.ts'
-import { type Listener, overlap } from '../base/listener.ts'
+import { formatAddress } from '../base/net/address.ts'
+import { type Listener, overlap } from '../base/net/listener.ts'
 import type { ConfigIssue } from './errors.ts'
 import type { Loaded } from './load.ts'
 import type { SettingName, Values } from './settings.ts'

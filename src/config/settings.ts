@@ -1,6 +1,6 @@
 // All settings. The parser, environment variables, masking, `troop check` and docs/configuration.md use this table.
-import type { Address } from '../base/address.ts'
-import type { Listener } from '../base/listener.ts'
+import type { Address } from '../base/net/address.ts'
+import type { Listener } from '../base/net/listener.ts'
 
 interface Common {
   /** Complete sentences, with the effect of raising the value. */

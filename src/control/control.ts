@@ -2,8 +2,8 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { z } from 'zod'
-import { parseAddress } from '../base/address.ts'
 import { type Clock, withTimeout } from '../base/clock.ts'
+import { parseAddress } from '../base/net/address.ts'
 import { copyState } from '../reports/copy-state.ts'
 import {
   type ClusterPositions,

@@ -2,8 +2,8 @@
 // schemas take longer to load than Node takes to start.
 import { readFile } from 'node:fs/promises'
 import { connect, type Socket } from 'node:net'
-import { parseAddress } from '../base/address.ts'
 import { type Clock, withTimeout } from '../base/clock.ts'
+import { parseAddress } from '../base/net/address.ts'
 import { ifExists } from '../base/os/if-exists.ts'
 import { encodeFrame, FrameDecoder } from '../rpc/wire.ts'
 import type { NodeStatus } from './control.ts'

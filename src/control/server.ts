@@ -1,9 +1,9 @@
 // Executes commands on a loopback port for clients that know the token.
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
-import type { Address } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
+import type { Address } from '../base/net/address.ts'
 import { listen } from '../base/os/port.ts'
 import { requestQuestion } from '../reports/request-explanation.ts'
 import { RpcConnection } from '../rpc/rpc.ts'

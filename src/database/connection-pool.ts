@@ -2,7 +2,7 @@
 import type { PostgresPool } from 'kysely'
 import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import { Connection } from './connection.ts'
 import { DatastoreAway, DatastoreError, LoginRefused } from './errors.ts'
 import { toDatastoreError } from './failure.ts'

@@ -1,8 +1,8 @@
 // Turns the settings and a URL into the ways by which a pool may reach its server.
 import { readFile } from 'node:fs/promises'
 import type { ConnectionOptions } from 'node:tls'
-import { formatAddress } from '../base/address.ts'
-import { type PostgresUrl, parsePostgresUrl, parseReplicaUrl } from '../base/postgres-url.ts'
+import { formatAddress } from '../base/net/address.ts'
+import { type PostgresUrl, parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import type { DatabaseOptions } from './database-options.ts'
 import type { Role, Route } from './route.ts'
 

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import pg from 'pg'
-import type { PostgresUrl } from '../base/postgres-url.ts'
+import type { PostgresUrl } from '../base/net/postgres-url.ts'
 import { LoginRefused, WrongRole } from './errors.ts'
 
 /** The values of libpq's `target_session_attrs`. */

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { http } from '../base/http.ts'
+import { http } from '../base/http/http.ts'
 
 export interface Echo {
   readonly url: string

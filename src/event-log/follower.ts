@@ -2,7 +2,7 @@
 import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
 import { extendsChain } from './digest.ts'

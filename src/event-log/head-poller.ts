@@ -1,7 +1,7 @@
 // Reads the head of the log from the primary regularly, which finds changes that no push or notification reported.
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import { DatastoreUnusable } from '../database/errors.ts'
 import type { EventLog } from './event-log.ts'
 import type { Follower } from './follower.ts'

@@ -1,7 +1,7 @@
 // Deletes old events from the log, in small steps. A node whose position was deleted performs a full reload.
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Random } from '../base/random.ts'
 
 /** An event is deleted if it exceeds either limit and no node needs it. */

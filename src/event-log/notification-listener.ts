@@ -1,7 +1,7 @@
 // Listens for notifications about new events, so that they are read at once. HeadPoller finds missed ones.
 import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
 import type { Clock } from '../base/clock.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { Position } from '../base/stamp.ts'
 

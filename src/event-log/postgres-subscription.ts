@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { sql } from 'kysely'
 import pgListen, { type Subscriber } from 'pg-listen'
 import { type Clock, withTimeout } from '../base/clock.ts'
-import { type Logger, silentLogger } from '../base/logger.ts'
+import { type Logger, silentLogger } from '../base/logs/logger.ts'
 import type { Database } from '../database/database.ts'
 import type { Subscription } from './notification-listener.ts'
 

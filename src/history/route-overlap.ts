@@ -1,6 +1,7 @@
 // Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match everything.
-import { comparedName } from '../base/host-name.ts'
+
 import type { Row } from '../base/json.ts'
+import { comparedName } from '../base/net/host-name.ts'
 
 /** A route that has one of these can win over a route with a longer path. */
 const conditions = ['hosts', 'methods', 'headers', 'snis', 'sources', 'destinations']

@@ -3,7 +3,7 @@
 // Invariant: each receipt that a later run could read is void, or covers everything that this node has acknowledged.
 // That includes the receipt that is being written, and receipts whose write has failed.
 import { ageMs, type Clock, type ClockReading, type Timer, withTimeout } from '../base/clock.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Receipt, ReceiptStorage } from './receipt.ts'
 

@@ -1,6 +1,6 @@
 // The entry of the thread that owns the file of the local copy, so that a slow disk never blocks the agent.
 import { parentPort, workerData } from 'node:worker_threads'
-import { ThreadRpc } from '../base/thread-rpc.ts'
+import { ThreadRpc } from '../base/threads/thread-rpc.ts'
 import { SqliteFile } from './sqlite-file.ts'
 
 if (parentPort) new ThreadRpc(parentPort, new SqliteFile(workerData), ({ message }) => new Error(message))

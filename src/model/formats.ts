@@ -1,9 +1,9 @@
 // Checks of texts that the attributes of a schema document cannot express.
 
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { faultOfRange } from '../base/address-list.ts'
 import { describeError } from '../base/errors.ts'
 import type { Json } from '../base/json.ts'
+import { faultOfRange } from '../base/net/address-list.ts'
 import { mask } from '../tables/masks.ts'
 import { isMeantAsReference } from '../tables/reference-text.ts'
 import { Fault } from './fault.ts'

@@ -1,8 +1,8 @@
 // The routes that a plugin adds to the Admin API, and the services of the node's main thread that they can use.
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject } from '../base/json.ts'
-import type { Logger } from '../base/logger.ts'
-import type { SharedCache } from '../base/shared-cache.ts'
+import type { Logger } from '../base/logs/logger.ts'
+import type { SharedCache } from '../base/threads/shared-cache.ts'
 import type { Writer } from './host.ts'
 
 /**

@@ -2,10 +2,10 @@
 import type { Period, PerPeriod } from '../base/calendar.ts'
 import type { Clock } from '../base/clock.ts'
 import type { JsonObject, Row } from '../base/json.ts'
-import type { WriteLines } from '../base/line-buffer.ts'
-import type { Logger } from '../base/logger.ts'
+import type { WriteLines } from '../base/logs/line-buffer.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Random } from '../base/random.ts'
-import type { SharedCache } from '../base/shared-cache.ts'
+import type { SharedCache } from '../base/threads/shared-cache.ts'
 import type { Fields as ShapeFields } from '../model/schema.ts'
 import type { Table } from '../tables/define.ts'
 
@@ -59,7 +59,7 @@ export interface LuaOptions {
   readonly bounds: { readonly instructions: number; readonly memoryBytes: number; readonly cpuMs: number }
   /** Bounds a response's body that Lua collects. */
   readonly heldBytesMax: number
-  /** See base/shared-dictionary.ts. */
+  /** See base/threads/shared-dictionary.ts. */
   readonly sharedMemory: SharedArrayBuffer
   /** This thread's number from 0, and the number of workers. Default: the only worker. */
   readonly worker?: { readonly id: number; readonly count: number }

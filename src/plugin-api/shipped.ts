@@ -1,8 +1,8 @@
 // The members that only shipped plugins and Lua use. The package does not export these types, so a new member belongs here
 // unless docs/writing-plugins.md explains it. The public types repeat the members that 0.3.0 had, as deprecated.
 import type { JsonObject, Row } from '../base/json.ts'
-import type { WriteLines } from '../base/line-buffer.ts'
-import type { SharedCache } from '../base/shared-cache.ts'
+import type { WriteLines } from '../base/logs/line-buffer.ts'
+import type { SharedCache } from '../base/threads/shared-cache.ts'
 import type { RecordFaults } from '../model/fault.ts'
 import type { Entity, Shape } from '../model/schema.ts'
 import type { Table, TableFields } from '../tables/define.ts'

@@ -1,6 +1,6 @@
 // The URL that a client has asked for, in the form by which its route was chosen.
-import { forwardedScheme, type Scheme } from '../base/forwarded-proto.ts'
-import { encodePath } from '../base/request-path.ts'
+import { forwardedScheme, type Scheme } from '../base/http/forwarded-proto.ts'
+import { encodePath } from '../base/http/request-path.ts'
 import type { PluginRequest } from '../plugin-api/request.ts'
 
 export interface ClientUrl {

@@ -1,5 +1,5 @@
 // Counts failures of one kind, and logs the count now and then, with the latest error.
-import type { LogFields } from '../base/logger.ts'
+import type { LogFields } from '../base/logs/logger.ts'
 import { Throttle } from '../base/throttle.ts'
 import type { PluginHost } from '../plugin-api/host.ts'
 

@@ -4,7 +4,7 @@ import https from 'node:https'
 import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import { http } from '../base/http.ts'
+import { http } from '../base/http/http.ts'
 import { type OutgoingProxy, TunnelAgent } from './outgoing-proxy.ts'
 
 export interface Exchange {

@@ -4,10 +4,10 @@ import https from 'node:https'
 import { isIP } from 'node:net'
 import { unescape as percentDecoded } from 'node:querystring'
 import type { Duplex } from 'node:stream'
-import { formatAddress, unbracketed } from '../base/address.ts'
-import { AddressList, faultOfRange } from '../base/address-list.ts'
 import { describeError } from '../base/errors.ts'
-import { http } from '../base/http.ts'
+import { http } from '../base/http/http.ts'
+import { formatAddress, unbracketed } from '../base/net/address.ts'
+import { AddressList, faultOfRange } from '../base/net/address-list.ts'
 import type { OutgoingProxyOptions } from '../plugin-api/host.ts'
 
 export class OutgoingProxy {

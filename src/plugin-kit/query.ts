@@ -1,5 +1,5 @@
 // Reads and edits a query string or form; untouched parameters keep their bytes. Each character is one byte.
-import { decodeParameter } from '../base/query.ts'
+import { decodeParameter } from '../base/http/query.ts'
 
 /** Returns the decoded values of a parameter; undefined for `?name` without `=`. */
 export function queryValues(query: string | undefined, name: string): (string | undefined)[] {

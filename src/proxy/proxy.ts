@@ -1,9 +1,9 @@
 // Connects the parts of one worker's data plane. Each request is resolved (request-resolver.ts), sent upstream or
 // answered, then logged (active-request.ts). Routing and plugins know neither inbound/ nor outbound/.
 import type { Clock } from '../base/clock.ts'
-import type { Deadline } from '../base/deadline.ts'
-import { LogThrottle } from '../base/log-throttle.ts'
-import { type Logger, silentLogger } from '../base/logger.ts'
+import { LogThrottle } from '../base/logs/log-throttle.ts'
+import { type Logger, silentLogger } from '../base/logs/logger.ts'
+import type { Deadline } from '../base/threads/deadline.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
 import type { NodeHost } from '../plugin-api/shipped.ts'

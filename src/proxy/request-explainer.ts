@@ -2,9 +2,9 @@
 // answer: nothing is sent or counted.
 
 import { Readable } from 'node:stream'
-import { formatAddress } from '../base/address.ts'
-import { http } from '../base/http.ts'
+import { http } from '../base/http/http.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import { formatAddress } from '../base/net/address.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { readersColumns } from '../model/masked-table.ts'
 import type { PluginHost } from '../plugin-api/host.ts'

@@ -1,7 +1,7 @@
 // Chooses the certificate for a TLS client's server name, as of one position of the log: that of its match, else the
 // listener's own.
 import QuickLRU from 'quick-lru'
-import { certificateName } from '../base/certificate.ts'
+import { certificateName } from '../base/net/certificate.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { andThen, type KeyPair } from '../plugin-api/plugin.ts'
 import { contextOf, type ServerContext } from './inbound/tls-server.ts'

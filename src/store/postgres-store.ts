@@ -3,7 +3,7 @@
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import { systemClock } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
-import { silentLogger } from '../base/logger.ts'
+import { silentLogger } from '../base/logs/logger.ts'
 import type { Stamped } from '../base/stamp.ts'
 import type { Database } from '../database/database.ts'
 import { DatastoreError, isUntranslatable } from '../database/errors.ts'

@@ -2,7 +2,7 @@
 // is tested in the background.
 import { sql } from 'kysely'
 import { type Clock, waitAtMost, withTimeout } from '../base/clock.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import type { Database } from '../database/database.ts'
 import { NoReplica } from './errors.ts'
 

@@ -1,7 +1,8 @@
 // Converts input to field types: forms send only text, and lists as `a,b`.
+
+import { isUrl } from '../base/http/url.ts'
 import { isObject, type Json } from '../base/json.ts'
 import { splitList } from '../base/list.ts'
-import { isUrl } from '../base/url.ts'
 import type { FieldType } from './define.ts'
 import { isUuid } from './uuid.ts'
 

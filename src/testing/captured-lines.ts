@@ -1,6 +1,6 @@
 // A logger that passes its lines to a callback.
 import { inspect } from 'node:util'
-import type { LogFields, Logger, LogLevel } from '../base/logger.ts'
+import type { LogFields, Logger, LogLevel } from '../base/logs/logger.ts'
 
 export interface Line {
   readonly level: LogLevel

@@ -1,6 +1,6 @@
 // A data plane in this process, with real sockets and a scripted catalog.
 import { type Clock, systemClock } from '../base/clock.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import { systemRandom } from '../base/random.ts'
 import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'

@@ -1,7 +1,7 @@
 // A local upstream that echoes requests, or answers as a test decides.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
-import { http } from '../base/http.ts'
+import { http } from '../base/http/http.ts'
 
 export interface Seen {
   readonly method: string

@@ -2,7 +2,7 @@
 // not, by 1, 8 and 32 writers. Both kinds take turns in one run, so that a slow moment hits both.
 import { type Kysely, sql } from 'kysely'
 import { systemClock } from '../../src/base/clock.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { Database } from '../../src/database/database.ts'
 import { median, table } from '../support/measure.ts'
 import { durable, testServer } from '../support/postgres.ts'

@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import type { IncomingRequest } from '../../src/proxy/http/request.ts'

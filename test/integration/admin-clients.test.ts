@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
-import type { LogFields } from '../../src/base/logger.ts'
+import type { LogFields } from '../../src/base/logs/logger.ts'
 import type { AdminLimits } from '../../src/node/admin/admin-clients.ts'
 import { AdminServer } from '../../src/node/admin/admin-server.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { AgentCatalog } from '../../src/catalog/agent-catalog.ts'
 import { WorkerCatalog } from '../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../src/catalog/worker-link.ts'

@@ -2,7 +2,7 @@
 // counting-threads.test.ts.
 import { parentPort, workerData } from 'node:worker_threads'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { LocalCounters } from '../../src/node/counters/local-counters.ts'
 import type { Ask, Tally } from '../../src/plugin-api/host.ts'
 

@@ -1,7 +1,7 @@
 // A database whose encoding lacks characters.
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import type { LogFields } from '../../src/base/logger.ts'
+import type { LogFields } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/database/database.ts'
 import { migrateDatastore } from '../../src/node/host/datastore.ts'

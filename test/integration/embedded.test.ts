@@ -20,7 +20,7 @@ import { expect } from 'chai'
 import pg from 'pg'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { codeOf } from '../../src/base/errors.ts'
-import { type LogFields, type Logger, silentLogger } from '../../src/base/logger.ts'
+import { type LogFields, type Logger, silentLogger } from '../../src/base/logs/logger.ts'
 import { lockHolder } from '../../src/base/os/container-lock.ts'
 import { PidLockFile } from '../../src/base/os/pid-lock-file.ts'
 import { isRunning } from '../../src/base/os/process.ts'
@@ -589,7 +589,7 @@ function listeningLogger(): { logger: Logger; sentence(text: string): Promise<Lo
 async function startUserProcess(dir: string) {
   const program = `
     import { systemClock } from './src/base/clock.ts'
-    import { silentLogger as logger } from './src/base/logger.ts'
+    import { silentLogger as logger } from './src/base/logs/logger.ts'
     import { systemRandom } from './src/base/random.ts'
     import { defaultEmbeddedDir, EmbeddedPostgres } from './src/database/embedded/embedded.ts'
     const options = { dir: process.argv[1], clock: systemClock, random: systemRandom, logger, ...${JSON.stringify(speed)} }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import { type LogFields, silentLogger } from '../../src/base/logger.ts'
+import { type LogFields, silentLogger } from '../../src/base/logs/logger.ts'
 import { FileWatch } from '../../src/node/declarative/file-watch.ts'
 
 describe('watched files', () => {

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { sql } from 'kysely'
 import pg from 'pg'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { Database } from '../../src/database/database.ts'
 import { neededMigrations, ownModules } from '../../src/database/migrate.ts'
 import { agreeToDatastore, migrateDatastore } from '../../src/node/host/datastore.ts'

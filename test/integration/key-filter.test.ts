@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { AgentCatalog } from '../../src/catalog/agent-catalog.ts'
 import type { Database } from '../../src/database/database.ts'
 import { Follower } from '../../src/event-log/follower.ts'

@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { type LogFile, openLog } from '../../src/base/logger.ts'
+import { type LogFile, openLog } from '../../src/base/logs/logger.ts'
 
 describe('log output of a node', () => {
   let directory: string

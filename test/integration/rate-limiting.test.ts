@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { type Period, windowEndsAt } from '../../src/base/calendar.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import type { Database } from '../../src/database/database.ts'
 import { LocalCounters, localCountersBuffer } from '../../src/node/counters/local-counters.ts'
 import { PostgresCounters } from '../../src/node/counters/postgres-counters.ts'

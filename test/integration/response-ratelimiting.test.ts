@@ -1,7 +1,7 @@
 // response-ratelimiting on real sockets, with an upstream that says what it is asked to say was used.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import type { Database } from '../../src/database/database.ts'
 import { responseRatelimiting } from '../../src/kong08/plugins/response-ratelimiting.ts'
 import { LocalCounters, localCountersBuffer } from '../../src/node/counters/local-counters.ts'

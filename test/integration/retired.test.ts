@@ -1,7 +1,7 @@
 // Plugins whose services are gone: taken as in 0.8, and harmless.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { galileo } from '../../src/kong08/plugins/galileo.ts'
 import { runscope } from '../../src/kong08/plugins/runscope.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'

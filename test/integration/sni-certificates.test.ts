@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import type { LogFields } from '../../src/base/logger.ts'
+import type { LogFields } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { loadConfig } from '../../src/config/config.ts'
 import {

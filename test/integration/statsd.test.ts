@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { datadog } from '../../src/kong08/plugins/datadog.ts'
 import { statsd } from '../../src/kong08/plugins/statsd.ts'

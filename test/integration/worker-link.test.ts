@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import type { AgentCatalog } from '../../src/catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../src/catalog/worker-link.ts'
 import type { ConsistencyReport } from '../../src/reports/node-reports.ts'

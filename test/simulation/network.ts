@@ -2,7 +2,7 @@
 // arrives in order or not at all; connections overtake each other.
 import { EventEmitter } from 'node:events'
 import type { Duplex } from 'node:stream'
-import { type Address, formatAddress } from '../../src/base/address.ts'
+import { type Address, formatAddress } from '../../src/base/net/address.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Process } from './process.ts'
 import type { Appointment } from './queue.ts'

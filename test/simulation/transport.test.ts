@@ -1,5 +1,5 @@
 // The mesh over simulated streams holds to what it does over TLS.
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { MeshTransport } from '../../src/cluster/transport/mesh-transport.ts'
 import { type TransportWorld, transportSuite } from '../support/transport-suite.ts'
 import { chanceFor } from './chance.ts'

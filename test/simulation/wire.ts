@@ -1,7 +1,7 @@
 // What carries a node's conversations in a simulated network. Whoever reaches it has the key.
 import type { Duplex } from 'node:stream'
-import { type Address, formatAddress } from '../../src/base/address.ts'
 import { codeOf } from '../../src/base/errors.ts'
+import { type Address, formatAddress } from '../../src/base/net/address.ts'
 import { NothingListens, PeerUnreachable } from '../../src/cluster/errors.ts'
 import type { StreamLayer } from '../../src/cluster/transport/mesh-transport.ts'
 import type { Network } from './network.ts'

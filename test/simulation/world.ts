@@ -1,6 +1,6 @@
 // A whole cluster in one process: its machines and their network, its datastore, what people do with it, what goes wrong,
 // and the oracle that looks on. One plan, one history.
-import type { LogFields, Logger } from '../../src/base/logger.ts'
+import type { LogFields, Logger } from '../../src/base/logs/logger.ts'
 import type { CopyState } from '../../src/reports/copy-state.ts'
 import { askForEverything } from './ambush-steps.ts'
 import { chanceFor } from './chance.ts'

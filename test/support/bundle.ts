@@ -90,7 +90,7 @@ function keepPlaces(outdir: string): Plugin {
   }
 }
 
-/** An import of `node:http` loads Node's web client (src/base/http.ts), so packages get the module without one. */
+/** An import of `node:http` loads Node's web client (src/base/http/http.ts), so packages get the module without one. */
 const importHttpLazily: Plugin = {
   name: 'import-http-lazily',
   setup(build) {

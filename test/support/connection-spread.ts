@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { systemClock } from '../../src/base/clock.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { HttpInbound } from '../../src/proxy/inbound/http-inbound.ts'
 import { defaultLimits } from '../../src/proxy/inbound/limits.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'

@@ -1,6 +1,6 @@
 // Request counters in this process' memory, for tests without a node.
 import { systemClock } from '../../src/base/clock.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { LocalCounters, localCountersBuffer } from '../../src/node/counters/local-counters.ts'
 import type { Counters } from '../../src/plugin-api/host.ts'
 

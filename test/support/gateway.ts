@@ -1,7 +1,7 @@
 // A gateway in this process, with real sockets and a scripted catalog.
 import type { Clock } from '../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import type { LogFields, Logger } from '../../src/base/logger.ts'
+import type { LogFields, Logger } from '../../src/base/logs/logger.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import type { Counters, Writer } from '../../src/plugin-api/host.ts'
 import type { Plugin } from '../../src/plugin-api/plugin.ts'

@@ -91,7 +91,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'reports (types)',
     'reports/cluster-activity.ts',
     'reports/stream-conditions.ts',
-    'base/curl-command.ts',
+    'base/http/curl-command.ts',
     'base/json.ts',
     'base/text.ts',
   ],
@@ -132,7 +132,7 @@ const loose = '.'
 
 /** Each subfolder imports only those before it. The subfolders of other folders are parts of one whole. */
 const subfolders: Readonly<Record<string, readonly string[]>> = {
-  base: [loose, 'os'],
+  base: [loose, 'net', 'http', 'logs', 'threads', 'os'],
   database: [loose, 'embedded'],
   'plugin-kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging', 'tracing'],
   proxy: ['http', 'access-log', 'stats', 'inbound', 'outbound', 'pipeline', 'routing', loose],

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { fstatSync, writeSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { systemClock } from '../../src/base/clock.ts'
-import { type Logger, openLog, silentLogger } from '../../src/base/logger.ts'
+import { type Logger, openLog, silentLogger } from '../../src/base/logs/logger.ts'
 import { loadPino } from '../../src/base/packages.ts'
 import { LogWriter } from '../../src/plugin-kit/logging/log-writer.ts'
 

@@ -1,6 +1,6 @@
 // Helpers for tests of the log, the follower and the store.
 import { systemClock } from '../../src/base/clock.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Stamp } from '../../src/base/stamp.ts'
 import { Database, type DatabaseOptions } from '../../src/database/database.ts'

@@ -1,6 +1,6 @@
 // Requests and routes in the short form that tests of routing write.
 
-import { normalizePath } from '../../src/base/request-path.ts'
+import { normalizePath } from '../../src/base/http/request-path.ts'
 import { clientAddressRule } from '../../src/proxy/http/client-address.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import { hostAttributes, type RequestAttributes } from '../../src/proxy/routing/router/request-attributes.ts'

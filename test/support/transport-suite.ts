@@ -1,7 +1,7 @@
 // Test suite for the cluster transport, on sockets and simulated.
 import { expect } from 'chai'
-import type { Address } from '../../src/base/address.ts'
 import { codeOf, TroopError } from '../../src/base/errors.ts'
+import type { Address } from '../../src/base/net/address.ts'
 import type { HelloRefused } from '../../src/cluster/errors.ts'
 import type {
   EndReason,

@@ -1,7 +1,8 @@
 // The settings of a node under the names, and in the forms, that tools for Kong read from `GET /`.
-import { parseAddress } from '../../base/address.ts'
+
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { splitList } from '../../base/list.ts'
+import { parseAddress } from '../../base/net/address.ts'
 
 type Listener = { listener: string; ip: string; port: number; ssl: boolean }
 

@@ -1,6 +1,6 @@
 // Tracks open event streams and limits their number.
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { tooManyStreams } from './errors.ts'
 import { EventStream, type StreamOptions, type StreamTimes } from './event-stream.ts'
 import type { LogView } from './log-view.ts'

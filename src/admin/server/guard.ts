@@ -3,9 +3,9 @@
 
 import { isIP, type Socket } from 'node:net'
 import type { Middleware } from 'koa'
-import { type Address, formatAddress, isLoopback, unbracketed } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { type Address, formatAddress, isLoopback, unbracketed } from '../../base/net/address.ts'
 import { copyHeader } from './copy-reads.ts'
 import { AdminExposed, forbidden, unauthorized } from './errors.ts'
 import { KnownTokens } from './known-tokens.ts'

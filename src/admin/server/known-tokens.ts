@@ -2,8 +2,8 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Context } from 'koa'
 import type { Clock } from '../../base/clock.ts'
-import { LogThrottle } from '../../base/log-throttle.ts'
-import type { Logger } from '../../base/logger.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 
 export interface KnownToken {
   readonly name: string | undefined

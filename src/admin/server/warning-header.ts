@@ -1,6 +1,6 @@
 // Tells the client of a successful write about doubtful values. The body stays as Kong's tools expect it.
 import type { RouterContext } from '@koa/router'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 
 /** Together 5 kB: clients refuse responses with more than 16 kB of headers, and nginx with more than 8. */
 const warningsMax = 10

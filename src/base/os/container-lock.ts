@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { constants, type FileHandle, open, readFile, readlink, rm, stat } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { codeOf, TroopError } from '../errors.ts'
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../logs/logger.ts'
 import { ifExists } from './if-exists.ts'
 import { sameFile } from './process.ts'
 

@@ -1,9 +1,9 @@
 // Binds TCP ports.
 import { once } from 'node:events'
 import { type AddressInfo, createServer, isIPv6, type ListenOptions, type Server } from 'node:net'
-import type { Address } from '../address.ts'
-import type { Listener } from '../listener.ts'
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../logs/logger.ts'
+import type { Address } from '../net/address.ts'
+import type { Listener } from '../net/listener.ts'
 
 /** Opens the port of a server, and returns the bound address. @throws the system's error, e.g. `EADDRINUSE` */
 export async function listen(server: Server, options: ListenOptions, logger: Logger): Promise<Address> {

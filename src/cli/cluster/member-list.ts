@@ -1,6 +1,6 @@
 // Formats the member list, and finds changes in it.
 
-import { parseAddress } from '../../base/address.ts'
+import { parseAddress } from '../../base/net/address.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
 import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'

@@ -1,9 +1,9 @@
 // Pushes committed changes to the other nodes, and collects their acknowledgements.
 import { z } from 'zod'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
-import { SharedCounters } from '../../base/shared-counters.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
+import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { ReceiptLate } from '../errors.ts'
 import { Acknowledgements, type DeliveryReport, type Recipient } from './acknowledgements.ts'

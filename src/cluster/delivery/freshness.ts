@@ -1,8 +1,8 @@
 // Tracks for how long this node may have missed changes. Only a read from the primary proves that it has missed none,
 // as of the time when the read was sent. Other nodes share their proofs by age.
 import { addMs, ageMs, type Clock, type ClockReading } from '../../base/clock.ts'
-import type { Deadline } from '../../base/deadline.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
+import type { Deadline } from '../../base/threads/deadline.ts'
 
 export interface FreshnessDeps {
   readonly applied: () => Stamp

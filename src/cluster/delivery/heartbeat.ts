@@ -9,7 +9,7 @@
 //   taken, forced-out     The node registers again, with a new name if another process took the old one.
 import { addMs, type Clock, type ClockReading, readClocks } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { RegistrationTracker } from '../membership/registration-tracker.ts'
 import type { ActiveRegistration, HeartbeatResult, Registry, RenewalReason } from '../membership/registry.ts'

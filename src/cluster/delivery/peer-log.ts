@@ -2,7 +2,7 @@
 // chain.
 import { z } from 'zod'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import { extendsChain } from '../../event-log/digest.ts'
 import type { EventLog, Page } from '../../event-log/event-log.ts'

@@ -1,7 +1,7 @@
 // The address by which other nodes reach this one.
 import { isIPv4, isIPv6 } from 'node:net'
 import type { NetworkInterfaceInfo } from 'node:os'
-import { type Address, isEverywhere } from '../../base/address.ts'
+import { type Address, isEverywhere } from '../../base/net/address.ts'
 
 export interface Advertised {
   readonly address: Address

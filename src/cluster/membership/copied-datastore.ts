@@ -2,7 +2,7 @@
 // original, and its nodes must not join the original's. After a move, however, nodes must stay in their cluster.
 // Heartbeats decide: the original's nodes write none into a copy.
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { makeKey } from '../transport/keys.ts'
 import type { RegisteredNode, Registry } from './registry.ts'

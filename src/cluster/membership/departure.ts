@@ -1,7 +1,7 @@
 // Decides whether a node that stops leaves the cluster, or only pauses. Writers do not count a node that has left, so it
 // must not start from its copy. During an outage it therefore keeps its lease, tells no one, and is seen as failed.
 import { type Clock, withTimeout } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { Receipts } from '../delivery/receipts.ts'
 import type { Registry } from './registry.ts'

@@ -10,8 +10,8 @@
 // `now` is in ms on one monotonic clock, which should also count while the machine sleeps. `life` is the generation
 // of a member's registration.
 import type { Random } from '../../base/random.ts'
-import { SharedCounters } from '../../base/shared-counters.ts'
 import type { Position } from '../../base/stamp.ts'
+import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import { type DetectorAction, FailureDetector } from './failure-detector.ts'
 import { GossipQueue } from './gossip-queue.ts'
 import { isFinal, isPresent, type Member, type MemberState, type PeerAddress, type Rumour } from './member.ts'

@@ -1,12 +1,13 @@
 // Performs the I/O of membership-state.ts: sends messages, dials members and runs the timer.
-import { formatAddress, parseAddress } from '../../base/address.ts'
+
 import { type Clock, type ClockReading, readClocks, type Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Histogram } from '../../base/histogram.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { formatAddress, parseAddress } from '../../base/net/address.ts'
 import type { Random } from '../../base/random.ts'
-import { SharedCounters } from '../../base/shared-counters.ts'
 import type { Position } from '../../base/stamp.ts'
+import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import type { Peer, Transport } from '../transport/transport.ts'
 import type { Departure } from './departure.ts'
 import type { PeerAddress as Known, Member, MemberStatus } from './member.ts'

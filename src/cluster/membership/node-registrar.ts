@@ -1,8 +1,9 @@
 // Registers this node under its name, unless another running node owns that name.
-import { isLoopback, parseAddress } from '../../base/address.ts'
+
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { isLoopback, parseAddress } from '../../base/net/address.ts'
 import { HelloRefused, LoopbackAdvertised, NameTaken } from '../errors.ts'
 import type { Transport } from '../transport/transport.ts'
 import type { ActiveRegistration, NodeIdentity, RegisteredNode, Registry, RenewalReason } from './registry.ts'

@@ -1,7 +1,7 @@
 // Reads the registered nodes regularly: adds unknown ones to the membership, records leaves that their nodes could
 // not, removes expired rows, and detects that other nodes cannot reach this one.
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import { LoopbackAdvertised } from '../errors.ts'
 import type { Member, MemberStatus } from './member.ts'

@@ -1,6 +1,6 @@
 // Represents a connected node. If both nodes dial at once, there are two connections for a moment; callers see one
 // peer.
-import type { Address } from '../../base/address.ts'
+import type { Address } from '../../base/net/address.ts'
 import type { Position } from '../../base/stamp.ts'
 import { RpcClosed } from '../../rpc/errors.ts'
 import type { PeerConnection } from './peer-connection.ts'

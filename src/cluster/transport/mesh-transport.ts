@@ -1,8 +1,8 @@
 // Connects this node to all others, over any authenticated streams. Keeps one connection per pair of nodes.
 import type { Duplex } from 'node:stream'
-import { type Address, formatAddress } from '../../base/address.ts'
 import { type Clock, withTimeout } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { type Address, formatAddress } from '../../base/net/address.ts'
 import { HelloRefused, PeerUnreachable, PeerUntrusted, TransportStopped } from '../errors.ts'
 import type { Credentials } from '../membership/registry.ts'
 import { ConnectedPeer } from './connected-peer.ts'

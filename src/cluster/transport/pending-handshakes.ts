@@ -1,7 +1,7 @@
 // Limits the number and duration of unauthenticated connections.
 import type { Socket } from 'node:net'
-import { canonicalHost, formatAddress } from '../../base/address.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { canonicalHost, formatAddress } from '../../base/net/address.ts'
 
 /**
  * Time from the first packet to a valid hello, which takes three round trips. Higher tolerates slower links, and lets

@@ -1,8 +1,8 @@
 // Counts refused connections, and limits the log lines about them, since their number is up to the clients.
 import type { Clock } from '../../base/clock.ts'
-import { LogThrottle } from '../../base/log-throttle.ts'
-import type { Logger } from '../../base/logger.ts'
-import { SharedCounters } from '../../base/shared-counters.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import { refusalReasons, strangerReasons, type TransportStats } from './transport.ts'
 
 export class RefusedConnections {

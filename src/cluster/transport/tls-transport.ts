@@ -1,10 +1,10 @@
 // Connects nodes by TCP and TLS, with the cluster's key.
 import { createServer, type Server, type Socket } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
-import { type Address, formatAddress } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { type Address, formatAddress } from '../../base/net/address.ts'
 import { listen } from '../../base/os/port.ts'
 import { NothingListens, PeerUnreachable, PeerUntrusted } from '../errors.ts'
 import { type ClusterKey, type ClusterKeys, parseKeys } from './keys.ts'

@@ -7,7 +7,7 @@ import {
   type Server,
   type TLSSocket,
 } from 'node:tls'
-import type { Address } from '../../base/address.ts'
+import type { Address } from '../../base/net/address.ts'
 import type { ClusterKey } from './keys.ts'
 
 /** OpenSSL binds these keys to SHA-256. With a SHA-384 suite, the handshake fails. */

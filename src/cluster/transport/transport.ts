@@ -1,6 +1,6 @@
 // The interface of a transport between nodes, its messages, and the rules for accepting a node.
 import { z } from 'zod'
-import { type Address, formatAddress, parseAddress } from '../../base/address.ts'
+import { type Address, formatAddress, parseAddress } from '../../base/net/address.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Credentials } from '../membership/registry.ts'
 

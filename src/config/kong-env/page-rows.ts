@@ -1,6 +1,7 @@
 // Kong's variables for its Manager. Troop's page takes its place, and is a part of the Admin API.
-import { covers, formatListeners, type Listener } from '../../base/listener.ts'
-import { parseOrigin } from '../../base/url.ts'
+
+import { parseOrigin } from '../../base/http/url.ts'
+import { covers, formatListeners, type Listener } from '../../base/net/listener.ts'
 import { settings } from '../settings.ts'
 import { parseListeners } from '../value.ts'
 import { type Context, each, type Outcome, type Row, translated, unneeded } from './row.ts'

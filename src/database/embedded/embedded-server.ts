@@ -17,7 +17,7 @@ import {
 } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { ContainerLock } from '../../base/os/container-lock.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { canBind } from '../../base/os/port.ts'

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { backoffMs } from '../../base/backoff.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { homeDir } from '../../base/os/home.ts'
 import { EmbeddedPostgresFailed, WaitInterrupted } from '../errors.ts'
 import { findBlockedDir, serverAccount } from './embedded-account.ts'

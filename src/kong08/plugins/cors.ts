@@ -1,7 +1,8 @@
 // cors as in Kong 0.8: with one origin, and every OPTIONS request is a preflight.
+
+import { parseOrigin } from '../../base/http/url.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { parseOrigin } from '../../base/url.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { headerValue } from '../../plugin-kit/auth/identity.ts'

@@ -1,7 +1,7 @@
 // ip-restriction as in Kong 0.8: with one list, and its own refusal.
 
-import { faultOfRange } from '../../base/address-list.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
+import { faultOfRange } from '../../base/net/address-list.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { faultOfPreparation } from '../../plugin-kit/preparation.ts'

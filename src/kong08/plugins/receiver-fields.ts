@@ -1,6 +1,7 @@
 // The fields with which plugins of Kong 0.8 name a receiver, time their connections, and choose severities.
-import { isPort, parseHost } from '../../base/address.ts'
+
 import type { Json } from '../../base/json.ts'
+import { isPort, parseHost } from '../../base/net/address.ts'
 import { defaultKeepaliveMs, defaultTimeoutMs, receiverHost } from '../../plugin-kit/logging/record-queues.ts'
 import { defaultSeverity, severities } from '../../plugin-kit/logging/syslog-message.ts'
 import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'

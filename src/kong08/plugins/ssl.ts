@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import { codeOf } from '../../base/errors.ts'
-import { forwardedScheme } from '../../base/forwarded-proto.ts'
+import { forwardedScheme } from '../../base/http/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'

@@ -1,5 +1,5 @@
 // The match of a request to an API, and the request that its plugins see (docs/kong-0.8.md).
-import { forwardedScheme, type Scheme } from '../../base/forwarded-proto.ts'
+import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
 import { headerFlags } from '../../proxy/http/field-names.ts'

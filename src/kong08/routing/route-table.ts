@@ -1,7 +1,8 @@
 // Indexes of APIs by host and path, updated API by API. A lookup takes a step for each label of the host and each
 // segment of the path, however many APIs there are.
-import { comparedName } from '../../base/host-name.ts'
+
 import type { Row } from '../../base/json.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import { addRow, byAge, removeRow, SegmentTrie } from './segment-trie.ts'
 
 export class RouteTable {

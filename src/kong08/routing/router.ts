@@ -1,7 +1,8 @@
 // Matches requests to APIs: by host first, by path only if no host matches (docs/kong-0.8.md). A projection of the
 // table `apis`, patched row by row.
-import { comparedName } from '../../base/host-name.ts'
+
 import type { Row } from '../../base/json.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import type { Projection, ProjectionBuilder } from '../../catalog/catalog.ts'
 import { headerFlags } from '../../proxy/http/field-names.ts'
 import type { Headers } from '../../proxy/http/headers.ts'

@@ -3,8 +3,8 @@
 
 import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
-import { unbracketed } from '../../base/address.ts'
 import { memoize } from '../../base/memoize.ts'
+import { unbracketed } from '../../base/net/address.ts'
 import {
   BodyTooLarge,
   HttpTransport,

@@ -1,6 +1,6 @@
 // Facts about the client's request, which `kong.request`, `kong.client` and `ngx.var` report.
 import type { TLSSocket } from 'node:tls'
-import { comparedName } from '../../base/host-name.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { toBytes } from '../runtime/values.ts'

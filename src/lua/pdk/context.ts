@@ -1,7 +1,7 @@
 // The situation of one call of Lua: the code's owner, the phase and the request. Each function of the PDK receives it.
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
-import type { SharedDictionary } from '../../base/shared-dictionary.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { SharedDictionary } from '../../base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../plugin-api/host.ts'
 import type { NodeHost } from '../../plugin-api/shipped.ts'
 import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'

@@ -1,6 +1,6 @@
 // `kong.log`, `ngx.log` and `print` write to the node's log output. `kong.log` also reads and changes the log record.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
-import type { LogLevel } from '../../base/logger.ts'
+import type { LogLevel } from '../../base/logs/logger.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'

@@ -1,4 +1,4 @@
-import { http } from '../../base/http.ts'
+import { http } from '../../base/http/http.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { encodeJson } from '../modules/json.ts'
 import { LuaFault } from '../runtime/errors.ts'

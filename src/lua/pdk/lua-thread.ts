@@ -1,6 +1,6 @@
 // The Lua of one thread: its runtime, and the things that the calls of all plugins share.
 import { memoize } from '../../base/memoize.ts'
-import { SharedDictionary, sharedDictionaryBuffer } from '../../base/shared-dictionary.ts'
+import { SharedDictionary, sharedDictionaryBuffer } from '../../base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../plugin-api/host.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import type { NodeHost } from '../../plugin-api/shipped.ts'

@@ -1,5 +1,5 @@
 // `ngx.shared`: dictionaries that all workers of a node share. Every name exists, so no dictionary has to be declared.
-import type { DictionaryEntry } from '../../base/shared-dictionary.ts'
+import type { DictionaryEntry } from '../../base/threads/shared-dictionary.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { formatNumber, type LuaValue, numberArgument } from '../runtime/values.ts'
 import type { PdkContext, PdkFunction } from './context.ts'

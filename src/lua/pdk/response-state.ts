@@ -1,6 +1,6 @@
 // The response as Lua sees it. Until the real one exists, Lua's changes are kept here.
-import { formatError, preferredType } from '../../base/error-formats.ts'
-import { grpcCodeOf, grpcFields } from '../../base/grpc-codes.ts'
+import { formatError, preferredType } from '../../base/http/error-formats.ts'
+import { grpcCodeOf, grpcFields } from '../../base/http/grpc-codes.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import type { PluginResponse } from '../../plugin-api/response.ts'

@@ -2,7 +2,7 @@
 import { basename } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
 import type { Json } from '../../base/json.ts'
-import { silentLogger } from '../../base/logger.ts'
+import { silentLogger } from '../../base/logs/logger.ts'
 import { memoize } from '../../base/memoize.ts'
 import { once } from '../../base/packages.ts'
 import { systemRandom } from '../../base/random.ts'

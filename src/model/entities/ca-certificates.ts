@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { whyTlsRefuses } from '../../base/certificate.ts'
+import { whyTlsRefuses } from '../../base/net/certificate.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, required, text } from '../fields.ts'
 import { certificate } from '../formats.ts'

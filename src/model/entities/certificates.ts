@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { whyTlsRefuses } from '../../base/certificate.ts'
 import type { Json, Row } from '../../base/json.ts'
+import { whyTlsRefuses } from '../../base/net/certificate.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, list, required, sni, text } from '../fields.ts'
 import { certificate, isVaultReference, privateKey } from '../formats.ts'

@@ -4,7 +4,7 @@
 //   choice      = term { "||" term }
 //   term        = [ "!" ] "(" expression ")" | left operator literal
 //   left        = field | ( "lower" | "any" ) "(" left ")"
-import { comparedName } from '../../base/host-name.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import type { Comparison, Expression, Junction, Operator, Test } from './expression.ts'
 import { readLiteral } from './literal.ts'
 import { Scanner } from './scanner.ts'

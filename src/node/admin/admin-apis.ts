@@ -3,6 +3,9 @@
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../admin/kong3/admin.ts'
 import { findExposed } from '../../admin/server/guard.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
+import type { CleanupStack } from '../../base/cleanup-stack.ts'
+import { codeOf } from '../../base/errors.ts'
+import { isObject, type Json } from '../../base/json.ts'
 import {
   type Address,
   formatAddress,
@@ -10,11 +13,8 @@ import {
   isLoopback,
   parseAddress,
   reachableAddress,
-} from '../../base/address.ts'
-import type { CleanupStack } from '../../base/cleanup-stack.ts'
-import { codeOf } from '../../base/errors.ts'
-import { isObject, type Json } from '../../base/json.ts'
-import { type Listener, nameListeners } from '../../base/listener.ts'
+} from '../../base/net/address.ts'
+import { type Listener, nameListeners } from '../../base/net/listener.ts'
 import type { Config } from '../../config/config.ts'
 import { adminSettings, listenerSettings, listenersOf } from '../../config/listeners.ts'
 import { createKong08Admin, type Kong08AdminOptions } from '../../kong08/admin/admin.ts'

@@ -4,8 +4,8 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
-import { LogThrottle } from '../../base/log-throttle.ts'
-import type { Logger } from '../../base/logger.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { DataRateMonitor, type MinDataRate } from '../../proxy/inbound/data-rate-monitor.ts'
 import type { AdminAccessLog } from './admin-access-log.ts'
 

@@ -1,6 +1,6 @@
 // The interfaces of the datastore that an agent uses, and their Postgres implementations.
 import type { Clock } from '../../base/clock.ts'
-import { type Logger, silentLogger } from '../../base/logger.ts'
+import { type Logger, silentLogger } from '../../base/logs/logger.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import type { Registry } from '../../cluster/membership/registry.ts'
 import type { Database } from '../../database/database.ts'

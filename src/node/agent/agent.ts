@@ -1,8 +1,8 @@
 // The main thread of a node: connects the store, the log's follower, the cluster and the catalog.
 
-import type { Address } from '../../base/address.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { describeError } from '../../base/errors.ts'
+import type { Address } from '../../base/net/address.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { Cluster, type ClusterOptions } from '../../cluster/cluster.ts'

@@ -1,7 +1,7 @@
 // Keeps the indexes of the log built, in the background. An update or the restore of a dump can leave one missing.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Database } from '../../database/database.ts'
 import { buildLogIndexes } from '../../database/log-indexes.ts'
 

@@ -2,7 +2,7 @@
 // deletion makes a revoked credential valid again, so the operator must learn which changes to make again.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type EventPages, type LoggedChange, toLoggedChange } from '../../event-log/event-pages.ts'

@@ -1,7 +1,7 @@
 // Keeps the receipt up to date, and loads the catalog from the local copy if the receipt of the last run permits that.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { SavedLife } from '../../cluster/delivery/receipts.ts'

@@ -1,10 +1,11 @@
 // Brings an agent to the point where it may serve: from Postgres if that is usable, else from the local copy, else it waits.
 // After a start from the copy, it runs the skipped steps when Postgres returns.
-import type { Address } from '../../base/address.ts'
+
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Address } from '../../base/net/address.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Registry } from '../../cluster/membership/registry.ts'
 import { asRefusalOfWrites } from '../../database/gate.ts'

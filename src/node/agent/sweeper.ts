@@ -1,7 +1,7 @@
 // Deletes expired rows. All nodes do this, and skip rows that another one is deleting.
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Database } from '../../database/database.ts'
 import { isExpired } from '../../store/expiry.ts'

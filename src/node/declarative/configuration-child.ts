@@ -1,9 +1,9 @@
 // The process of configuration-processes.ts. It has a connection of its own to the datastore.
 import { flushCompileCache } from 'node:module'
 import { systemClock as clock } from '../../base/clock.ts'
-import { silentLogger } from '../../base/logger.ts'
+import { silentLogger } from '../../base/logs/logger.ts'
 import { systemRandom as random } from '../../base/random.ts'
-import { portOf, ThreadRpc } from '../../base/thread-rpc.ts'
+import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import { Database } from '../../database/database.ts'
 import { neededMigrations, ownModules } from '../../database/migrate.ts'
 import { GatewayConfiguration } from '../../declarative/configuration.ts'

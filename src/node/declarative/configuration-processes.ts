@@ -3,7 +3,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { TroopError } from '../../base/errors.ts'
-import { portOf, ThreadRpc } from '../../base/thread-rpc.ts'
+import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { DatabaseOptions } from '../../database/database.ts'
 import { OutcomeUnknown } from '../../database/errors.ts'
 import type { ConfigurationService, RunApart } from '../../declarative/configuration-service.ts'

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type { LogView } from '../../admin/server/log-view.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import { readAppliedFile } from '../../declarative/applied-file.ts'
 import { charactersOf, createRun, type RunApart } from '../../declarative/configuration-service.ts'

@@ -1,7 +1,7 @@
 // Reads files again whenever they have changed, once they are complete.
 import { stat } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { findWriter } from '../../base/os/process.ts'
 import { type NamedFile, readFiles } from '../../declarative/input-files.ts'
 import { FilesRefused } from '../host/errors.ts'

@@ -1,7 +1,7 @@
 // Describes a node for the comparison with its receipt, which decides whether it may start from its copy.
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
-import { formatAddress } from '../../base/address.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import type { Config } from '../../config/config.ts'
 import type { MigrationModule } from '../../database/migrate.ts'

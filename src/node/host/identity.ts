@@ -1,7 +1,7 @@
 // The name and the address under which a node registers.
 import { hostname, networkInterfaces } from 'node:os'
-import { formatAddress } from '../../base/address.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { advertisedAddress } from '../../cluster/membership/advertised.ts'

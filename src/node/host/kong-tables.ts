@@ -1,6 +1,6 @@
 // Explains why a gateway is empty although its database holds a configuration of Kong.
 import { sql } from 'kysely'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Database } from '../../database/database.ts'
 import type { Placement } from '../../database/placement.ts'
 

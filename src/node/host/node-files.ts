@@ -2,8 +2,8 @@
 // files that have not changed for days, so the node writes them again.
 import { mkdir, rm, stat } from 'node:fs/promises'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { LogThrottle } from '../../base/log-throttle.ts'
-import type { Logger } from '../../base/logger.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { ContainerLock } from '../../base/os/container-lock.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import type { PidLockFile } from '../../base/os/pid-lock-file.ts'

@@ -2,7 +2,7 @@
 import { dirname } from 'node:path'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'

@@ -1,8 +1,9 @@
 // Checks that a node's ports are free. Workers share ports with SO_REUSEPORT, so a second node could silently take half
 // of the connections. An exclusive bind detects that.
-import { formatAddress } from '../../base/address.ts'
+
 import { codeOf } from '../../base/errors.ts'
-import type { Listener } from '../../base/listener.ts'
+import { formatAddress } from '../../base/net/address.ts'
+import type { Listener } from '../../base/net/listener.ts'
 import { bindOptions, canBind, tryPort } from '../../base/os/port.ts'
 import { PortTaken, type TakenPort } from './errors.ts'
 

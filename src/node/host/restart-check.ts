@@ -2,7 +2,7 @@
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { systemClock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { silentLogger } from '../../base/logger.ts'
+import { silentLogger } from '../../base/logs/logger.ts'
 import { systemRandom } from '../../base/random.ts'
 import { appliedNames, type LoadedConfig } from '../../config/config.ts'
 import { readCopyId } from '../../control/token.ts'

@@ -1,7 +1,7 @@
 // Reads the files with secrets again while the node runs, so that a rotation needs no reload.
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { type Config, rotatedConfig } from '../../config/config.ts'
 import type { ConfigIssue } from '../../config/errors.ts'
 import { listSecretFiles } from '../../config/secret-files.ts'

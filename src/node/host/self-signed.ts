@@ -1,7 +1,7 @@
 // Creates a self-signed certificate, so that the TLS listener works without configuration. Node can only read
 // certificates, so this encodes the necessary fields of RFC 5280 in DER.
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
-import { bits, element, integer, oid, sequence } from '../../base/der.ts'
+import { bits, element, integer, oid, sequence } from '../../base/net/der.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 
 export interface SelfSignedOptions {

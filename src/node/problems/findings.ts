@@ -1,6 +1,6 @@
 // The findings about all rows, as problems at a given time.
 
-import { describeEnd } from '../../base/certificate.ts'
+import { describeEnd } from '../../base/net/certificate.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import type { Finding } from './row-checks.ts'
 

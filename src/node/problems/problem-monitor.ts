@@ -5,7 +5,7 @@
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import { gatewayTables } from '../../model/stored.ts'

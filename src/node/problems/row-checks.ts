@@ -1,7 +1,7 @@
 // What can be wrong with stored rows, table by table. Each check asks the code that runs the row in a worker.
 
-import { type Validity, validityOf } from '../../base/certificate.ts'
 import type { Json, Row } from '../../base/json.ts'
+import { type Validity, validityOf } from '../../base/net/certificate.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { isPlaceholder, placeholderStarts } from '../../model/placeholder-secrets.ts'
 import { findPatternFault } from '../../model/route-patterns.ts'

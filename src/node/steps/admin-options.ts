@@ -1,7 +1,7 @@
 // Connects the Admin APIs and the status listener with the parts of the node. A reload calls for the options again.
 import { hostname } from 'node:os'
-import { Deadline } from '../../base/deadline.ts'
 import type { JsonObject } from '../../base/json.ts'
+import { Deadline } from '../../base/threads/deadline.ts'
 import { maskConfiguration } from '../../config/config.ts'
 import { ChangeLog } from '../../history/change-log.ts'
 import { readTransactions } from '../../history/transaction-search.ts'

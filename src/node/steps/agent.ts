@@ -1,7 +1,7 @@
 // Puts the agent together, with the health checks that its catalog feeds. Nothing reaches Postgres or other nodes yet.
 import assert from 'node:assert/strict'
 import { HealthMonitor } from '../../balancing/health-monitor.ts'
-import { deadlineBuffer } from '../../base/deadline.ts'
+import { deadlineBuffer } from '../../base/threads/deadline.ts'
 import type { ClusterOptions } from '../../cluster/cluster.ts'
 import { parseKeys } from '../../cluster/transport/keys.ts'
 import { TlsTransport } from '../../cluster/transport/tls-transport.ts'

@@ -1,6 +1,6 @@
 // Opens the port on which commands such as `troop status` and `troop reload` reach the node.
 import assert from 'node:assert/strict'
-import { formatAddress } from '../../base/address.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import type { ControlMethods, NodeStatus, Stopping } from '../../control/control.ts'
 import { createControlServer } from '../../control/server.ts'
 import { makeToken } from '../../control/token.ts'

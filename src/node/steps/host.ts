@@ -1,6 +1,7 @@
 // The first step of a start: the working directory, the pid file, the log and the signals. It also checks that the ports are free.
-import { type Address, formatAddress } from '../../base/address.ts'
+
 import { systemClock } from '../../base/clock.ts'
+import { type Address, formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { Config } from '../../config/config.ts'

@@ -1,7 +1,7 @@
 // Whether a node starts, serves or stops, and what a stop means in each of these states.
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { systemClock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import { DrainDelay } from '../host/drain-delay.ts'
 import { StartInterrupted } from '../host/errors.ts'
 

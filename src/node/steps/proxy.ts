@@ -1,5 +1,5 @@
 // Opens the ports of the proxy. From here on the node takes traffic.
-import { nameListeners } from '../../base/listener.ts'
+import { nameListeners } from '../../base/net/listener.ts'
 import { listenerSettings } from '../../config/listeners.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 import { pageUrl } from '../admin/admin-apis.ts'

@@ -1,7 +1,7 @@
 // The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the logs.
 
-import type { LogTarget, WriteLines } from '../../base/line-buffer.ts'
-import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/thread-rpc.ts'
+import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
+import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { Writer } from '../../plugin-api/host.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
 import { CountersAway, WriteFailed } from '../host/errors.ts'

@@ -1,6 +1,6 @@
 // Sends a worker's lines to the agent, which writes them.
-import type { WriteLines } from '../../base/line-buffer.ts'
-import { countLines } from '../../base/line-sink.ts'
+import type { WriteLines } from '../../base/logs/line-buffer.ts'
+import { countLines } from '../../base/logs/line-sink.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { waitingBytesMax } from '../../plugin-kit/logging/log-writer.ts'

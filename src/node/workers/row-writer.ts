@@ -1,6 +1,6 @@
 // Writes rows on behalf of plugins.
 import type { Row } from '../../base/json.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Where, Writer } from '../../plugin-api/host.ts'
 import type { Store, WriteResult } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'

@@ -2,7 +2,7 @@
 // removed ones move to that sum, so that it never falls.
 
 import type { Row } from '../../base/json.ts'
-import { sumArrays } from '../../base/shared-counters.ts'
+import { sumArrays } from '../../base/threads/shared-counters.ts'
 import type { ChangeListener, ChangeMessage, Changes } from '../../catalog/change-broadcaster.ts'
 import { byAge } from '../../kong08/routing/segment-trie.ts'
 import { SubjectCounts, SubjectSlots, slotCounters } from '../../proxy/stats/subject-counters.ts'

@@ -1,6 +1,6 @@
 // The logger of a worker. The agent writes its lines, because it owns the file and reopens it.
 import { describeError } from '../../base/errors.ts'
-import type { LogFields, Logger, LogLevel } from '../../base/logger.ts'
+import type { LogFields, Logger, LogLevel } from '../../base/logs/logger.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 
 const severity: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }

@@ -1,7 +1,7 @@
 // Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
 import type { BalancingEnd } from '../../balancing/balancing.ts'
-import type { Listener } from '../../base/listener.ts'
-import type { LogFields, LogLevel } from '../../base/logger.ts'
+import type { LogFields, LogLevel } from '../../base/logs/logger.ts'
+import type { Listener } from '../../base/net/listener.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
 import type { PublicConfig } from '../../config/config.ts'
 import type { OutgoingProxyOptions } from '../../plugin-api/host.ts'
@@ -55,9 +55,9 @@ export interface WorkerSetup {
   readonly subjectSlots: Readonly<Record<SubjectKind, SharedArrayBuffer>>
   /** Request counts of all workers, see counters/local-counters.ts. */
   readonly localCounters: SharedArrayBuffer
-  /** See base/shared-cache.ts. */
+  /** See base/threads/shared-cache.ts. */
   readonly responseCache: SharedArrayBuffer
-  /** For `ngx.shared`, see base/shared-dictionary.ts. */
+  /** For `ngx.shared`, see base/threads/shared-dictionary.ts. */
   readonly luaMemory: SharedArrayBuffer
   /** The running plugin and its request, see proxy/pipeline/plugin-activity-tracker.ts. */
   readonly pluginActivity: SharedArrayBuffer
@@ -67,7 +67,7 @@ export interface WorkerSetup {
   readonly reusePort: boolean
   /** 48 random bytes, shared so that each worker can resume the TLS sessions of the others. */
   readonly ticketKeys: Uint8Array
-  /** The worker refuses requests after this deadline (base/deadline.ts). */
+  /** The worker refuses requests after this deadline (base/threads/deadline.ts). */
   readonly freshness: SharedArrayBuffer | undefined
   readonly proxy: ProxySetup
   readonly version: string

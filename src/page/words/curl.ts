@@ -1,5 +1,5 @@
 // Reads a request that is pasted as a URL or as a curl command, and writes words for a shell.
-import { parseCurlCommand, requestOf } from '../../base/curl-command.ts'
+import { parseCurlCommand, requestOf } from '../../base/http/curl-command.ts'
 
 export interface PastedRequest {
   readonly method: string

@@ -1,6 +1,6 @@
 // Stands in for passwords in memory: a digest under a random key that lives as long as its thread.
 import type { Random } from '../../base/random.ts'
-import { type Hash, sipHash } from '../../base/sip-hash.ts'
+import { type Hash, sipHash } from '../../base/threads/sip-hash.ts'
 
 const keyBytes = 16
 

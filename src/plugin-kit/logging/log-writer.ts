@@ -1,8 +1,8 @@
 // Writes the lines of the access logs and of file-log. A node has one writer, in its agent, to which all workers send.
-import type { LogTarget, WriteLines } from '../../base/line-buffer.ts'
-import { LineSink, type LineSource } from '../../base/line-sink.ts'
-import type { LogFile } from '../../base/logger.ts'
-import { outputName, StandardStream } from '../../base/standard-stream.ts'
+import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
+import { LineSink, type LineSource } from '../../base/logs/line-sink.ts'
+import type { LogFile } from '../../base/logs/logger.ts'
+import { outputName, StandardStream } from '../../base/logs/standard-stream.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
 import { FailureLog } from '../failure-log.ts'
 import { droppedSentence } from './record-queue.ts'

@@ -1,6 +1,6 @@
 // Fields of plugins for routes that send records to a server.
 
-import { parseHost } from '../../base/address.ts'
+import { parseHost } from '../../base/net/address.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, integer, text } from '../../model/fields.ts'
 import type { Format } from '../../model/schema.ts'

@@ -2,7 +2,7 @@
 import { type BackoffOptions, backoffMs } from '../../base/backoff.ts'
 import type { Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
-import type { LogFields } from '../../base/logger.ts'
+import type { LogFields } from '../../base/logs/logger.ts'
 import { Throttle } from '../../base/throttle.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
 import { FailureLog } from '../failure-log.ts'

@@ -1,8 +1,9 @@
 // What logging plugins share: the times of their connections, and the queues of one worker.
-import { parseHost } from '../../base/address.ts'
+
 import type { Clock } from '../../base/clock.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
+import { parseHost } from '../../base/net/address.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
 import type { Phases } from '../../plugin-api/plugin.ts'
 import type { LogRecord, PluginRequest, RequestTimes } from '../../plugin-api/request.ts'

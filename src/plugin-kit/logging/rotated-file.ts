@@ -1,10 +1,10 @@
 // A file for the lines of requests, which is begun again when it was moved away. It is written in the thread pool, so a slow
 // disk holds up one thread of the pool and nothing else.
 import { type FileHandle, open, stat } from 'node:fs/promises'
-import { appendFlags } from '../../base/blocking-file.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Destination } from '../../base/line-sink.ts'
+import { appendFlags } from '../../base/logs/blocking-file.ts'
+import type { Destination } from '../../base/logs/line-sink.ts'
 
 /** Interval of the check whether the file was moved away. A rotation loses no lines. */
 const checkEveryMs = 1000

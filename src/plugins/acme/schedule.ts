@@ -1,7 +1,7 @@
 // Decides when a certificate is renewed, and when a failed order is repeated.
 import { createHash, type X509Certificate } from 'node:crypto'
-import type { Validity } from '../../base/certificate.ts'
-import { contentOf, oid } from '../../base/der.ts'
+import type { Validity } from '../../base/net/certificate.ts'
+import { contentOf, oid } from '../../base/net/der.ts'
 
 /** The window in which the issuer wants a certificate to be renewed. */
 export interface Advice extends Validity {

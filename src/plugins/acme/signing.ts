@@ -1,8 +1,8 @@
 // Keys, and the messages that they sign: requests to the issuer (RFC 7515) and requests for certificates (RFC 2986).
 import { createHash, createHmac, createPublicKey, generateKeyPair, type KeyObject, sign } from 'node:crypto'
 import { promisify } from 'node:util'
-import { bits, element, integer, oid, sequence } from '../../base/der.ts'
 import type { JsonObject } from '../../base/json.ts'
+import { bits, element, integer, oid, sequence } from '../../base/net/der.ts'
 
 const curveBits: Readonly<Record<string, number>> = { 'P-256': 256, 'P-384': 384, 'P-521': 512 }
 

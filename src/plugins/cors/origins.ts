@@ -1,6 +1,6 @@
 // The origins that a configuration allows: texts, texts with `*`, and regular expressions.
 import { describeError } from '../../base/errors.ts'
-import { parseOrigin } from '../../base/url.ts'
+import { parseOrigin } from '../../base/http/url.ts'
 import { Fault } from '../../model/fault.ts'
 import { faultOfRegex } from '../../model/regex.ts'
 import { compilePattern } from '../../plugin-kit/pattern.ts'

@@ -1,5 +1,5 @@
 // The phases of file-log, for routes and for APIs.
-import { LineBuffer, type LogTarget } from '../../base/line-buffer.ts'
+import { LineBuffer, type LogTarget } from '../../base/logs/line-buffer.ts'
 import type { Phases } from '../../plugin-api/plugin.ts'
 import type { LogRecord, PluginRequest } from '../../plugin-api/request.ts'
 import type { NodeHost } from '../../plugin-api/shipped.ts'

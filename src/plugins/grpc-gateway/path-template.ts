@@ -1,5 +1,5 @@
 // The paths of `google.api.http`, such as `/v1/{name=shelves/*}/books/{id}:move` (google/api/http.proto).
-import { normalizePath } from '../../base/request-path.ts'
+import { normalizePath } from '../../base/http/request-path.ts'
 
 interface Variable {
   /** The path of a field, such as `book.id`. */

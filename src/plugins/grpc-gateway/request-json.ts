@@ -1,6 +1,6 @@
 // Gathers the message of a call from the body, the query and the path of a request, as JSON.
 import type { Field, Type } from 'protobufjs'
-import { parseQuery } from '../../base/query.ts'
+import { parseQuery } from '../../base/http/query.ts'
 
 export interface RequestParts {
   /** By the names of fields. */

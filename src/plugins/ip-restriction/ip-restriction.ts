@@ -1,8 +1,8 @@
 // Allows or refuses requests and connections by client address.
 import { isIP } from 'node:net'
-import { AddressList } from '../../base/address-list.ts'
 import type { Json } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
+import { AddressList } from '../../base/net/address-list.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, list, record, text } from '../../model/fields.ts'
 import { ipRange } from '../../model/formats.ts'

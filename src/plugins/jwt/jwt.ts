@@ -1,6 +1,6 @@
 // Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
 
-import { cookieOf } from '../../base/cookie.ts'
+import { cookieOf } from '../../base/http/cookie.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { described, flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'

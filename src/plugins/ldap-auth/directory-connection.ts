@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type SecureContext } from 'node:tls'
 import { type Clock, withTimeout } from '../../base/clock.ts'
-import { extentOf } from '../../base/der.ts'
+import { extentOf } from '../../base/net/der.ts'
 import { type Answer, bindRequest, parseAnswer, startTlsRequest, unbindRequest } from './message.ts'
 
 /** Address and encryption of an LDAP server. */

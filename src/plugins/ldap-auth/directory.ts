@@ -1,8 +1,9 @@
 // Checks passwords on one LDAP server, over a pool of connections per worker thread.
-import { formatAddress } from '../../base/address.ts'
+
 import type { Timer } from '../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { TroopError } from '../../base/errors.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import { type ConnectionOptions, DirectoryConnection } from './directory-connection.ts'
 import type { Answer } from './message.ts'
 

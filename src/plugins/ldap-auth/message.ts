@@ -1,5 +1,5 @@
 // Encodes and parses the LDAP messages (RFC 4511) of a login.
-import { type Element, element, elementsOf, integer, numberOf, tags, text } from '../../base/der.ts'
+import { type Element, element, elementsOf, integer, numberOf, tags, text } from '../../base/net/der.ts'
 
 const version = 3
 const startTlsName = '1.3.6.1.4.1.1466.20037'

@@ -1,9 +1,9 @@
 // Identifies requests by the certificate of their connection.
 import type { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
-import { comparedName } from '../../base/host-name.ts'
 import type { Row } from '../../base/json.ts'
-import { LogThrottle } from '../../base/log-throttle.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import type { View } from '../../catalog/catalog.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
 import { type AccessTools, andThen, Refusal } from '../../plugin-api/plugin.ts'

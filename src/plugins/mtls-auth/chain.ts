@@ -1,7 +1,7 @@
 // Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the route, and can
 // change while a connection is open.
 import type { X509Certificate } from 'node:crypto'
-import { limitOf, partsOf, tags } from '../../base/der.ts'
+import { limitOf, partsOf, tags } from '../../base/net/der.ts'
 import { meetsConstraints } from './name-constraints.ts'
 import { meetsPolicies } from './policies.ts'
 import {

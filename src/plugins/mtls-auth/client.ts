@@ -1,10 +1,10 @@
 // Identifies the client of a connection, once for each connection and set of authorities.
 import { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
-import { partsOf } from '../../base/der.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
+import { partsOf } from '../../base/net/der.ts'
 import { type Chain, type Trust, verifyChain } from './chain.ts'
 import { extensionOf, textTags } from './x509.ts'
 

@@ -1,7 +1,7 @@
 // Checks the names of a certificate against the name constraints of an authority above it (RFC 5280, 4.2.1.10).
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import { type Element, hexOf, partAt, partsOf, readElement } from '../../base/der.ts'
+import { type Element, hexOf, partAt, partsOf, readElement } from '../../base/net/der.ts'
 import { extensionOf, fieldsOf, nameTags, textTags } from './x509.ts'
 
 /** A GeneralName. */

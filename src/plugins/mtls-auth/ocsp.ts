@@ -10,7 +10,7 @@ import {
   sequence,
   tags,
   timeOf,
-} from '../../base/der.ts'
+} from '../../base/net/der.ts'
 import type { Chain } from './chain.ts'
 import { extensionOf, fieldsOf, isIssuedBy, isSignedBy, isValidAt } from './x509.ts'
 

@@ -1,6 +1,6 @@
 // Follows the policies of a chain (RFC 5280, 6.1). Troop accepts every policy, so they count only if a certificate demands one.
 import type { X509Certificate } from 'node:crypto'
-import { hexOf, limitOf, partAt, partsOf } from '../../base/der.ts'
+import { hexOf, limitOf, partAt, partsOf } from '../../base/net/der.ts'
 import { extensionIds, extensionOf, fieldsOf, isSelfIssued } from './x509.ts'
 
 /** How many further authorities may follow before a limit takes effect. */

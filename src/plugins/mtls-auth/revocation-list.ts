@@ -1,6 +1,6 @@
 // Reads a certificate revocation list (RFC 5280, 5).
 import type { X509Certificate } from 'node:crypto'
-import { type Element, hexOf, partAt, partsOf, readElement, tags, timeOf } from '../../base/der.ts'
+import { type Element, hexOf, partAt, partsOf, readElement, tags, timeOf } from '../../base/net/der.ts'
 import { extensionOf, extensionsIn, fieldsOf, isSignedBy, nameTags } from './x509.ts'
 
 export interface RevocationList {

@@ -1,9 +1,9 @@
 // Asks the issuer of a verified certificate whether it has revoked it: by OCSP, or else by its list.
 import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
-import { partAt, readElement } from '../../base/der.ts'
 import { describeError } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
+import { partAt, readElement } from '../../base/net/der.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { type HttpCall, HttpClient } from '../../plugin-kit/http-client.ts'

@@ -1,7 +1,7 @@
 // Reads the fields and extensions of certificates (RFC 5280, 4), and checks signatures in their format.
 import { verify, type X509Certificate } from 'node:crypto'
-import { type Element, hexOf, partAt, partsOf, readElement, tags } from '../../base/der.ts'
 import { memoize } from '../../base/memoize.ts'
+import { type Element, hexOf, partAt, partsOf, readElement, tags } from '../../base/net/der.ts'
 
 export interface Extension {
   readonly isCritical: boolean

@@ -1,5 +1,5 @@
 // The two OAuth endpoints and the checks that they share.
-import { forwardedScheme } from '../../base/forwarded-proto.ts'
+import { forwardedScheme } from '../../base/http/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { isSame } from './client.ts'

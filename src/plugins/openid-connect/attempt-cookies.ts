@@ -1,6 +1,6 @@
 // Keeps sign-ins that are under way in cookies. Parallel requests cannot count each other's cookies, so the cookie of an
 // attempt is small, and long targets share a few cookies with fixed names.
-import { cookieOf, cookiePairs } from '../../base/cookie.ts'
+import { cookieOf, cookiePairs } from '../../base/http/cookie.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { attemptCookie } from './cookies.ts'
 import type { Settings } from './settings.ts'

@@ -1,5 +1,5 @@
 // The cookie of a session, and the cookies of sign-ins that are under way. Each holds a random secret, and no token.
-import { cookiePairs, cookieValues } from '../../base/cookie.ts'
+import { cookiePairs, cookieValues } from '../../base/http/cookie.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import type { Settings } from './settings.ts'

@@ -1,7 +1,7 @@
 // The cache key: requests with the same key get the same stored response. It has the request both as the client sent it
 // and as it goes upstream, because routes and plugins move parts of it to other places, where the service still reads them.
-import { cookiePairs } from '../../base/cookie.ts'
-import { type CacheKey, SharedCache } from '../../base/shared-cache.ts'
+import { cookiePairs } from '../../base/http/cookie.ts'
+import { type CacheKey, SharedCache } from '../../base/threads/shared-cache.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { Parameters } from '../../plugin-kit/query.ts'
 

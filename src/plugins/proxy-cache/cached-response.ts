@@ -1,5 +1,5 @@
 // A response as it stands in the cache: a head in JSON, then the body.
-import type { SharedCache } from '../../base/shared-cache.ts'
+import type { SharedCache } from '../../base/threads/shared-cache.ts'
 import type { Freshness } from './cache-control.ts'
 
 export interface CachedHead extends Freshness {

@@ -1,6 +1,6 @@
 // Answers repeated requests from memory.
 import type { JsonObject } from '../../base/json.ts'
-import { SharedCache, sharedCacheBuffer } from '../../base/shared-cache.ts'
+import { SharedCache, sharedCacheBuffer } from '../../base/threads/shared-cache.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, integer, list, record, required, text } from '../../model/fields.ts'
 import { andThen, Refusal } from '../../plugin-api/plugin.ts'

@@ -1,8 +1,8 @@
 // Stores the upstream's response, if the configuration and its headers allow it.
 
-import { withCharset } from '../../base/charset.ts'
+import { withCharset } from '../../base/http/charset.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { SharedCache } from '../../base/shared-cache.ts'
+import type { SharedCache } from '../../base/threads/shared-cache.ts'
 import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
 import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
 import { headerText } from './cache-key.ts'

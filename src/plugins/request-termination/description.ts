@@ -1,7 +1,7 @@
 // A response that shows the request as it arrived, and what it matched.
 import { hostname } from 'node:os'
+import { parseQuery } from '../../base/http/query.ts'
 import type { Json } from '../../base/json.ts'
-import { parseQuery } from '../../base/query.ts'
 import { loggedSubject } from '../../model/logged-row.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 

@@ -1,7 +1,7 @@
 // Responds to requests in place of the upstream.
 
+import { statusPage } from '../../base/http/status-page.ts'
 import type { JsonObject } from '../../base/json.ts'
-import { statusPage } from '../../base/status-page.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, record, text } from '../../model/fields.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'

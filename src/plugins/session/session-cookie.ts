@@ -1,5 +1,5 @@
 // The cookies of a session: `session` ends with the browser, `remember` may outlive it.
-import { cookieValues } from '../../base/cookie.ts'
+import { cookieValues } from '../../base/http/cookie.ts'
 import type { Random } from '../../base/random.ts'
 import type { PluginHeaders } from '../../plugin-api/request.ts'
 import { keyOf, seal, type Ticket, unseal } from './ticket.ts'

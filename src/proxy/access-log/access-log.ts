@@ -1,6 +1,6 @@
 // Writes a line for each request, without the secrets in its query and its referer.
 import type { Clock } from '../../base/clock.ts'
-import type { LineBuffer } from '../../base/line-buffer.ts'
+import type { LineBuffer } from '../../base/logs/line-buffer.ts'
 import { plainAddress } from '../http/client-address.ts'
 import { type AccessEntry, type AccessLogFormat, type LineFormat, lineFormats } from './line-formats.ts'
 import type { RequestHead } from './request-head.ts'

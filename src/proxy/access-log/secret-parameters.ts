@@ -1,6 +1,7 @@
 // The names of query parameters that carry credentials, and the masking of their values.
+
+import { decodeParameter } from '../../base/http/query.ts'
 import { isObject } from '../../base/json.ts'
-import { decodeParameter } from '../../base/query.ts'
 import type { Projection } from '../../catalog/catalog.ts'
 import { gatewayTables } from '../../model/stored.ts'
 

@@ -1,7 +1,7 @@
 // The client's address behind trusted proxies.
 import { isIP } from 'node:net'
-import { AddressList, faultOfRange } from '../../base/address-list.ts'
 import { TroopError } from '../../base/errors.ts'
+import { AddressList, faultOfRange } from '../../base/net/address-list.ts'
 import type { Headers } from './headers.ts'
 import type { IncomingRequest } from './request.ts'
 

@@ -1,7 +1,7 @@
 // One header line, validated when it is created. A line that was received is passed on as it is.
 
 import { detachText } from '../../base/detach-text.ts'
-import { http } from '../../base/http.ts'
+import { http } from '../../base/http/http.ts'
 import { type HeaderName, headerNameOf } from './field-names.ts'
 
 export class HeaderField {

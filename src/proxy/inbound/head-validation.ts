@@ -1,7 +1,7 @@
 // Validates requests more strictly than node:http, and names the reasons of those that node:http refuses.
 import type { IncomingMessage, ServerOptions } from 'node:http'
 import { codeOf } from '../../base/errors.ts'
-import { http } from '../../base/http.ts'
+import { http } from '../../base/http/http.ts'
 import type { RefusalReason } from '../http/errors.ts'
 import { canBeField } from '../http/header-field.ts'
 import type { HeadBounds } from './limits.ts'

@@ -1,5 +1,5 @@
 // Response heads as text, where node:http has no function for them.
-import { http } from '../../base/http.ts'
+import { http } from '../../base/http/http.ts'
 import { notInValue } from '../http/header-field.ts'
 import type { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'

@@ -1,8 +1,8 @@
 // The interface of the client side: it parses requests and gives each to a `RequestHandler`, with a `Reply` to respond
 // by.
 import type { Duplex } from 'node:stream'
-import type { Address } from '../../base/address.ts'
-import type { Listener } from '../../base/listener.ts'
+import type { Address } from '../../base/net/address.ts'
+import type { Listener } from '../../base/net/listener.ts'
 import type { Headers } from '../http/headers.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 

@@ -1,7 +1,7 @@
 // Parses the header of the PROXY protocol in versions 1 and 2, and writes it in version 1
 // (https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt).
 import { isIPv4, isIPv6 } from 'node:net'
-import { type Address, canonicalHost } from '../../base/address.ts'
+import { type Address, canonicalHost } from '../../base/net/address.ts'
 
 export interface ProxyHeader {
   readonly bytes: number

@@ -1,10 +1,10 @@
 // Makes a server read the header of the PROXY protocol before anything else. The client that a trusted load balancer names
 // becomes the peer of the socket, so the rest of the gateway treats the connection as if that client had opened it.
 import { isIPv6, type Server, type Socket } from 'node:net'
-import type { Address } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
-import { LogThrottle } from '../../base/log-throttle.ts'
-import type { Logger } from '../../base/logger.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Address } from '../../base/net/address.ts'
 import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
 
 export interface ProxyProtocolOptions {

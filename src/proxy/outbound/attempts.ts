@@ -1,8 +1,8 @@
 // Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure decides whether to
 // try again (Kong 3's `retries`).
 import { isIP } from 'node:net'
-import type { Deadline } from '../../base/deadline.ts'
 import { describeError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/threads/deadline.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
 import { type Attempt, type AttemptFailure, type AttemptOwner, isIdempotent } from './attempt.ts'

@@ -1,6 +1,6 @@
 // Finds out whether a host accepts connections, without sending it anything.
 import net, { type LookupFunction } from 'node:net'
-import type { Address } from '../../base/address.ts'
+import type { Address } from '../../base/net/address.ts'
 
 /** A host that drops the attempt delays the next look at its SRV records by this time. */
 const timeoutMs = 2000

@@ -7,8 +7,8 @@ import {
   type SecureContext,
 } from 'node:tls'
 import QuickLRU from 'quick-lru'
-import { trustedAuthorities } from '../../base/authorities.ts'
-import { certificateName } from '../../base/certificate.ts'
+import { trustedAuthorities } from '../../base/net/authorities.ts'
+import { certificateName } from '../../base/net/certificate.ts'
 import { UpstreamFailed } from '../http/errors.ts'
 import type { ClientCertificate, ServiceConnection } from '../http/upstream.ts'
 

@@ -2,9 +2,9 @@
 // service, the relay, and the plugins' `log` phase. A refused client gets no text, since its protocol is unknown: the connection
 // is closed, and the status is in the log record only.
 import type { Socket } from 'node:net'
-import { formatAddress } from '../../base/address.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { LogFields } from '../../base/logger.ts'
+import type { LogFields } from '../../base/logs/logger.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginConnection } from '../../plugin-api/request.ts'
 import { clientClosedRequest } from '../access-log/line-formats.ts'

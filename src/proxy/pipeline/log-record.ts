@@ -1,7 +1,7 @@
 // What the log records of all models say about a request.
 import type { TLSSocket } from 'node:tls'
+import { parseQuery } from '../../base/http/query.ts'
 import type { JsonObject } from '../../base/json.ts'
-import { parseQuery } from '../../base/query.ts'
 import type { RequestTimes } from '../../plugin-api/request.ts'
 import { statusOf } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'

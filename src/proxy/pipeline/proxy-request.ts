@@ -1,5 +1,5 @@
 // The request that plugins see and change before it goes upstream.
-import type { Scheme } from '../../base/forwarded-proto.ts'
+import type { Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
 import type { BodyLimit, BodyPipe, ResponseObserver } from '../../plugin-api/request.ts'
 import type { NodeRequest } from '../../plugin-api/shipped.ts'

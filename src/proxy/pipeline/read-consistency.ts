@@ -1,8 +1,8 @@
 // Decides whether this node's state is recent enough for a request. Otherwise the request waits for a moment and is
 // then refused; it never gets an older state.
 import type { Clock } from '../../base/clock.ts'
-import type { Deadline } from '../../base/deadline.ts'
 import type { Position } from '../../base/stamp.ts'
+import type { Deadline } from '../../base/threads/deadline.ts'
 import type { Catalog, View } from '../../catalog/catalog.ts'
 import { type ClientAddress, type PeerTrust, peerTrustRule } from '../http/client-address.ts'
 import { minPositionInvalid, NotFresh, PositionNotReached } from '../http/errors.ts'

@@ -1,8 +1,8 @@
 // Decides what to do with a request: its match, and what the plugins say, all as of one position of the log. If a
 // lookup finds that the configuration has changed, the request starts over; attempt.ts has the rule.
 import { codeOf } from '../../base/errors.ts'
-import type { LogThrottle } from '../../base/log-throttle.ts'
-import type { LogFields, Logger } from '../../base/logger.ts'
+import type { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { LogFields, Logger } from '../../base/logs/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { View } from '../../catalog/catalog.ts'
 import { andThen, Refusal } from '../../plugin-api/plugin.ts'

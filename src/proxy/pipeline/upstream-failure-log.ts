@@ -1,8 +1,8 @@
 // Logs when an upstream begins to fail and when it responds again, instead of every failed request.
 import QuickLRU from 'quick-lru'
-import { formatAddress } from '../../base/address.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { Upstream } from '../http/upstream.ts'
 import type { Dialect, Match } from './match.ts'

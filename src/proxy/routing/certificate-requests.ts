@@ -1,8 +1,8 @@
 // Decides by the server name whether a TLS client is asked for its certificate. This only spares browsers the certificate
 // dialog on other server names. Plugins check each request, regardless of the server name of its connection.
 import { isIP } from 'node:net'
-import { comparedName } from '../../base/host-name.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import type { RouteTables } from './plans/route-tables.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './router/name-pattern.ts'

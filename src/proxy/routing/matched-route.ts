@@ -1,5 +1,5 @@
 // The match of a request to a route, or to none where requests without a match belong to routes.
-import { forwardedScheme, type Scheme } from '../../base/forwarded-proto.ts'
+import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
 import type { PeerTrust } from '../http/client-address.ts'

@@ -1,6 +1,6 @@
 // Responses to requests whose protocol the route does not take. No plugin's access phase sees these requests.
-import type { Scheme } from '../../base/forwarded-proto.ts'
-import { statusPage } from '../../base/status-page.ts'
+import type { Scheme } from '../../base/http/forwarded-proto.ts'
+import { statusPage } from '../../base/http/status-page.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import { type GatewayResponse, http2Version } from '../http/request.ts'
 import type { RoutedRequest } from '../pipeline/match.ts'

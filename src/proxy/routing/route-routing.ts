@@ -1,10 +1,10 @@
 // Matches requests to routes, by route-index.ts. An API of Kong 0.8 that also matches keeps the request unless the route is
 // more exact, so that a new route can't take requests past the API's plugins.
 import type { Clock } from '../../base/clock.ts'
-import { comparedName } from '../../base/host-name.ts'
+import { encodePath, normalizePath } from '../../base/http/request-path.ts'
 import type { Row } from '../../base/json.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import type { Random } from '../../base/random.ts'
-import { encodePath, normalizePath } from '../../base/request-path.ts'
 import { andThen, type KeyPair } from '../../plugin-api/plugin.ts'
 import type { ClientAddress, PeerTrust } from '../http/client-address.ts'
 import { PathAmbiguous } from '../http/errors.ts'

@@ -1,6 +1,7 @@
 // Matches connections to routes, and works out their service, plugins and upstream.
-import { comparedName } from '../../base/host-name.ts'
+
 import type { Row } from '../../base/json.ts'
+import { comparedName } from '../../base/net/host-name.ts'
 import {
   cannotRunOnStreams,
   closesStreams,

@@ -1,7 +1,7 @@
 // Counters and histograms of one worker, in memory that another thread can read at any time.
 
 import { Histogram } from '../../base/histogram.ts'
-import { SharedCounters } from '../../base/shared-counters.ts'
+import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import {
   type RefusalReason,
   refusalReasons,

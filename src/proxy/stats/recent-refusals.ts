@@ -1,7 +1,8 @@
 // The last requests that were refused or have failed. Recording is cheap, since floods consist of such requests.
-import { formatAddress } from '../../base/address.ts'
+
 import { TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { RefusedRequest } from '../../reports/cluster-activity.ts'
 import { referenceTo } from '../../reports/reference.ts'

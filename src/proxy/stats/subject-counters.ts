@@ -3,7 +3,7 @@
 // slot of its own; slot 0 counts all others.
 
 import { Histogram } from '../../base/histogram.ts'
-import { http } from '../../base/http.ts'
+import { http } from '../../base/http/http.ts'
 
 /** These are labels and parts of the names of metrics. */
 export type SubjectKind = 'api' | 'route' | 'service'

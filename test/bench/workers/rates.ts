@@ -3,7 +3,7 @@
 import { createReadStream } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { countLines } from '../../../src/base/line-sink.ts'
+import { countLines } from '../../../src/base/logs/line-sink.ts'
 import { markdownTable } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node-process.ts'
 import { threadsCpuMs } from '../../support/usage.ts'

@@ -1,7 +1,7 @@
 // Programs on the ports of a cluster that are no nodes of it.
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import { parseAddress } from '../../../src/base/address.ts'
+import { parseAddress } from '../../../src/base/net/address.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 
 /** Long enough to be taken for a frame, or for the beginning of one. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { Histogram } from '../../../src/base/histogram.ts'
-import { sumArrays } from '../../../src/base/shared-counters.ts'
+import { sumArrays } from '../../../src/base/threads/shared-counters.ts'
 
 describe('a histogram', () => {
   it('counts a value on a bound below it, and larger values in the last bucket', () => {

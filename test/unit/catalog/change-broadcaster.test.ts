@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
-import { type Logger, silentLogger } from '../../../src/base/logger.ts'
+import { type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
 import type {
   CatalogSnapshot,
   ChangeListener,

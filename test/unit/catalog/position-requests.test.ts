@@ -1,7 +1,7 @@
 // What those who wait for a position cost: the agent of a node, its real follower and several workers, with a log in
 // memory and a clock that a test moves.
 import { expect } from 'chai'
-import { silentLogger } from '../../../src/base/logger.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'

@@ -2,7 +2,7 @@
 // when an answer arrives and how old it is.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
-import { silentLogger } from '../../../src/base/logger.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { Position, Stamp, Stamped } from '../../../src/base/stamp.ts'
 import { AgentCatalog, type LogFollower } from '../../../src/catalog/agent-catalog.ts'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { formatListeners } from '../../../src/base/listener.ts'
+import { formatListeners } from '../../../src/base/net/listener.ts'
 import { loadConfig, maskConfiguration } from '../../../src/config/config.ts'
 import type { ConfigurationInvalid } from '../../../src/config/errors.ts'
 import { listenerSettings, listenersOf } from '../../../src/config/listeners.ts'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'
-import { type Logger, silentLogger } from '../../../src/base/logger.ts'
+import { type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
 import { LoadOvertaken } from '../../../src/catalog/errors.ts'
 import { DatastoreAway } from '../../../src/database/errors.ts'
 import type { LogEvent } from '../../../src/event-log/event.ts'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { silentLogger } from '../../../src/base/logger.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { DatastoreAway } from '../../../src/database/errors.ts'
 import { LogPruner, type Retention } from '../../../src/event-log/log-pruner.ts'
 import { ManualClock } from '../../support/manual-clock.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { type Period, windowEndsAt } from '../../../src/base/calendar.ts'
-import type { LogFields } from '../../../src/base/logger.ts'
+import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { LocalCounters, localCountersBuffer } from '../../../src/node/counters/local-counters.ts'
 import type { Ask, Tally } from '../../../src/plugin-api/host.ts'
 import { askFor, countingSuite } from '../../support/counting-suite.ts'

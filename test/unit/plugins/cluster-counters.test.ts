@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { periods } from '../../../src/base/calendar.ts'
-import type { LogFields } from '../../../src/base/logger.ts'
+import type { LogFields } from '../../../src/base/logs/logger.ts'
 import type { Tally } from '../../../src/plugin-api/host.ts'
 import type { CountRequest, CountResult } from '../../../src/plugin-kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugin-kit/limits/cluster-counters.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { element, elementsOf, extentOf, integer, numberOf, text } from '../../../src/base/der.ts'
+import { element, elementsOf, extentOf, integer, numberOf, text } from '../../../src/base/net/der.ts'
 import { bindRequest, parseAnswer, startTlsRequest } from '../../../src/plugins/ldap-auth/message.ts'
 
 describe('LDAP messages', () => {

@@ -1,7 +1,7 @@
 // How basic-auth keeps and checks passwords, without a gateway.
 import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
-import type { LogFields } from '../../../src/base/logger.ts'
+import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { basicauthCredential } from '../../../src/kong08/plugins/basic-auth-credential.ts'
 import type { Writer } from '../../../src/plugin-api/host.ts'

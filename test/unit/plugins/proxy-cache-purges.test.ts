@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { silentLogger } from '../../../src/base/logger.ts'
-import { SharedCache, sharedCacheBuffer } from '../../../src/base/shared-cache.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { SharedCache, sharedCacheBuffer } from '../../../src/base/threads/shared-cache.ts'
 import type { Answers } from '../../../src/cluster/cluster-query.ts'
 import { PluginHosts, pluginAnswers } from '../../../src/node/admin/plugin-hosts.ts'
 import type { AdminHost } from '../../../src/plugin-api/admin.ts'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { DummyDriver, Kysely, PostgresAdapter, PostgresIntrospector, PostgresQueryCompiler } from 'kysely'
 import { codeOf } from '../../../src/base/errors.ts'
-import { silentLogger } from '../../../src/base/logger.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { Tables } from '../../../src/database/tables.ts'
 import { Replica } from '../../../src/store/replica.ts'
 import { ManualClock } from '../../support/manual-clock.ts'

@@ -1,7 +1,7 @@
 // Error messages in the format that the client accepts (Kong 3's templates).
 
-import { formatError, preferredType } from '../../../base/error-formats.ts'
-import { grpcStatus } from '../../../base/grpc-codes.ts'
+import { formatError, preferredType } from '../../../base/http/error-formats.ts'
+import { grpcStatus } from '../../../base/http/grpc-codes.ts'
 import type { GatewayResponse, IncomingRequest } from '../../http/request.ts'
 import { http2Version } from '../../http/request.ts'
 

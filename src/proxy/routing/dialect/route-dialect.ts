@@ -1,9 +1,9 @@
 // How requests to services are forwarded, answered and logged, as in Kong 3.9.
 
-import { withCharset } from '../../../base/charset.ts'
-import { plainMessage } from '../../../base/error-formats.ts'
-import { grpcStatus } from '../../../base/grpc-codes.ts'
-import { statusPage } from '../../../base/status-page.ts'
+import { withCharset } from '../../../base/http/charset.ts'
+import { plainMessage } from '../../../base/http/error-formats.ts'
+import { grpcStatus } from '../../../base/http/grpc-codes.ts'
+import { statusPage } from '../../../base/http/status-page.ts'
 import { failureTexts, refusalPage, statusOf, UpstreamFailed } from '../../http/errors.ts'
 import { headerFlags, headerNameOf } from '../../http/field-names.ts'
 import { makeHeaderField, makeNamedField } from '../../http/header-field.ts'

@@ -1,6 +1,7 @@
 // The names that certificates are for (Kong's SNIs).
-import { comparedName } from '../../../base/host-name.ts'
+
 import type { Row } from '../../../base/json.ts'
+import { comparedName } from '../../../base/net/host-name.ts'
 import { tableLimits } from '../router/table-limits.ts'
 import { GroupedRows } from './grouped-rows.ts'
 

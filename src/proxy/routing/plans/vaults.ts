@@ -1,6 +1,6 @@
 // The vaults, and records with the values that they have for references such as `{vault://env/name}`.
 import type { JsonObject, Row } from '../../../base/json.ts'
-import type { Logger } from '../../../base/logger.ts'
+import type { Logger } from '../../../base/logs/logger.ts'
 import { checkConstraints } from '../../../model/constraints.ts'
 import { certificates } from '../../../model/entities/certificates.ts'
 import type { Field, Fields } from '../../../model/schema.ts'

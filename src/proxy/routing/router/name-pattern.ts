@@ -1,5 +1,5 @@
 // Values of `hosts` and `snis`: a name, `*.name` with any labels in front, or `name.*` with any behind.
-import { comparedName } from '../../../base/host-name.ts'
+import { comparedName } from '../../../base/net/host-name.ts'
 import { splitHost } from './request-attributes.ts'
 
 export interface NamePattern {

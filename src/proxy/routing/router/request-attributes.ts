@@ -1,5 +1,5 @@
 // What routes look at in a request.
-import { comparedName } from '../../../base/host-name.ts'
+import { comparedName } from '../../../base/net/host-name.ts'
 import type { ClientAddress, Peer } from '../../http/client-address.ts'
 import type { Headers } from '../../http/headers.ts'
 import type { IncomingRequest } from '../../http/request.ts'

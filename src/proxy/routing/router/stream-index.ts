@@ -1,6 +1,6 @@
 // Finds the route of a connection (tcp, tls, tls_passthrough), by its addresses and the server name that a TLS client asks for.
-import type { Address } from '../../../base/address.ts'
-import { AddressList, faultOfRange } from '../../../base/address-list.ts'
+import type { Address } from '../../../base/net/address.ts'
+import { AddressList, faultOfRange } from '../../../base/net/address-list.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
 import type { Route, RouteAddress } from './route.ts'
 

@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
 import { expect } from 'chai'
-import { type Logger, silentLogger } from '../../../../src/base/logger.ts'
+import { type Logger, silentLogger } from '../../../../src/base/logs/logger.ts'
 import { canBind, listen, tryPort } from '../../../../src/base/os/port.ts'
 
 const anyPort = { host: '127.0.0.1', port: 0 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
-import { silentLogger } from '../../../../src/base/logger.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Recipient } from '../../../../src/cluster/delivery/acknowledgements.ts'
 import {
   ChangePusher,

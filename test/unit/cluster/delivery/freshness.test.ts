@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { addMs, readClocks } from '../../../../src/base/clock.ts'
-import { Deadline, deadlineBuffer } from '../../../../src/base/deadline.ts'
 import type { Stamp } from '../../../../src/base/stamp.ts'
+import { Deadline, deadlineBuffer } from '../../../../src/base/threads/deadline.ts'
 import { Freshness } from '../../../../src/cluster/delivery/freshness.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { silentLogger } from '../../../../src/base/logger.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { Heartbeat } from '../../../../src/cluster/delivery/heartbeat.ts'
 import type { RegistrationTracker } from '../../../../src/cluster/membership/registration-tracker.ts'
 import type {

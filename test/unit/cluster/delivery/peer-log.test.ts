@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { TroopError } from '../../../../src/base/errors.ts'
-import { silentLogger } from '../../../../src/base/logger.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { PeerLog, type PeerLogDeps } from '../../../../src/cluster/delivery/peer-log.ts'
 import { RecentTransactions } from '../../../../src/cluster/delivery/recent-transactions.ts'
 import { transactionsOf } from '../../../../src/event-log/event.ts'

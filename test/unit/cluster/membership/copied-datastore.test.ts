@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import type { Logger } from '../../../../src/base/logger.ts'
-import { silentLogger } from '../../../../src/base/logger.ts'
+import type { Logger } from '../../../../src/base/logs/logger.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { separateCopy } from '../../../../src/cluster/membership/copied-datastore.ts'
 import type { RegisteredNode, Registry } from '../../../../src/cluster/membership/registry.ts'

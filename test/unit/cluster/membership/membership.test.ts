@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { silentLogger } from '../../../../src/base/logger.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { Membership } from '../../../../src/cluster/membership/membership.ts'
 import type { MembershipMessage } from '../../../../src/cluster/membership/message.ts'

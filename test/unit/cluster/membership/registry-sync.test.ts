@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { silentLogger } from '../../../../src/base/logger.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { MemberStatus } from '../../../../src/cluster/membership/member.ts'
 import type { NodeIdentity, RegisteredNode } from '../../../../src/cluster/membership/registry.ts'
 import { RegistrySync } from '../../../../src/cluster/membership/registry-sync.ts'

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { TroopError } from '../../../../src/base/errors.ts'
-import { openLog } from '../../../../src/base/logger.ts'
+import { openLog } from '../../../../src/base/logs/logger.ts'
 import { workerLogger } from '../../../../src/node/workers/worker-logger.ts'
 
 describe('the logger of a worker', () => {

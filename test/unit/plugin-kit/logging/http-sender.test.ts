@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
-import type { LogFields } from '../../../../src/base/logger.ts'
+import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import type { PluginHost } from '../../../../src/plugin-api/host.ts'
 import { HttpSender } from '../../../../src/plugin-kit/logging/http-sender.ts'

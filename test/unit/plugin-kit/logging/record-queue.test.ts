@@ -1,6 +1,6 @@
 // The queue in front of a receiver, with a receiver that does what the test says and a clock that the test moves.
 import { expect } from 'chai'
-import type { LogFields } from '../../../../src/base/logger.ts'
+import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import {
   NotSent,

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
-import { LogThrottle } from '../../../../src/base/log-throttle.ts'
+import { LogThrottle } from '../../../../src/base/logs/log-throttle.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { ApiRouting } from '../../../../src/kong08/routing/api-routing.ts'

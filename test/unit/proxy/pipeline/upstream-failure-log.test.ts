@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import type { LogFields } from '../../../../src/base/logger.ts'
+import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../../../../src/proxy/http/errors.ts'
 import type { UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { sumArrays } from '../../../../src/base/shared-counters.ts'
+import { sumArrays } from '../../../../src/base/threads/shared-counters.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 
 describe('ProxyCounters', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { type Hash, sipHash } from '../../../src/base/sip-hash.ts'
+import { type Hash, sipHash } from '../../../../src/base/threads/sip-hash.ts'
 
 /** Key and texts from the paper's appendix: the bytes 0, 1, 2 …, two per code unit. */
 const key = new Int32Array(Uint8Array.from({ length: 16 }, (_, i) => i).buffer)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { SharedCounters } from '../../../src/base/shared-counters.ts'
+import { SharedCounters } from '../../../../src/base/threads/shared-counters.ts'
 
 describe('shared counters', () => {
   it('count by name in numbers that other threads can read', () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { AddressList, faultOfRange } from '../../../src/base/address-list.ts'
+import { AddressList, faultOfRange } from '../../../../src/base/net/address-list.ts'
 
 describe('an address list', () => {
   it('contains single addresses and ranges of both families', () => {

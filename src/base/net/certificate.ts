@@ -1,7 +1,7 @@
 // Certificates in PEM: whether the TLS library accepts them, what they are called, and when they end.
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
-import { describeError } from './errors.ts'
+import { describeError } from '../errors.ts'
 
 /** Returns why TLS refuses a certificate or its chain, for example because a key is too short. */
 export function whyTlsRefuses(certificate: string): string | undefined {

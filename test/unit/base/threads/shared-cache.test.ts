@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
-import { SharedCache, sharedCacheBuffer } from '../../../src/base/shared-cache.ts'
+import { SharedCache, sharedCacheBuffer } from '../../../../src/base/threads/shared-cache.ts'
 
 describe('SharedCache', () => {
   const [a, b] = ['a', 'b'].map(SharedCache.keyOf) as [string, string]
@@ -64,7 +64,7 @@ describe('SharedCache', () => {
   it('returns whole values while other threads write', async () => {
     const buffer = sharedCacheBuffer(200_000)
     const cache = new SharedCache(buffer)
-    const url = new URL('../../../src/base/shared-cache.ts', import.meta.url).href
+    const url = new URL('../../../../src/base/threads/shared-cache.ts', import.meta.url).href
     const writer = `
       const { workerData } = require('node:worker_threads')
       import(${JSON.stringify(url)}).then(({ SharedCache }) => {

@@ -1,5 +1,5 @@
 // Throttles repeated log lines: a plugin that fails on every request must not fill the disk.
-import type { Clock } from './clock.ts'
+import type { Clock } from '../clock.ts'
 
 export class LogThrottle {
   readonly #clock: Clock

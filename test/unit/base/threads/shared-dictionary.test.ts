@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
-import { systemClock } from '../../../src/base/clock.ts'
-import { SharedDictionary, sharedDictionaryBuffer } from '../../../src/base/shared-dictionary.ts'
+import { systemClock } from '../../../../src/base/clock.ts'
+import { SharedDictionary, sharedDictionaryBuffer } from '../../../../src/base/threads/shared-dictionary.ts'
 
 const staying = (value: string) => () => ({ value, expiresAt: Number.POSITIVE_INFINITY })
 
@@ -42,7 +42,10 @@ describe('a shared dictionary', () => {
         for (let n = 0; n < 20000; n++)
           dictionary.update('n', (entry) => ({ value: String(Number(entry?.value ?? 0) + 1), expiresAt: Infinity }))
       })`
-    const workerData = { buffer, url: import.meta.resolve('../../../src/base/shared-dictionary.ts') }
+    const workerData = {
+      buffer,
+      url: import.meta.resolve('../../../../src/base/threads/shared-dictionary.ts'),
+    }
     await Promise.all([1, 2].map(() => once(new Worker(source, { eval: true, workerData }), 'exit')))
     expect(new SharedDictionary(buffer, systemClock).get('n')?.value).to.equal('40000')
   })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { isPort, parseHost } from '../../../src/base/address.ts'
+import { isPort, parseHost } from '../../../../src/base/net/address.ts'
 
 describe('a typed host', () => {
   it('is a name or an address', () => {

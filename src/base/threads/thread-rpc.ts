@@ -1,5 +1,5 @@
 // Calls between two threads, of this process or of a child. Both ends can call methods of the other one.
-import { codeOf, describeError, TroopError } from './errors.ts'
+import { codeOf, describeError, TroopError } from '../errors.ts'
 
 /** `Worker`, `parentPort` and `MessagePort` fit. */
 export interface ThreadPort {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { contentOf, readElement, sequence, tags } from '../../../src/base/der.ts'
+import { contentOf, readElement, sequence, tags } from '../../../../src/base/net/der.ts'
 
 describe('ASN.1', () => {
   it('writes a length above 65,535 in three bytes', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { parseOrigin } from '../../../src/base/url.ts'
+import { parseOrigin } from '../../../../src/base/http/url.ts'
 
 describe('a typed origin', () => {
   it('is normalized to the form that browsers send', () => {

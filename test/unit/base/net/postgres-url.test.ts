@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { parsePostgresUrl, parseReplicaUrl } from '../../../src/base/postgres-url.ts'
+import { parsePostgresUrl, parseReplicaUrl } from '../../../../src/base/net/postgres-url.ts'
 
 describe('a connection string of libpq', () => {
   const servers = (text: string) => parsePostgresUrl(text).servers.map(({ host, port }) => [host, port])

@@ -1,4 +1,4 @@
-import type { Json } from './json.ts'
+import type { Json } from '../json.ts'
 
 /** Parses a query string or form: `a=1&a=2&b` as `{ a: ['1', '2'], b: true }`. */
 export function parseQuery(query: string | undefined): { [name: string]: Json } {

@@ -1,5 +1,5 @@
 // A deadline in shared memory. One thread sets it, and all threads can check it without a message.
-import type { Clock, ClockReading } from './clock.ts'
+import type { Clock, ClockReading } from '../clock.ts'
 
 export function deadlineBuffer(): SharedArrayBuffer {
   return new SharedArrayBuffer(2 * Float64Array.BYTES_PER_ELEMENT)

@@ -1,10 +1,10 @@
 // Log output: one JSON object per line, with a constant sentence and fields. error: needs action. warn: recovered by
 // itself. info: start, stop, membership. debug: each event.
 import type { pino } from 'pino'
+import { systemClock } from '../clock.ts'
+import { loadPino } from '../packages.ts'
 import { BlockingFile } from './blocking-file.ts'
-import { systemClock } from './clock.ts'
 import { LineSink, type LineSource } from './line-sink.ts'
-import { loadPino } from './packages.ts'
 import { resolveOutputName, StandardStream } from './standard-stream.ts'
 
 export type LogFields = Readonly<Record<string, unknown>>

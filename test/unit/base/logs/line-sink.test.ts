@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { LineBuffer } from '../../../src/base/line-buffer.ts'
-import { LineSink, type LineSource } from '../../../src/base/line-sink.ts'
-import { lineRelay } from '../../../src/node/workers/line-relay.ts'
-import { collect } from '../../support/gateway.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { LineBuffer } from '../../../../src/base/logs/line-buffer.ts'
+import { LineSink, type LineSource } from '../../../../src/base/logs/line-sink.ts'
+import { lineRelay } from '../../../../src/node/workers/line-relay.ts'
+import { collect } from '../../../support/gateway.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
 
 describe('a line sink', () => {
   let clock: ManualClock

@@ -1,7 +1,7 @@
 // Values by key with atomic changes, in memory that the threads of a node share. Records are appended, and chained by the
 // hash of their key. When the memory is full, the living records move to its start, and the oldest ones give way.
 import { crc32 } from 'node:zlib'
-import type { Clock } from './clock.ts'
+import type { Clock } from '../clock.ts'
 
 /** Keys and values have one character per byte. */
 export interface DictionaryEntry {

@@ -1,7 +1,7 @@
 // The queue of lines for one destination. A process has one sink for each pipe, socket or terminal, so lines are never torn
 // into each other. Writing never throws, and never waits for a reader.
-import type { Clock, Timer } from './clock.ts'
-import { codeOf } from './errors.ts'
+import type { Clock, Timer } from '../clock.ts'
+import { codeOf } from '../errors.ts'
 
 /** A file or a stream. */
 export interface Destination {

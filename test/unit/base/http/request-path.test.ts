@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { encodePath, normalizePath } from '../../../src/base/request-path.ts'
+import { encodePath, normalizePath } from '../../../../src/base/http/request-path.ts'
 
 describe('normalizePath', () => {
   it('decodes all but reserved characters, then resolves dots and merges slashes', () => {

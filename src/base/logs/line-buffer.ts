@@ -1,7 +1,7 @@
 // Gathers the lines of one thread. Each line is encoded at once into a buffer that is used again, so its text dies young.
-import type { Clock } from './clock.ts'
+import type { Clock } from '../clock.ts'
+import { Throttle } from '../throttle.ts'
 import { newline } from './line-sink.ts'
-import { Throttle } from './throttle.ts'
 
 /** Where the lines of requests go. */
 export interface LogTarget {
