@@ -4,7 +4,7 @@ import { readGateway } from '../src/cli/config/read-gateway.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import { appliedNames, type LoadedConfig, loadConfig } from '../src/config/config.ts'
-import { inlineFiles, readFiles } from '../src/declarative/input-files.ts'
+import { inlineFiles, readFiles } from '../src/declarative/reading/input-files.ts'
 import { startTimeoutMs } from '../src/node/host/background-launch.ts'
 import { NodeClient, quitTimeoutMs, stopTimeoutMs } from '../src/node/host/node-client.ts'
 

@@ -9,7 +9,7 @@ import { AdminFailed } from '../../src/cli/errors.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { FileMissing } from '../../src/declarative/errors.ts'
-import { contentsOf, nameAll, readFiles } from '../../src/declarative/input-files.ts'
+import { contentsOf, nameAll, readFiles } from '../../src/declarative/reading/input-files.ts'
 import {
   type ConfigurationRequest,
   configurationReport,

@@ -7,7 +7,7 @@ import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.
 import { loadConfig } from '../../src/config/config.ts'
 import type { GatewayFiles } from '../../src/declarative/declarative.ts'
 import type { FileFault } from '../../src/declarative/errors.ts'
-import { nameAll, readFiles } from '../../src/declarative/input-files.ts'
+import { nameAll, readFiles } from '../../src/declarative/reading/input-files.ts'
 import type { ReportedError } from '../../src/reports/configuration-change.ts'
 
 export class ConfigValidate extends TroopCommand {

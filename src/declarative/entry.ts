@@ -2,8 +2,8 @@
 import type { JsonObject, Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Entity } from '../model/schema.ts'
-import type { Header } from './header.ts'
-import type { Member } from './places.ts'
+import type { Header } from './reading/header.ts'
+import type { Member } from './yaml/places.ts'
 
 export interface Entry {
   readonly entity: Entity

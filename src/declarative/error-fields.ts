@@ -4,10 +4,10 @@
 import { isObject, type Json, type JsonObject, setMember } from '../base/json.ts'
 import type { ReportedError } from '../reports/configuration-change.ts'
 import { FileInvalid } from './errors.ts'
-import { Placeholders } from './placeholders.ts'
-import { membersOf, placeOf } from './places.ts'
-import { Report } from './report.ts'
-import { readValues } from './values.ts'
+import { Placeholders } from './reading/placeholders.ts'
+import { Report } from './reading/report.ts'
+import { readValues } from './reading/values.ts'
+import { membersOf, placeOf } from './yaml/places.ts'
 
 type Path = readonly (string | number)[]
 type Fields = { [name: string | number]: Fields | string | null }

@@ -6,10 +6,10 @@ import { loadYaml } from '../base/packages.ts'
 import { findPlaceholderSecrets } from '../model/placeholder-secrets.ts'
 import type { Entity } from '../model/schema.ts'
 import { configuredKinds, isIssuedRow } from '../model/stored.ts'
-import { fieldsOf, withoutDefaults } from './comparison.ts'
 import { isCredential } from './entry.ts'
-import type { StoredRows } from './matching.ts'
-import { type OtherRows, sectionOf } from './other-rows.ts'
+import { fieldsOf, withoutDefaults } from './planning/comparison.ts'
+import type { StoredRows } from './planning/matching.ts'
+import { type OtherRows, sectionOf } from './reading/other-rows.ts'
 
 export interface ExportOptions {
   readonly entities: ReadonlyMap<string, Entity>

@@ -1,8 +1,8 @@
 // Finds the openings in the rows that guards read: consumers, credentials, groups, authorities, keys and vaults.
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
-import type { StoredRows } from '../declarative/matching.ts'
-import type { Change } from '../declarative/plan.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
+import type { Change } from '../declarative/planning/plan.ts'
 import type { Guards } from './guards.ts'
 import { roleOf } from './plugin-roles.ts'
 

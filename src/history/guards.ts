@@ -1,6 +1,6 @@
 // The plugins of a configuration that bear on who is let in, and the requests that they run for.
 import type { Json, Row } from '../base/json.ts'
-import type { StoredRows } from '../declarative/matching.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
 import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
 
 type Id = Json | undefined

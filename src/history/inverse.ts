@@ -1,10 +1,10 @@
 // Compares the events of some changes with the stored rows: which writes take the changes back, and which rows
 // prevent it. Nothing here reads or writes.
 import type { Row } from '../base/json.ts'
-import { differingFields } from '../declarative/comparison.ts'
-import { keyOf, type StoredRows, uniqueKeys } from '../declarative/matching.ts'
-import { blankRow, type Change, idsIn, referencesOf } from '../declarative/plan.ts'
-import { RowLabels } from '../declarative/row-labels.ts'
+import { differingFields } from '../declarative/planning/comparison.ts'
+import { keyOf, type StoredRows, uniqueKeys } from '../declarative/planning/matching.ts'
+import { blankRow, type Change, idsIn, referencesOf } from '../declarative/planning/plan.ts'
+import { RowLabels } from '../declarative/planning/row-labels.ts'
 import type { RowChange } from '../event-log/event.ts'
 import type { Entity } from '../model/schema.ts'
 import { configuredKinds, tableOf } from '../model/stored.ts'

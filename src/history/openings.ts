@@ -2,8 +2,8 @@
 // its kind finds it harmless: a needless question costs less than an open route.
 import type { Row } from '../base/json.ts'
 import { joinWithAnd } from '../base/list.ts'
-import type { StoredRows } from '../declarative/matching.ts'
-import type { Change } from '../declarative/plan.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
+import type { Change } from '../declarative/planning/plan.ts'
 import type { GatewayModel } from '../model/model.ts'
 import type { Opening } from '../reports/undo.ts'
 import { actOf, CallerOpenings } from './caller-openings.ts'

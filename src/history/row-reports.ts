@@ -1,10 +1,10 @@
 // Reports the changes of rows as a plan does, field by field, but without any secret.
 import { nextTurn } from '../base/event-loop.ts'
 import type { Row } from '../base/json.ts'
-import { reportMaskedChange } from '../declarative/change-report.ts'
-import { differingFields } from '../declarative/comparison.ts'
 import { foreignFields } from '../declarative/entry.ts'
-import { RowLabels } from '../declarative/row-labels.ts'
+import { reportMaskedChange } from '../declarative/planning/change-report.ts'
+import { differingFields } from '../declarative/planning/comparison.ts'
+import { RowLabels } from '../declarative/planning/row-labels.ts'
 import { maskRow } from '../model/masked-row.ts'
 import type { Entity } from '../model/schema.ts'
 import { tableOf } from '../model/stored.ts'

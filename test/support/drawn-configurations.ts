@@ -2,8 +2,8 @@
 // slots, each of which is empty or holds one of a few rows. Most of the rows overlap, so that they bear on each other.
 import fc from 'fast-check'
 import type { Json, JsonObject, Row } from '../../src/base/json.ts'
-import type { StoredRows } from '../../src/declarative/matching.ts'
-import { blankRow, idsIn, referencesOf } from '../../src/declarative/plan.ts'
+import type { StoredRows } from '../../src/declarative/planning/matching.ts'
+import { blankRow, idsIn, referencesOf } from '../../src/declarative/planning/plan.ts'
 import type { Entity } from '../../src/model/schema.ts'
 import { configuredKinds } from '../../src/model/stored.ts'
 import { certificate, certificateKey } from './certificate.ts'

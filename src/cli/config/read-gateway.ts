@@ -2,7 +2,7 @@ import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { LoadedConfig } from '../../config/config.ts'
 import type { GatewayFiles } from '../../declarative/declarative.ts'
-import type { NamedFile } from '../../declarative/input-files.ts'
+import type { NamedFile } from '../../declarative/reading/input-files.ts'
 
 /**
  * Reads files without a node. Imports the model and the plugins, which takes most of the time.

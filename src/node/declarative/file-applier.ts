@@ -7,7 +7,7 @@ import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import { readAppliedFile } from '../../declarative/applied-file.ts'
 import { charactersOf, createRun, type RunApart } from '../../declarative/configuration-service.ts'
 import { describeFault } from '../../declarative/errors.ts'
-import { contentsOf, inlineFiles, type NamedFile } from '../../declarative/input-files.ts'
+import { contentsOf, inlineFiles, type NamedFile } from '../../declarative/reading/input-files.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { GatewayModel } from '../../model/model.ts'
 import {

@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { findWriter } from '../../base/os/process.ts'
-import { type NamedFile, readFiles } from '../../declarative/input-files.ts'
+import { type NamedFile, readFiles } from '../../declarative/reading/input-files.ts'
 import { FilesRefused } from '../host/errors.ts'
 
 /**
