@@ -3,8 +3,8 @@
 
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import { loadYaml } from '../base/packages.ts'
-import { findPlaceholderSecrets } from '../model/placeholder-secrets.ts'
 import type { Entity } from '../model/schema.ts'
+import { findPlaceholderSecrets } from '../model/secrets/placeholder-secrets.ts'
 import { configuredKinds, isIssuedRow } from '../model/stored.ts'
 import { isCredential } from './entry.ts'
 import { fieldsOf, withoutDefaults } from './planning/comparison.ts'

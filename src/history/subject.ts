@@ -1,9 +1,9 @@
 // Finds the rows that people mean by a kind and a name, such as `route orders`, even if they were renamed or deleted.
 import type { Row } from '../base/json.ts'
 import { foreignFields } from '../declarative/entry.ts'
-import { isHiddenField, isSecretField } from '../model/masked-row.ts'
 import type { GatewayModel } from '../model/model.ts'
 import type { Entity } from '../model/schema.ts'
+import { isHiddenField, isSecretField } from '../model/secrets/masked-row.ts'
 import { configuredKinds, tableOf } from '../model/stored.ts'
 import type { Store } from '../store/store.ts'
 import { isUuid } from '../tables/uuid.ts'

@@ -1,7 +1,7 @@
 // Schema documents, printed from the tables: clients read types and defaults in them.
 import type { Json, JsonObject } from '../base/json.ts'
 import { Fault } from './fault.ts'
-import { LuaPattern } from './lua-pattern.ts'
+import { LuaPattern } from './regex/lua-pattern.ts'
 import type { Field, Fields, Shape } from './schema.ts'
 
 export function schemaDocument({ fields, entity_checks = [] }: Shape): JsonObject {

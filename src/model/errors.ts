@@ -4,7 +4,7 @@ import type { Json, JsonObject } from '../base/json.ts'
 import { takesNoMask } from '../tables/masks.ts'
 import { takesNoReference } from '../tables/reference-text.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
-import { isMalformed } from './regex.ts'
+import { isMalformed } from './regex/regex.ts'
 
 export interface ErrorResponse {
   readonly status: number

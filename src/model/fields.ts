@@ -1,7 +1,8 @@
 // The words that the entities' tables are written in.
+
+import { headerName, path, serverName, tag, withoutPartialReference } from './checks/formats.ts'
 import { Fault } from './fault.ts'
-import { headerName, path, serverName, tag, withoutPartialReference } from './formats.ts'
-import { LuaPattern } from './lua-pattern.ts'
+import { LuaPattern } from './regex/lua-pattern.ts'
 import type { Constraints, EntityCheck, Field, Fields, FieldType } from './schema.ts'
 
 type Attributes = Omit<Field, 'type'>

@@ -4,8 +4,8 @@ import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import type { Table } from '../tables/define.ts'
 import type { Fault, Faults, RecordFaults } from './fault.ts'
-import type { LuaPattern } from './lua-pattern.ts'
 import type { References } from './references.ts'
+import type { LuaPattern } from './regex/lua-pattern.ts'
 
 export type FieldType =
   | 'string'

@@ -1,7 +1,7 @@
 // The configuration of a plugin for people to read: without secrets.
 import { isObject, type JsonObject, mapObject } from '../base/json.ts'
-import { maskConfig } from '../model/masked-row.ts'
-import { readersConfig } from '../model/masked-table.ts'
+import { maskConfig } from '../model/secrets/masked-row.ts'
+import { readersConfig } from '../model/secrets/masked-table.ts'
 import type { ShippedPlugin } from '../plugin-api/shipped.ts'
 import { maskTable } from '../tables/masks.ts'
 

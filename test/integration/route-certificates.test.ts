@@ -8,9 +8,9 @@ import { setImmediate } from 'node:timers/promises'
 import tls, { type ConnectionOptions } from 'node:tls'
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
+import { findWarnings } from '../../src/model/checks/warnings.ts'
 import { caCertificates } from '../../src/model/entities/ca-certificates.ts'
 import { certificates } from '../../src/model/entities/certificates.ts'
-import { findWarnings } from '../../src/model/warnings.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import {
   certificate,

@@ -1,7 +1,7 @@
 // The warnings that a write of a plugin for routes gets.
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
-import { describeWarning, findWarnings } from '../../src/model/warnings.ts'
+import { describeWarning, findWarnings } from '../../src/model/checks/warnings.ts'
 import type { ShippedPlugin } from '../../src/plugin-api/shipped.ts'
 
 export function pluginWarnings({ schema }: ShippedPlugin, config: JsonObject): string[] {

@@ -1,6 +1,6 @@
 // Schema documents read back into tables: the configurations of plugins that have no table yet.
 import type { Json, JsonObject } from '../../src/base/json.ts'
-import { LuaPattern } from '../../src/model/lua-pattern.ts'
+import { LuaPattern } from '../../src/model/regex/lua-pattern.ts'
 import type { Shape } from '../../src/model/schema.ts'
 
 const patterns = ['pattern', 'match']

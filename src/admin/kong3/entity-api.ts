@@ -2,11 +2,11 @@
 
 import type { RouterContext } from '@koa/router'
 import type { JsonObject, Row } from '../../base/json.ts'
+import { describeWarning, type Warning } from '../../model/checks/warnings.ts'
 import { type ErrorResponse, invalidOption } from '../../model/errors.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { gatewayTables, tableOf } from '../../model/stored.ts'
-import { describeWarning, type Warning } from '../../model/warnings.ts'
 import type { Filter, RowSearch, Store, StoreTransaction } from '../../store/store.ts'
 import { isUuid } from '../../tables/uuid.ts'
 import { type DeliveryOptions, deliver } from '../server/delivery.ts'

@@ -1,5 +1,5 @@
 import { isObject, type Json, type Row } from '../../base/json.ts'
-import { checkConstraints } from '../../model/constraints.ts'
+import { checkConstraints } from '../../model/checks/constraints.ts'
 import { invalidPrimaryKey, invalidUniqueField } from '../../model/errors.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { References } from '../../model/references.ts'

@@ -14,8 +14,8 @@ import {
 } from '../../model/errors.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
 import type { Prepared } from '../../model/model.ts'
-import { findPlaceholderSecrets } from '../../model/placeholder-secrets.ts'
 import type { Entity } from '../../model/schema.ts'
+import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
 import { AlreadyExists, DoesNotExist, StillReferenced } from '../../store/errors.ts'
 import { AdminError } from '../server/errors.ts'
 

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
-import { readersColumns } from '../../model/masked-table.ts'
+import { readersColumns } from '../../model/secrets/masked-table.ts'
 import { commonFields, type Table, type TableFields } from '../../tables/define.ts'
 import { holdsSecret, maskTable } from '../../tables/masks.ts'
 import { isUuid } from '../../tables/uuid.ts'

@@ -1,10 +1,11 @@
 // Refuses an unfilled placeholder, such as `${KEY}` or `!ENV KEY`, where its text would become a secret or disable a
 // guard. In other fields, values.ts only warns of it.
+
+import { printPath } from '../../model/checks/warnings.ts'
 import { RecordFaults } from '../../model/fault.ts'
 import { chooseShape } from '../../model/model.ts'
-import { admits, isPlaceholder, looksLikePlaceholder } from '../../model/placeholder-secrets.ts'
 import type { Field } from '../../model/schema.ts'
-import { printPath } from '../../model/warnings.ts'
+import { admits, isPlaceholder, looksLikePlaceholder } from '../../model/secrets/placeholder-secrets.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { type FaultPlace, type FileFault, FileInvalid, ValueDoubtful } from '../errors.ts'
 import type { Report } from '../reading/report.ts'

@@ -1,8 +1,8 @@
 // Reports the changes of a plan field by field, with secrets masked.
 
 import { isObject, type Json, type Row } from '../../base/json.ts'
-import { maskRow } from '../../model/masked-row.ts'
 import type { Entity, Field } from '../../model/schema.ts'
+import { maskRow } from '../../model/secrets/masked-row.ts'
 import type { ReportedChange } from '../../reports/configuration-change.ts'
 import { mask } from '../../tables/masks.ts'
 import { withoutRandomValues } from '../entry.ts'

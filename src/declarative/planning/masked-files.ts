@@ -1,8 +1,8 @@
 // Masks secrets in plans and exports for a token that can only read. Both the files and the stored rows are masked
 // before they are compared. Otherwise a plan would reveal whether a guessed secret is right.
 import { isDeepStrictEqual } from 'node:util'
-import { maskRow } from '../../model/masked-row.ts'
 import type { Entity } from '../../model/schema.ts'
+import { maskRow } from '../../model/secrets/masked-row.ts'
 import type { Entry } from '../entry.ts'
 import type { StoredRows } from './matching.ts'
 

@@ -1,7 +1,7 @@
 // Replaces the secrets of a file with their hashes. Hashing gives a different result each time, so an unchanged secret
 // keeps its stored hash. Otherwise every plan would show a change.
 import type { Row } from '../../base/json.ts'
-import type { SecretHasher } from '../../model/secret-hasher.ts'
+import type { SecretHasher } from '../../model/secrets/secret-hasher.ts'
 import type { Entry } from '../entry.ts'
 import type { StoredRows } from './matching.ts'
 

@@ -1,9 +1,9 @@
 // Reads the header of a file: the top-level keys that are not lists of entities, such as `_format_version`.
 import { isObject, type JsonObject } from '../../base/json.ts'
-import { checkRecord } from '../../model/check.ts'
+import { checkRecord } from '../../model/checks/check.ts'
+import { tag } from '../../model/checks/formats.ts'
 import { Fault } from '../../model/fault.ts'
 import { flag, record, required, set, text } from '../../model/fields.ts'
-import { tag } from '../../model/formats.ts'
 import { fillRow } from '../../model/row.ts'
 import type { Field, Fields } from '../../model/schema.ts'
 import type { Member } from '../yaml/places.ts'

@@ -1,6 +1,6 @@
 // Seals attributes such as passwords: Postgres stores a hash instead of the text.
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { SecretHasher } from '../../model/secret-hasher.ts'
+import type { SecretHasher } from '../../model/secrets/secret-hasher.ts'
 import type { Table } from '../../tables/define.ts'
 import { trimText } from '../../tables/trimming.ts'
 

@@ -1,6 +1,6 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
-import { readersConfig } from '../../model/masked-table.ts'
+import { readersConfig } from '../../model/secrets/masked-table.ts'
 import type { ShippedPlugin } from '../../plugin-api/shipped.ts'
 import { isForRoutes, refersToApis, type TableFields } from '../../tables/define.ts'
 import type { Shape } from '../../tables/validate.ts'

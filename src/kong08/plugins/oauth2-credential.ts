@@ -1,5 +1,5 @@
 import type { Json } from '../../base/json.ts'
-import { redirectUri } from '../../model/formats.ts'
+import { redirectUri } from '../../model/checks/formats.ts'
 import { commonFields, consumerField, defineEntity, type FieldVerdict } from '../../tables/define.ts'
 
 /** A client application of a consumer. */

@@ -1,6 +1,7 @@
 // The small functions of Kong's `kong.tools.*` that plugins use. `kong.tools.utils` has all of them.
+
+import { headerName } from '../../model/checks/formats.ts'
 import { faultText } from '../../model/errors.ts'
-import { headerName } from '../../model/formats.ts'
 import { type LuaLibrary, namesOf, results } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'
 import { gzip } from './gzip.ts'

@@ -1,7 +1,7 @@
 // The attributes of Kong's schema language that limit a value, as the model has them.
 import type { Json } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
-import { LuaPattern } from '../../model/lua-pattern.ts'
+import { LuaPattern } from '../../model/regex/lua-pattern.ts'
 import type { Constraints, PatternRule } from '../../model/schema.ts'
 import { LuaError } from '../runtime/errors.ts'
 import type { Declared, DeclaredFunction } from './declared.ts'

@@ -1,8 +1,8 @@
 // The `entity_checks` of Kong's schema language, as the model has them.
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
-import { isEmpty, valueAt } from '../../model/entity-checks.ts'
+import { isEmpty, valueAt } from '../../model/checks/entity-checks.ts'
+import { isVaultReference } from '../../model/checks/formats.ts'
 import { Fault } from '../../model/fault.ts'
-import { isVaultReference } from '../../model/formats.ts'
 import type { Constraints, EntityCheck } from '../../model/schema.ts'
 import type { Declared } from './declared.ts'
 import { constraintReaders, faultOf, faultOfValidator, readAttributes } from './schema-attributes.ts'

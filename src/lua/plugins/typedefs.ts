@@ -1,10 +1,10 @@
 // The module `kong.db.schema.typedefs`: the fields that schemas of plugins are made of.
 import { isIP } from 'node:net'
 import type { JsonObject } from '../../base/json.ts'
+import * as formats from '../../model/checks/formats.ts'
 import { faultText } from '../../model/errors.ts'
 import { Fault } from '../../model/fault.ts'
 import { httpProtocols, protocols } from '../../model/fields.ts'
-import * as formats from '../../model/formats.ts'
 import type { Format } from '../../model/schema.ts'
 import { type LuaLibrary, results } from '../runtime/library.ts'
 import { fromData, stringArgument, toBytes, toText } from '../runtime/values.ts'

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { whyTlsRefuses } from '../../base/net/certificate.ts'
+import { certificate } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, required, text } from '../fields.ts'
-import { certificate } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
 export const caCertificates: Entity = {

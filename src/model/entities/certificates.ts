@@ -1,9 +1,9 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { Json, Row } from '../../base/json.ts'
 import { whyTlsRefuses } from '../../base/net/certificate.ts'
+import { certificate, isVaultReference, privateKey } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, list, required, sni, text } from '../fields.ts'
-import { certificate, isVaultReference, privateKey } from '../formats.ts'
 import type { Entity, EntityCheck } from '../schema.ts'
 
 const cert = text({ referenceable: true, format: certificate, warn: warnOfRefusal })

@@ -1,8 +1,8 @@
 import { createPrivateKey, createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto'
 import { isObject, type Json, type Row } from '../../base/json.ts'
+import { isVaultReference } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, record, required, text, to } from '../fields.ts'
-import { isVaultReference } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
 const optional = { required: false } as const

@@ -1,7 +1,7 @@
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import { name } from '../checks/formats.ts'
 import { Fault, RecordFaults } from '../fault.ts'
 import { described, flag, httpProtocols, identity, protocols, required, set, text, to } from '../fields.ts'
-import { name } from '../formats.ts'
 import type { References } from '../references.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
 import {

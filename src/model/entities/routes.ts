@@ -1,4 +1,5 @@
 import { isObject, type Json, type Row } from '../../base/json.ts'
+import { headerName, ipRange, name, routePath, wildcardHost } from '../checks/formats.ts'
 import { faultOfExpression, warnOfExpression } from '../expression/checks.ts'
 import { Fault } from '../fault.ts'
 import {
@@ -17,10 +18,9 @@ import {
   text,
   to,
 } from '../fields.ts'
-import { headerName, ipRange, name, routePath, wildcardHost } from '../formats.ts'
-import { LuaPattern } from '../lua-pattern.ts'
-import { faultOfLinearRegex } from '../regex.ts'
-import { findPatternFault, warnOfPath } from '../route-patterns.ts'
+import { LuaPattern } from '../regex/lua-pattern.ts'
+import { faultOfLinearRegex } from '../regex/regex.ts'
+import { findPatternFault, warnOfPath } from '../regex/route-patterns.ts'
 import type { Constraints, Entity, EntityCheck, Field, Fields, Shape } from '../schema.ts'
 
 const withServerName = ['grpcs', 'https', 'tls', 'tls_passthrough']

@@ -1,4 +1,5 @@
 import type { JsonObject } from '../../base/json.ts'
+import { host, name } from '../checks/formats.ts'
 import {
   described,
   flag,
@@ -12,7 +13,6 @@ import {
   upstreamPath,
   when,
 } from '../fields.ts'
-import { host, name } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 
 const milliseconds = integer(1, 2_147_483_646, { default: 60_000 })

@@ -1,5 +1,5 @@
+import { serverName } from '../checks/formats.ts'
 import { described, identity, required, text, to } from '../fields.ts'
-import { serverName } from '../formats.ts'
 import type { Entity } from '../schema.ts'
 import { acmeTag } from './certificates.ts'
 

@@ -1,7 +1,7 @@
+import { target } from '../checks/formats.ts'
+import { parseHost } from '../checks/host.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, integer, required, text, to } from '../fields.ts'
-import { target } from '../formats.ts'
-import { parseHost } from '../host.ts'
 import type { Entity } from '../schema.ts'
 
 const defaultPort = 8000

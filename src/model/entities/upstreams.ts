@@ -1,5 +1,6 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import { maskAll } from '../../tables/masks.ts'
+import { cookieName, hostWithOptionalPort, upstreamName } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import {
   described,
@@ -18,8 +19,7 @@ import {
   upstreamPath,
   when,
 } from '../fields.ts'
-import { cookieName, hostWithOptionalPort, upstreamName } from '../formats.ts'
-import { LuaPattern } from '../lua-pattern.ts'
+import { LuaPattern } from '../regex/lua-pattern.ts'
 import type { Constraints, Entity, Field, Fields } from '../schema.ts'
 
 const sources = ['none', 'consumer', 'ip', 'header', 'cookie', 'path', 'query_arg', 'uri_capture']

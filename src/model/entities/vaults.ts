@@ -1,7 +1,7 @@
 import type { Json } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, record, required, text } from '../fields.ts'
-import { LuaPattern } from '../lua-pattern.ts'
+import { LuaPattern } from '../regex/lua-pattern.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
 
 const fields: Fields = {

@@ -1,6 +1,6 @@
 // The errors and warnings that a write reports for an expression.
-import { warnOfEscapes } from '../path-escapes.ts'
-import { faultOfLinearRegex } from '../regex.ts'
+import { warnOfEscapes } from '../regex/path-escapes.ts'
+import { faultOfLinearRegex } from '../regex/regex.ts'
 import { comparisonsOf, type Expression } from './expression.ts'
 import { parseExpression } from './parser.ts'
 

@@ -1,8 +1,8 @@
 // The regular expression after `~` in an expression. It matches anywhere in a value, unless it begins with `^`.
-import { capturesOf, PathRegex, type RegexMatch } from '../path-regex.ts'
-import { withRe2Spelling } from '../regex-dialect.ts'
-import { hasTexts, literalsOf } from '../regex-literals.ts'
-import { faultOfProgram, regexProgram } from '../regex-programs.ts'
+import { capturesOf, PathRegex, type RegexMatch } from '../regex/path-regex.ts'
+import { withRe2Spelling } from '../regex/regex-dialect.ts'
+import { hasTexts, literalsOf } from '../regex/regex-literals.ts'
+import { faultOfProgram, regexProgram } from '../regex/regex-programs.ts'
 
 export interface ValueRegex {
   /** All values that match begin with this text. */

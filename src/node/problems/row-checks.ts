@@ -3,11 +3,11 @@
 import type { Json, Row } from '../../base/json.ts'
 import { type Validity, validityOf } from '../../base/net/certificate.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
-import { isPlaceholder, placeholderStarts } from '../../model/placeholder-secrets.ts'
-import { findPatternFault } from '../../model/route-patterns.ts'
+import { findPatternFault } from '../../model/regex/route-patterns.ts'
+import { isPlaceholder, placeholderStarts } from '../../model/secrets/placeholder-secrets.ts'
+import { findUnusableCredential, needsSecret, secretColumns } from '../../model/secrets/unusable-secrets.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { findStreamFault } from '../../model/stream-plugins.ts'
-import { findUnusableCredential, needsSecret, secretColumns } from '../../model/unusable-secrets.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import {
   completeConfig,

@@ -2,7 +2,7 @@
 
 import { Fault } from '../../model/fault.ts'
 import { list, required, text } from '../../model/fields.ts'
-import { LuaPattern } from '../../model/lua-pattern.ts'
+import { LuaPattern } from '../../model/regex/lua-pattern.ts'
 import type { Format } from '../../model/schema.ts'
 import { maskValues } from '../../tables/masks.ts'
 import { isFieldName } from '../header-field.ts'

@@ -1,7 +1,7 @@
 // The configuration of the plugin acme, with Kong's fields.
 import type { Json } from '../../base/json.ts'
 import { described, integer, list, record, required, text } from '../../model/fields.ts'
-import { LuaPattern } from '../../model/lua-pattern.ts'
+import { LuaPattern } from '../../model/regex/lua-pattern.ts'
 import type { Alias, Field } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { httpUrl } from '../../plugin-kit/schema-fields.ts'

@@ -2,7 +2,7 @@
 import { describeError } from '../../base/errors.ts'
 import { parseOrigin } from '../../base/http/url.ts'
 import { Fault } from '../../model/fault.ts'
-import { faultOfRegex } from '../../model/regex.ts'
+import { faultOfRegex } from '../../model/regex/regex.ts'
 import { compilePattern } from '../../plugin-kit/pattern.ts'
 
 /** Returns the allowed origin for the one that a request names. */

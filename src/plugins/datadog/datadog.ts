@@ -1,7 +1,7 @@
 // Sends metrics of each request to a Datadog agent: the statsd protocol with tags.
 import type { Random } from '../../base/random.ts'
 import { described, list, number, record, required, text } from '../../model/fields.ts'
-import { LuaPattern } from '../../model/lua-pattern.ts'
+import { LuaPattern } from '../../model/regex/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
 import { defineShippedPlugin } from '../../plugin-api/shipped.ts'

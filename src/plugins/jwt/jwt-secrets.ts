@@ -1,6 +1,6 @@
+import { publicKey } from '../../model/checks/formats.ts'
 import { credential, described, sharedSecret, text, when } from '../../model/fields.ts'
-import { publicKey } from '../../model/formats.ts'
-import { LuaPattern } from '../../model/lua-pattern.ts'
+import { LuaPattern } from '../../model/regex/lua-pattern.ts'
 import type { Entity } from '../../model/schema.ts'
 
 const algorithms = [

@@ -1,6 +1,6 @@
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { needsSecret } from '../../model/unusable-secrets.ts'
+import { needsSecret } from '../../model/secrets/unusable-secrets.ts'
 import type { VaultValues } from '../../plugin-api/host.ts'
 import { pemOf } from '../../plugin-kit/auth/public-key.ts'
 import { withSharedSecret } from '../../plugin-kit/auth/shared-secret.ts'

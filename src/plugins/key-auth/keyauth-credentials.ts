@@ -1,5 +1,5 @@
+import { literalSecret } from '../../model/checks/formats.ts'
 import { credential, described, text } from '../../model/fields.ts'
-import { literalSecret } from '../../model/formats.ts'
 import type { Entity } from '../../model/schema.ts'
 
 export const keyauthCredentials: Entity = {

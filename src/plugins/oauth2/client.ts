@@ -2,7 +2,7 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
-import { needsSecret } from '../../model/unusable-secrets.ts'
+import { needsSecret } from '../../model/secrets/unusable-secrets.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { decodePair } from '../../plugin-kit/auth/credentials.ts'
 import { lookupBy } from '../../tables/define.ts'

@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../base/json.ts'
+import { redirectUri } from '../../model/checks/formats.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
 import { credential, described, flag, list, required, text } from '../../model/fields.ts'
-import { redirectUri } from '../../model/formats.ts'
 import type { Entity } from '../../model/schema.ts'
 import { hashSecret, isSecret, isSecretHash } from '../../tables/secret-hash.ts'
 

@@ -1,5 +1,5 @@
+import { literalSecret } from '../../model/checks/formats.ts'
 import { described, required, text } from '../../model/fields.ts'
-import { literalSecret } from '../../model/formats.ts'
 import type { Entity } from '../../model/schema.ts'
 import { grantFields } from './grant-fields.ts'
 

@@ -2,7 +2,7 @@
 import type { Json } from '../../base/json.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, integer, list, notForConsumers, record, required, text } from '../../model/fields.ts'
-import { LuaPattern } from '../../model/lua-pattern.ts'
+import { LuaPattern } from '../../model/regex/lua-pattern.ts'
 import type { Field, Format } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { defineShippedPlugin } from '../../plugin-api/shipped.ts'

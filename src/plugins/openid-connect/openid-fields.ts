@@ -1,8 +1,8 @@
 // The configuration of openid-connect. The fields have the names that Kong Enterprise gives them.
 import type { Json } from '../../base/json.ts'
+import { cookieName, withoutPartialReference } from '../../model/checks/formats.ts'
 import { Fault } from '../../model/fault.ts'
 import { added, described, flag, integer, list, required, text } from '../../model/fields.ts'
-import { cookieName, withoutPartialReference } from '../../model/formats.ts'
 import type { Format } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { authenticationFields, runOnPreflight } from '../../plugin-kit/auth/authenticator.ts'

@@ -1,5 +1,5 @@
 // Lua's values, and the functions of its strings that templates can call (Lua 5.1 manual, 5.4).
-import { regexOf } from '../../model/lua-pattern.ts'
+import { regexOf } from '../../model/regex/lua-pattern.ts'
 import { compileProgram } from '../../plugin-kit/pattern.ts'
 
 /** Undefined is Lua's nil. */

@@ -1,7 +1,7 @@
 // The configuration of the session plugin, with the names that its fields had before Kong 3.2.
 import type { Json } from '../../base/json.ts'
+import { cookieName, withoutPartialReference } from '../../model/checks/formats.ts'
 import { described, set, text } from '../../model/fields.ts'
-import { cookieName, withoutPartialReference } from '../../model/formats.ts'
 import type { Alias } from '../../model/schema.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import { warnOfAttribute } from './cookie-warning.ts'

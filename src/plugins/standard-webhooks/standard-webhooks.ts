@@ -1,9 +1,9 @@
 // Accepts only webhooks that are signed with the secret (https://www.standardwebhooks.com).
 import { createSecretKey } from 'node:crypto'
 import { memoize } from '../../base/memoize.ts'
+import { withoutPartialReference } from '../../model/checks/formats.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, notForConsumers, record, required, text } from '../../model/fields.ts'
-import { withoutPartialReference } from '../../model/formats.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { hmacVerifier } from '../../plugin-kit/auth/mac.ts'

@@ -4,7 +4,7 @@ import type { Json } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { described, list, number, required, text } from '../../model/fields.ts'
 import { workspace } from '../../model/logged-row.ts'
-import { LuaPattern } from '../../model/lua-pattern.ts'
+import { LuaPattern } from '../../model/regex/lua-pattern.ts'
 import type { ValuesOf } from '../../model/values.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
 import {

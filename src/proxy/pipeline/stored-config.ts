@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
-import { findUnusableSetting } from '../../model/unusable-secrets.ts'
+import { findUnusableSetting } from '../../model/secrets/unusable-secrets.ts'
 import type { VaultValues } from '../../plugin-api/host.ts'
 import type { ShippedPlugin } from '../../plugin-api/shipped.ts'
 import { trimTable } from '../../tables/trimming.ts'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { warnOfLua } from '../../../src/lua/check/source-check.ts'
+import { findWarnings } from '../../../src/model/checks/warnings.ts'
 import { text } from '../../../src/model/fields.ts'
-import { findWarnings } from '../../../src/model/warnings.ts'
 
 describe('the check of a snippet', () => {
   const findings: [source: string, finding: string][] = [

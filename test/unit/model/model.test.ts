@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { Json, JsonObject, Row } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { checkRecord } from '../../../src/model/check.ts'
+import { checkRecord } from '../../../src/model/checks/check.ts'
 import { caCertificates } from '../../../src/model/entities/ca-certificates.ts'
 import type { PluginType } from '../../../src/model/entities/plugins.ts'
 import { Fault, type RecordFaults } from '../../../src/model/fault.ts'

@@ -1,9 +1,9 @@
 // /schemas: documents from which clients take types and defaults, and checks that write nothing.
 
 import type { JsonObject } from '../../../base/json.ts'
-import { isHiddenField, isSecretField } from '../../../model/masked-row.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import type { Entity } from '../../../model/schema.ts'
+import { isHiddenField, isSecretField } from '../../../model/secrets/masked-row.ts'
 import { tableOf } from '../../../model/stored.ts'
 import type { CredentialEntity } from '../../../reports/credential-entities.ts'
 import { send } from '../../server/reply.ts'

@@ -2,7 +2,7 @@
 // row has changed that it depends on.
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
-import { findPatternFault } from '../../../model/route-patterns.ts'
+import { findPatternFault } from '../../../model/regex/route-patterns.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import { concernsRequests } from '../../../model/stream-plugins.ts'
 import { andThen } from '../../../plugin-api/plugin.ts'

@@ -1,10 +1,10 @@
 // The vaults, and records with the values that they have for references such as `{vault://env/name}`.
 import type { JsonObject, Row } from '../../../base/json.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
-import { checkConstraints } from '../../../model/constraints.ts'
+import { checkConstraints } from '../../../model/checks/constraints.ts'
 import { certificates } from '../../../model/entities/certificates.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
-import { readReference, type VaultValue, withVaultValues } from '../../../model/vault-values.ts'
+import { readReference, type VaultValue, withVaultValues } from '../../../model/secrets/vault-values.ts'
 import { tableLimits } from '../router/table-limits.ts'
 import { GroupedRows } from './grouped-rows.ts'
 

@@ -5,7 +5,7 @@
 // There is one for each path of each route, so what few routes set is in an object of its own.
 import { hash } from 'node:crypto'
 import type { Expression } from '../../../model/expression/expression.ts'
-import { PathRegex } from '../../../model/path-regex.ts'
+import { PathRegex } from '../../../model/regex/path-regex.ts'
 import type { CachedPlan } from '../plans/route-plan.ts'
 import { keysOf } from './expression-keys.ts'
 import { type HeaderCondition, headerConditions } from './header-condition.ts'

@@ -1,6 +1,6 @@
 // Whether a request meets an expression, and which part of its path the expression matched.
 import type { Comparison, Expression, Test } from '../../../model/expression/expression.ts'
-import type { Captures } from '../../../model/path-regex.ts'
+import type { Captures } from '../../../model/regex/path-regex.ts'
 import { type Value, valuesOf } from './expression-values.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 

@@ -1,5 +1,5 @@
 // What a route asks of one request header.
-import { HeaderRegex } from '../../../model/header-regex.ts'
+import { HeaderRegex } from '../../../model/regex/header-regex.ts'
 import type { Headers } from '../../http/headers.ts'
 
 export interface HeaderCondition {

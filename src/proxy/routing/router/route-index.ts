@@ -5,7 +5,7 @@
 //   header-table.ts  by the value of a header
 //
 // The tables only narrow the choice. The search compares priorities and checks the conditions (route-search.ts).
-import type { Captures } from '../../../model/path-regex.ts'
+import type { Captures } from '../../../model/regex/path-regex.ts'
 import type { Exactness } from '../../pipeline/match.ts'
 import { type Candidate, candidatesOf } from './candidate.ts'
 import { matchedHost } from './conditions.ts'

@@ -1,8 +1,8 @@
 // The attributes of a field besides its type, in the order in which Kong looks at them: the first broken one is told.
-import { isObject, type Json } from '../base/json.ts'
-import { Fault } from './fault.ts'
-import { faultOfRegex } from './regex.ts'
-import type { Constraints } from './schema.ts'
+import { isObject, type Json } from '../../base/json.ts'
+import { Fault } from '../fault.ts'
+import { faultOfRegex } from '../regex/regex.ts'
+import type { Constraints } from '../schema.ts'
 
 /** @param value  not null, and of the type that the constraints are for */
 export function checkConstraints(limits: Constraints, value: Json): Fault | undefined {

@@ -1,8 +1,8 @@
 // Rules over several fields. They run after the checks of the fields, see their faults and add to them.
-import { isObject, type Json, type Row } from '../base/json.ts'
+import { isObject, type Json, type Row } from '../../base/json.ts'
+import { Fault, type RecordFaults } from '../fault.ts'
+import type { Constraints, EntityCheck } from '../schema.ts'
 import { checkConstraints } from './constraints.ts'
-import { Fault, type RecordFaults } from './fault.ts'
-import type { Constraints, EntityCheck } from './schema.ts'
 
 export interface CheckOptions {
   /** Whether the row exists already: a few texts say so. */

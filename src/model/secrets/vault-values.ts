@@ -1,7 +1,7 @@
 // The values that `{vault://…}` stands for. The only kind of vault are the environment variables of the node.
-import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
-import { isVaultReference } from './formats.ts'
-import type { Field, Fields } from './schema.ts'
+import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import { isVaultReference } from '../checks/formats.ts'
+import type { Field, Fields } from '../schema.ts'
 
 /** Returns null for a reference without a value that the field allows. */
 type ReadReference = (reference: string, field: Field) => string | null

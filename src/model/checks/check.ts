@@ -1,10 +1,10 @@
 // Checks a value by its field: type, inner values, then the other attributes. The first fault of a field counts.
-import { isObject, type Json, type Row } from '../base/json.ts'
+import { isObject, type Json, type Row } from '../../base/json.ts'
+import { Fault, type Faults, RecordFaults } from '../fault.ts'
+import type { Field, FieldType, Shape } from '../schema.ts'
 import { checkConstraints, isUuid } from './constraints.ts'
 import { type CheckOptions, checkEntity } from './entity-checks.ts'
-import { Fault, type Faults, RecordFaults } from './fault.ts'
 import { isVaultReference, literalSecret, unmaskedSecret } from './formats.ts'
-import type { Field, FieldType, Shape } from './schema.ts'
 
 /**
  * @param row  with all fields of `shape`; what else it has is unknown

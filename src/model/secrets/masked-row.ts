@@ -1,12 +1,12 @@
 // Rows of Kong 3's entities without their secrets. A masked row keeps its form: records have their names, a map stays a map,
 // and an unset field stays null.
 import { isDeepStrictEqual } from 'node:util'
-import { isObject, type Json, type JsonObject, mapObject, type Row } from '../base/json.ts'
-import { mask, maskAll, maskStraySecrets, maskWithNames } from '../tables/masks.ts'
-import { RecordFaults } from './fault.ts'
-import { chooseShape } from './model.ts'
+import { isObject, type Json, type JsonObject, mapObject, type Row } from '../../base/json.ts'
+import { mask, maskAll, maskStraySecrets, maskWithNames } from '../../tables/masks.ts'
+import { RecordFaults } from '../fault.ts'
+import { chooseShape } from '../model.ts'
+import type { Entity, Field, Fields } from '../schema.ts'
 import { namingColumns, plainEntityFields, plainFields } from './plain-fields.ts'
-import type { Entity, Field, Fields } from './schema.ts'
 
 /** Rows that expire have one of these, which are no fields. */
 const expiryNames = ['ttl', 'expires_at']

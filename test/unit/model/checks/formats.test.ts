@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { faultText } from '../../../src/model/errors.ts'
-import * as formats from '../../../src/model/formats.ts'
-import { LuaPattern } from '../../../src/model/lua-pattern.ts'
-import type { Format } from '../../../src/model/schema.ts'
+import * as formats from '../../../../src/model/checks/formats.ts'
+import { faultText } from '../../../../src/model/errors.ts'
+import { LuaPattern } from '../../../../src/model/regex/lua-pattern.ts'
+import type { Format } from '../../../../src/model/schema.ts'
 
 /** Values that pass, then those that do not with the text that says so. */
 type Case = readonly [Format, readonly string[], Readonly<Record<string, string>>]

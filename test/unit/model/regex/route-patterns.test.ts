@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { systemClock } from '../../../src/base/clock.ts'
-import type { JsonObject } from '../../../src/base/json.ts'
-import { systemRandom } from '../../../src/base/random.ts'
-import { schemaViolation } from '../../../src/model/errors.ts'
-import { GatewayModel } from '../../../src/model/model.ts'
-import type { Entity } from '../../../src/model/schema.ts'
+import { systemClock } from '../../../../src/base/clock.ts'
+import type { JsonObject } from '../../../../src/base/json.ts'
+import { systemRandom } from '../../../../src/base/random.ts'
+import { schemaViolation } from '../../../../src/model/errors.ts'
+import { GatewayModel } from '../../../../src/model/model.ts'
+import type { Entity } from '../../../../src/model/schema.ts'
 
 const model = new GatewayModel({ plugins: [], clock: systemClock, random: systemRandom })
 

@@ -1,7 +1,7 @@
 // Checks the patterns of a route with the code that runs them. A pattern that never matched would leave its requests to other
 // routes, which may lack the plugins of this one.
-import type { Row } from '../base/json.ts'
-import { faultOfExpression } from './expression/checks.ts'
+import type { Row } from '../../base/json.ts'
+import { faultOfExpression } from '../expression/checks.ts'
 import { HeaderRegex } from './header-regex.ts'
 import { warnOfEscapes } from './path-escapes.ts'
 import { PathRegex } from './path-regex.ts'

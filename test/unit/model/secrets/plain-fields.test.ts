@@ -1,18 +1,23 @@
 import { expect } from 'chai'
-import { systemClock } from '../../../src/base/clock.ts'
-import type { JsonObject } from '../../../src/base/json.ts'
-import { systemRandom } from '../../../src/base/random.ts'
-import { integer, list, record, text } from '../../../src/model/fields.ts'
-import { isHiddenField, isSecretField, maskConfig, maskRow } from '../../../src/model/masked-row.ts'
-import { GatewayModel } from '../../../src/model/model.ts'
-import { plainEntityFields, plainFields } from '../../../src/model/plain-fields.ts'
-import type { Entity } from '../../../src/model/schema.ts'
-import { tableOf } from '../../../src/model/stored.ts'
-import { pluginTypes } from '../../../src/node/host/plugins.ts'
-import type { Plugin } from '../../../src/plugin-api/plugin.ts'
-import { gatewayPlugins } from '../../../src/plugins/plugins.ts'
-import { maskedConfig } from '../../../src/proxy/masked-config.ts'
-import { mask, maskTable } from '../../../src/tables/masks.ts'
+import { systemClock } from '../../../../src/base/clock.ts'
+import type { JsonObject } from '../../../../src/base/json.ts'
+import { systemRandom } from '../../../../src/base/random.ts'
+import { integer, list, record, text } from '../../../../src/model/fields.ts'
+import { GatewayModel } from '../../../../src/model/model.ts'
+import type { Entity } from '../../../../src/model/schema.ts'
+import {
+  isHiddenField,
+  isSecretField,
+  maskConfig,
+  maskRow,
+} from '../../../../src/model/secrets/masked-row.ts'
+import { plainEntityFields, plainFields } from '../../../../src/model/secrets/plain-fields.ts'
+import { tableOf } from '../../../../src/model/stored.ts'
+import { pluginTypes } from '../../../../src/node/host/plugins.ts'
+import type { Plugin } from '../../../../src/plugin-api/plugin.ts'
+import { gatewayPlugins } from '../../../../src/plugins/plugins.ts'
+import { maskedConfig } from '../../../../src/proxy/masked-config.ts'
+import { mask, maskTable } from '../../../../src/tables/masks.ts'
 
 const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
 const plugins = model.entities.get('plugins') as Entity

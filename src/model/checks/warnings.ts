@@ -1,9 +1,9 @@
 // Finds values that are valid, but will not do what their author means. A write stores them, and says so.
 
-import { isObject, type Json, type Row } from '../base/json.ts'
-import { isMeantAsReference } from '../tables/reference-text.ts'
+import { isObject, type Json, type Row } from '../../base/json.ts'
+import { isMeantAsReference } from '../../tables/reference-text.ts'
+import type { Field, Fields } from '../schema.ts'
 import { isVaultReference } from './formats.ts'
-import type { Field, Fields } from './schema.ts'
 
 export interface Warning {
   /** Names of fields and indexes of elements, from the row down to the value. */

@@ -2,8 +2,8 @@
 // clients choose the text.
 import QuickLRU from 'quick-lru'
 import type { RE2JS } from 're2js'
-import { describeError } from '../base/errors.ts'
-import { loadRe2 } from '../base/packages.ts'
+import { describeError } from '../../base/errors.ts'
+import { loadRe2 } from '../../base/packages.ts'
 import { withSmallCounts } from './regex-counts.ts'
 import { findOtherMeaning, withUnicodeClasses } from './regex-dialect.ts'
 

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { HeaderRegex } from '../../../src/model/header-regex.ts'
-import { PathRegex } from '../../../src/model/path-regex.ts'
-import { regexProgram } from '../../../src/model/regex-programs.ts'
-import { itHolds } from '../../support/property.ts'
+import { HeaderRegex } from '../../../../src/model/regex/header-regex.ts'
+import { PathRegex } from '../../../../src/model/regex/path-regex.ts'
+import { regexProgram } from '../../../../src/model/regex/regex-programs.ts'
+import { itHolds } from '../../../support/property.ts'
 
 describe('a regular expression with large counts', () => {
   it('matches up to its count, and no further', () => {

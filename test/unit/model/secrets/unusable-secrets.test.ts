@@ -1,8 +1,11 @@
 import { expect } from 'chai'
-import type { Row } from '../../../src/base/json.ts'
-import { record, text } from '../../../src/model/fields.ts'
-import { findUnusableCredential, findUnusableSetting } from '../../../src/model/unusable-secrets.ts'
-import { readReference } from '../../../src/model/vault-values.ts'
+import type { Row } from '../../../../src/base/json.ts'
+import { record, text } from '../../../../src/model/fields.ts'
+import {
+  findUnusableCredential,
+  findUnusableSetting,
+} from '../../../../src/model/secrets/unusable-secrets.ts'
+import { readReference } from '../../../../src/model/secrets/vault-values.ts'
 
 const known = '{vault://env/known}'
 const takesNone = 'cannot be a vault reference: give the secret itself'

@@ -1,8 +1,8 @@
 // Hashes passwords and client secrets before they are stored. A hash takes up to 30 ms of a core, in Node's thread pool.
-import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
-import type { JsonObject, Row } from '../base/json.ts'
-import type { Random } from '../base/random.ts'
-import type { Entity, HashedField } from './schema.ts'
+import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { Random } from '../../base/random.ts'
+import type { Entity, HashedField } from '../schema.ts'
 
 /** By secret. */
 export type Hashes = ReadonlyMap<string, string>

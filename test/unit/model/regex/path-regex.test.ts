@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { RE2JS } from 're2js'
-import { PathRegex } from '../../../src/model/path-regex.ts'
+import { PathRegex } from '../../../../src/model/regex/path-regex.ts'
 
 /** Returns what matches at the start of `path`. */
 function matched(regex: string, path: string): string | undefined {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import type { Row } from '../../../src/base/json.ts'
-import { list, record, text } from '../../../src/model/fields.ts'
-import { readReference, withVaultValues } from '../../../src/model/vault-values.ts'
+import type { Row } from '../../../../src/base/json.ts'
+import { list, record, text } from '../../../../src/model/fields.ts'
+import { readReference, withVaultValues } from '../../../../src/model/secrets/vault-values.ts'
 
 const environment = { MY_KEY: 'k', APP_MY_KEY: 'of app', PAIR: '{"cert":"c","port":1}', LIST: '[]' }
 const vaults: Readonly<Record<string, Row>> = {

@@ -1,8 +1,8 @@
 // Finds secrets that are placeholders which nobody has filled, such as `${KEY}`. Whoever guesses such a text gets in.
-import { isObject, type Row } from '../base/json.ts'
-import { RecordFaults } from './fault.ts'
-import { chooseShape } from './model.ts'
-import type { Entity, Fields } from './schema.ts'
+import { isObject, type Row } from '../../base/json.ts'
+import { RecordFaults } from '../fault.ts'
+import { chooseShape } from '../model.ts'
+import type { Entity, Fields } from '../schema.ts'
 import { needsSecret } from './unusable-secrets.ts'
 
 export interface PlaceholderSecret {
