@@ -14,7 +14,7 @@ describe('HTTP client with a fixed request rate', () => {
   afterEach(() => upstream.stop())
 
   for (const connections of [1, 200])
-    it(`adds a stall to the response time of every request due during it, with ${connections} connections`, async () => {
+    it(`adds a stall to the response time of every request due during it, with ${connections} connections @slow`, async () => {
       let asked = 0
       let stall: Promise<void> | undefined
       upstream.answer = async (_, response) => {

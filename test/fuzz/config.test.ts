@@ -90,7 +90,7 @@ describe('random configuration', () => {
     )
   })
 
-  it('refuses an object without toString in any setting, with a named error', async () => {
+  it('refuses an object without toString in any setting, with a named error @slow', async () => {
     for (const name of names) {
       await load(nested(name, { toString: null }))
       await load(nested(name, [{ toString: null }]))

@@ -25,7 +25,7 @@ import { runs } from './runs.ts'
 const newSeed = () => (process.env.FUZZ === undefined ? 1 : whole(systemRandom, 2 ** 32))
 
 describe('HTTP parsers on random requests', () => {
-  it('finds both HTTP/1.1 parsers to agree on method, target, fields, body and end of a request', async () => {
+  it('finds both HTTP/1.1 parsers to agree on method, target, fields, body and end of a request @slow', async () => {
     const seed = newSeed()
     const cases = runs(60_000).numRuns
     const report = await compare({ cases, random: seededRandom(seed), corpus: readCorpus() })

@@ -40,7 +40,7 @@ describe('cluster and control ports with random input', () => {
     isHasty = true
   })
 
-  it('disconnects clients without the cluster key, and keeps no data of them', async () => {
+  it('disconnects clients without the cluster key, and keeps no data of them @slow', async () => {
     const keys = parseKeys([makeKey(systemRandom)])
     const make = () => {
       const transport = new TlsTransport({

@@ -69,7 +69,7 @@ describe('/consumers/{consumer}/acls', () => {
     })
   }
 
-  it('creates one entry from concurrent requests for the same group', async () => {
+  it('creates one entry from concurrent requests for the same group @slow', async () => {
     const replies = await Promise.all(
       Array.from({ length: 10 }, () => admin.json('POST', collection, { group: 'a' })),
     )

@@ -70,7 +70,7 @@ describe('Admin API with slow clients', () => {
       .filter(({ sentence }) => sentence === 'Admin API client disconnected')
       .map(({ fields }) => fields.reason)
 
-  it('responds with 408 after the time limits for head and body, and serves other clients meanwhile', async () => {
+  it('responds with 408 after the time limits for head and body, and serves other clients meanwhile @slow', async () => {
     await start({ headMs: 1000, requestMs: 2000 })
     const slowHead = await client('GET /apis HTTP/1.1\r\n')
     const slowBody = await client(post(1000))
@@ -83,7 +83,7 @@ describe('Admin API with slow clients', () => {
     expect(slowBody.received).to.match(/HTTP\/1.1 408 /)
   })
 
-  it('responds to a request that waited during a stall for longer than idle connections are kept', async () => {
+  it('responds to a request that waited during a stall for longer than idle connections are kept @slow', async () => {
     await start({ idleMs: 10 })
     const request = `GET /apis HTTP/1.1\r\n${head()}\r\n`
     const waiting = await client(request)
@@ -98,7 +98,7 @@ describe('Admin API with slow clients', () => {
     expect(waiting.received).to.match(/^HTTP\/1\.1 200 /)
   })
 
-  it('disconnects a client that does not read the response, and logs that', async () => {
+  it('disconnects a client that does not read the response, and logs that @slow', async () => {
     await start({ download: { graceMs: 100, bytesPerSecond: 1000 } })
     const reader = await client()
     reader.socket.pause()
@@ -122,7 +122,7 @@ describe('Admin API with slow clients', () => {
     expect(reasons()).to.deep.equal(['too many connections'])
   })
 
-  it('keeps the connections of tools that open one for each entity', async () => {
+  it('keeps the connections of tools that open one for each entity @slow', async () => {
     await start({})
     const clients = await Promise.all(Array.from({ length: 300 }, () => client()))
     // The second request shows that no connection was closed for a later one.

@@ -275,7 +275,7 @@ describe('/cluster/events', () => {
       expect(wrong.text).to.equal('{"Last-Event-ID":"Last-Event-ID is not a whole number from 0: \\"x\\""}\n')
     })
 
-    it('streams every event once and in order, under concurrent writes and reconnects', async () => {
+    it('streams every event once and in order, under concurrent writes and reconnects @slow', async () => {
       await start()
       const early = await listen()
       const late: EventClient[] = []
@@ -293,7 +293,7 @@ describe('/cluster/events', () => {
       }
     })
 
-    it('streams a transaction of ten thousand rows completely', async () => {
+    it('streams a transaction of ten thousand rows completely @slow', async () => {
       await start()
       const client = await listen()
       await test.query(`insert into consumers (username) select 'n' || n from generate_series(1, 10000) n`)
@@ -403,7 +403,7 @@ describe('/cluster/events', () => {
       await until(async () => (await listen()).response.statusCode === 200)
     })
 
-    it('closes an event stream, with a log line, if the client does not read', async () => {
+    it('closes an event stream, with a log line, if the client does not read @slow', async () => {
       const warned: unknown[] = []
       const logger = {
         ...silentLogger,

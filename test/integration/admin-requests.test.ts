@@ -229,7 +229,7 @@ describe('admin requests', () => {
       expect(reply.body.config.blacklist).to.deep.equal(addresses)
     })
 
-    it('refuses a body above 10 MB, with and without Content-Length, and keeps the connection [contract 6]', async () => {
+    it('refuses a body above 10 MB, with and without Content-Length, and keeps the connection [contract 6] @slow', async () => {
       const form = { 'content-type': 'application/x-www-form-urlencoded' }
       const text = (bytes: number) => `username=${'a'.repeat(bytes - 9)}`
       const announced = await post('/consumers', text(bodyBytesMax + 1), form)
@@ -334,7 +334,7 @@ describe('admin requests', () => {
       expect(large.body.config.minute).to.equal(1e300)
     })
 
-    it('stores or refuses a value of any JSON type, without a 500', async () => {
+    it('stores or refuses a value of any JSON type, without a 500 @slow', async () => {
       const values = ['null', 'true', '0', '-1.5e9', '""', '"x"', '[]', '[[]]', '{}', '{"a":{"b":[null]}}']
       for (const field of ['id', 'created_at', 'name', 'request_host', 'upstream_url', 'preserve_host']) {
         for (const value of values) {

@@ -429,7 +429,7 @@ describe('balancing', () => {
     expect(dns.asked.filter((question) => question.startsWith('SRV'))).to.deep.equal([])
   })
 
-  it('fails no request while a server moves to another address', async () => {
+  it('fails no request while a server moves to another address @slow', async () => {
     const [first, second] = targets as [Target, Target]
     dns.names.set('a.test', { addresses: ['127.0.0.1'], ttlSeconds: 0 })
     update(targetRows({ [`a.test:${first.port}`]: 1, [`127.0.0.1:${second.port}`]: 1 }))

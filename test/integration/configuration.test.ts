@@ -321,7 +321,7 @@ consumers:
     })
   })
 
-  it('can be as large as validate allows', async () => {
+  it('can be as large as validate allows @slow', async () => {
     const padded = (megabytes: number) => `${file}# ${'x'.repeat(megabytes * 2 ** 20)}\n`
     expect((await change('plan', padded(15))).status).to.equal(200)
     expect((await change('plan', padded(16))).told.errors[0]?.message).to.equal(

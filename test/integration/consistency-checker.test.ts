@@ -146,7 +146,7 @@ describe('consistency check on Postgres', () => {
     expect((await catalog.verify(limitMs)).wrong).to.deep.equal([])
   })
 
-  it('reports no mismatch under concurrent writes and lookups', async () => {
+  it('reports no mismatch under concurrent writes and lookups @slow', async () => {
     const { apiId, pluginId, consumerId } = await populated()
     let writing = true
     const write = async () => {

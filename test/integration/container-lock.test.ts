@@ -23,7 +23,7 @@ describe('a lock across containers', () => {
 
   const acquire = async () => (await ContainerLock.acquire(path)) ?? expect.fail('the lock is held')
 
-  it('goes to exactly one of many callers, while others test it', async () => {
+  it('goes to exactly one of many callers, while others test it @slow', async () => {
     for (let round = 0; round < 5; round++) {
       // In odd rounds, a killed holder has left its file.
       if (round % 2 === 1) await (await acquire()).close()

@@ -89,7 +89,7 @@ describe('reads of the local copy', () => {
     })
     after(() => Promise.all([admin.stop(), cutOff.stop()]))
 
-    it('gives the responses of Postgres, page after page', async () => {
+    it('gives the responses of Postgres, page after page @slow', async () => {
       const [{ id }] = await test.query(`select id from gateway_services`)
       const paths = `
         /consumers?size=500 /consumers?tags=t1,u2 /consumers?tags=t1/u2&size=300 /consumers?custom_id=id-5 /consumers/mira
@@ -148,7 +148,7 @@ describe('reads of the local copy', () => {
       expect(Buffer.concat(await contents()).equals(before)).to.equal(true)
     })
 
-    it('has the rows of one position while SQLite moves its log into the main file', async () => {
+    it('has the rows of one position while SQLite moves its log into the main file @slow', async () => {
       const busy = await mkdtemp(join(dir, 'busy-'))
       const storage = new SqliteStorage(busy, parts.clock)
       const entities = [{ name: 'rows', version: 1, columns: [], lookups: [], isComplete: true }]
@@ -248,7 +248,7 @@ describe('reads of the local copy', () => {
       expect((await importing(true)).outcome).to.equal('unchanged')
     })
 
-    it('is imported whole or not at all', async () => {
+    it('is imported whole or not at all @slow', async () => {
       const orphan = `  acls:\n    - '{"id":"${parts.random.uuid()}","consumer_id":"${parts.random.uuid()}","group":"g"}'\n`
       for (const more of [orphan, orphan.replace('acls', 'badges'), '  acls: [broken]\n']) {
         expect((await configuration().import(requestOf(text + more), 'test')).report.outcome).to.equal(
@@ -258,7 +258,7 @@ describe('reads of the local copy', () => {
       }
     })
 
-    it('is imported beyond the bound of an apply', async () => {
+    it('is imported beyond the bound of an apply @slow', async () => {
       const consumers = Array.from({ length: 20_001 }, (_, i) => `  - username: u${i}\n`)
       const large = requestOf(`_format_version: "3.0"\nconsumers:\n${consumers.join('')}`)
       expect((await configuration().import(large, 'test')).report.create).to.equal(20_001)

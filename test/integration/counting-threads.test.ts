@@ -51,7 +51,7 @@ describe('local counters on several threads', () => {
     expect(places).deep.equal(Array.from({ length: 100 }, (_, i) => i + 1))
   })
 
-  it('counts every request once while windows change', async () => {
+  it('counts every request once while windows change @slow', async () => {
     const ask = askFor({ second: 500 }, { identifier: 'windows' })
     const passed = placesOf(await race(4, ask, 10_000))
     expect(passed.length).greaterThan(500)
@@ -65,7 +65,7 @@ describe('local counters on several threads', () => {
     }
   })
 
-  it('rejects a request while a hanging thread holds the lock, and recovers when that thread has ended', async () => {
+  it('rejects a request while a hanging thread holds the lock, and recovers when that thread has ended @slow', async () => {
     const ask = askFor({ year: 5 }, { identifier: 'hanging' })
     const own = new LocalCounters({ buffer, owner: 9, clock: systemClock, logger: silentLogger })
     expect(own.take(ask)).nested.property('used.year', 1)

@@ -195,7 +195,7 @@ describe('Postgres database', () => {
     expect(await exists('lost')).to.equal(false)
   })
 
-  it('reports an unreachable datastore if connections are refused, closed or silent', async () => {
+  it('reports an unreachable datastore if connections are refused, closed or silent @slow', async () => {
     const database = open({ port: proxy.port, poolSize: 1, queryTimeoutMs: 2000 })
     await ping(database)
     proxy.onRequest = (_, wire) => wire.cut()
@@ -210,7 +210,7 @@ describe('Postgres database', () => {
     proxy = await TcpProxy.to(test.host, test.port)
   })
 
-  it('replaces idle connections that the server has terminated', async () => {
+  it('replaces idle connections that the server has terminated @slow', async () => {
     const database = open()
     await Promise.all(Array.from({ length: 5 }, () => ping(database)))
     await until(() => database.pools().primary?.idle === 5)
@@ -235,7 +235,7 @@ describe('Postgres database', () => {
     expect(database.pools().primary).to.deep.equal({ inUse: 2, idle: 1, waiting: 0 })
   })
 
-  it('opens connections to the primary and the replica in the background, and replaces lost ones', async () => {
+  it('opens connections to the primary and the replica in the background, and replaces lost ones @slow', async () => {
     const database = open({ port: proxy.port, readUrl: `postgres://127.0.0.1:${proxy.port}` })
     const areWarm = () => Object.values(database.pools()).every(({ idle }) => idle > 0)
     database.keepWarm()
@@ -338,7 +338,7 @@ describe('Postgres database', () => {
     }
   })
 
-  it('shares existing connections while the server allows no more, and opens more later', async () => {
+  it('shares existing connections while the server allows no more, and opens more later @slow', async () => {
     await test.query(`create role few login password 'few' connection limit 1`)
     const database = open({ user: 'few', password: 'few', poolSize: 4 })
     const sleep = () => sql`select pg_sleep(0.01)`.execute(database.primary)
@@ -382,7 +382,7 @@ describe('Postgres database', () => {
     expect([primary?.idle, replica?.idle]).to.deep.equal([0, 1])
   })
 
-  it('lets the server cancel statements and lock waits before the client times out', async () => {
+  it('lets the server cancel statements and lock waits before the client times out @slow', async () => {
     const database = open({ queryTimeoutMs: 1000 })
     const slow = await failure(sql`select pg_sleep(5)`.execute(database.primary))
     expect(slow).to.have.property('sqlState', '57014')
@@ -421,7 +421,7 @@ describe('Postgres database', () => {
     expect(new Set(names.map(String))).to.deep.equal(new Set([String(allowed)]))
   })
 
-  it('waits neither for a silent first host nor for the statements that hang on a former server', async () => {
+  it('waits neither for a silent first host nor for the statements that hang on a former server @slow', async () => {
     const next = await TcpProxy.to(test.host, test.port)
     try {
       const url = `host=127.0.0.1,127.0.0.1,${test.host} port=${proxy.port},${next.port},${test.port}`

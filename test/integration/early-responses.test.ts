@@ -51,7 +51,7 @@ forEachProtocol('early responses', (way) => {
     })
   }
 
-  it('completes a response that started before the upload ended, however long that takes', async () => {
+  it('completes a response that started before the upload ended, however long that takes @slow', async () => {
     const serve = (socket: Socket) => {
       socket.on('error', () => {})
       let text = ''

@@ -121,7 +121,7 @@ describe('embedded Postgres', () => {
     expect(row).to.deep.equal({ hosts: '127.0.0.1' })
   })
 
-  it('keeps fsync on by default', async () => {
+  it('keeps fsync on by default @slow', async () => {
     await unused()
     const server = await EmbeddedServer.open({
       dir,
@@ -137,7 +137,7 @@ describe('embedded Postgres', () => {
     expect(row).to.deep.equal({ fsync: 'on', pages: 'on' })
   })
 
-  it('shares Postgres between all users of its directory, and stops it with the last one', async () => {
+  it('shares Postgres between all users of its directory, and stops it with the last one @slow', async () => {
     await unused()
     const [first, second] = [user(), user()]
     const [mine, yours] = await Promise.all([first.start(), second.start()])
@@ -180,7 +180,7 @@ describe('embedded Postgres', () => {
     expect(await readdir(copy)).to.deep.equal([])
   })
 
-  it('starts Postgres for a user who arrives while the last one stops it', async () => {
+  it('starts Postgres for a user who arrives while the last one stops it @slow', async () => {
     let leaving = user()
     await leaving.start()
     for (let round = 0; round < 3; round++) {
@@ -213,7 +213,7 @@ describe('embedded Postgres', () => {
     expect(await query(after, 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
 
-  it('repairs a directory whose initialisation was interrupted', async () => {
+  it('repairs a directory whose initialisation was interrupted @slow', async () => {
     await unused()
     await mkdir(join(dir, 'initialising-0badcafe', 'data', 'base'), { recursive: true })
     await mkdir(join(dir, 'data', 'base'), { recursive: true })
@@ -232,7 +232,7 @@ describe('embedded Postgres', () => {
     expect(String(await failure(user().start()))).to.match(/made by Postgres 9, and this is Postgres 18/)
   })
 
-  it('starts Postgres over a stale pid file', async () => {
+  it('starts Postgres over a stale pid file @slow', async () => {
     await user()
       .start()
       .then(() => users.pop()?.stop())
@@ -240,7 +240,7 @@ describe('embedded Postgres', () => {
     expect(await query(await user().start(), 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
 
-  it('starts Postgres over a pid file whose process id now belongs to another program', async () => {
+  it('starts Postgres over a pid file whose process id now belongs to another program @slow', async () => {
     await user()
       .start()
       .then(() => users.pop()?.stop())
@@ -266,7 +266,7 @@ describe('embedded Postgres', () => {
     expect(await query(address, 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
 
-  it('starts Postgres after a kill of a server without the lock, once its files are quiet', async () => {
+  it('starts Postgres after a kill of a server without the lock, once its files are quiet @slow', async () => {
     await writeFile(join(dir, 'data', 'postmaster.pid'), pidFile(await deadPid(), dir))
     await writeFile(join(dir, 'data', 'postmaster.opts'), 'postgres')
     const fast = { ...systemClock, monotonic: () => systemClock.monotonic() * 10 }
@@ -295,12 +295,12 @@ describe('embedded Postgres', () => {
     expect(await query(await user().start(), 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
 
-  it('ignores the lock file of a process that died while starting the server', async () => {
+  it('ignores the lock file of a process that died while starting the server @slow', async () => {
     await writeFile(join(dir, 'lock'), `${await deadPid()}\n`)
     expect(await query(await user().start(), 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
 
-  it('restarts on the same port after a crash, and connection pools recover', async () => {
+  it('restarts on the same port after a crash, and connection pools recover @slow', async () => {
     const heard = listeningLogger()
     const address = await user(heard.logger).start()
     const pool = new pg.Pool({ ...address, max: 1 })
@@ -314,7 +314,7 @@ describe('embedded Postgres', () => {
     expect((await postmaster())?.pid).to.not.equal(before?.pid)
   })
 
-  it('keeps Postgres running after a crash when the first of two users leaves', async () => {
+  it('keeps Postgres running after a crash when the first of two users leaves @slow', async () => {
     const [first, second] = [listeningLogger(), listeningLogger()]
     const [one, other] = [user(first.logger), user(second.logger)]
     await Promise.all([one.start(), other.start()])
@@ -326,7 +326,7 @@ describe('embedded Postgres', () => {
     expect(await postmaster()).to.equal(undefined)
   })
 
-  it('lets a user leave while Postgres restarts after a crash', async () => {
+  it('lets a user leave while Postgres restarts after a crash @slow', async () => {
     const heard = listeningLogger()
     const leaving = user(heard.logger)
     await leaving.start()
@@ -349,7 +349,7 @@ describe('embedded Postgres', () => {
 
     const isStarting = async () => (await postmaster())?.state === 'starting'
 
-    it('removes an incomplete initialisation', async () => {
+    it('removes an incomplete initialisation @slow', async () => {
       await unused()
       const stopping = new AbortController()
       const starting = failure(user().start(stopping.signal))
@@ -410,7 +410,7 @@ describe('embedded Postgres', () => {
       expect(await postmaster()).to.equal(undefined)
     })
 
-    it('interrupts the restart after a crash', async () => {
+    it('interrupts the restart after a crash @slow', async () => {
       const mine = user()
       await mine.start()
       await recoverForever()
@@ -421,7 +421,7 @@ describe('embedded Postgres', () => {
     })
   })
 
-  it('ignores a user whose process was killed', async () => {
+  it('ignores a user whose process was killed @slow', async () => {
     const child = await startUserProcess(dir)
     const mine = user()
     const address = await mine.start()
@@ -433,7 +433,7 @@ describe('embedded Postgres', () => {
     expect(await postmaster()).to.equal(undefined)
   })
 
-  it('outlives the process that started it', async () => {
+  it('outlives the process that started it @slow', async () => {
     const child = await startUserProcess(dir)
     child.kill('SIGKILL')
     await once(child, 'exit')
@@ -441,7 +441,7 @@ describe('embedded Postgres', () => {
     await user().start()
   })
 
-  it("reports the server's own error if it does not start", async () => {
+  it("reports the server's own error if it does not start @slow", async () => {
     const server = await openServer()
     await server.initialise()
     await writeFile(join(dir, 'data', 'postgresql.conf'), 'no_such_setting = 1\n')
@@ -484,7 +484,7 @@ describe('embedded Postgres', () => {
       expect(error).to.have.property('hint').that.includes(`chmod o+x ${root}`)
     })
 
-    it('makes its directory accessible under any umask', async () => {
+    it('makes its directory accessible under any umask @slow', async () => {
       const umask = process.umask(0o077)
       try {
         dir = join(root, 'deep', 'postgres')

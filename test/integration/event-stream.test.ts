@@ -63,7 +63,7 @@ for (const scheme of ['http', 'https'] as const) {
       expect(await events.read()).equal('data: 2\n\n')
     })
 
-    it('keeps an event stream open as long as comments arrive within the read timeout', async () => {
+    it('keeps an event stream open as long as comments arrive within the read timeout @slow', async () => {
       const events = await open({ outbound: { timeouts: { readMs: 250 } } })
       for (let i = 0; i < 8; i++) {
         events.source.write(': still here\n\n')

@@ -24,7 +24,7 @@ describe('example plugins of the documentation', () => {
       .match(/fail 0\n/)
   })
 
-  it('keeps one allowance for each consumer of routes on Postgres', async () => {
+  it('keeps one allowance for each consumer of routes on Postgres @slow', async () => {
     const plugins = await loadPlugins(shippedParts, [join(folder, 'allowances/allowances.ts')], root)
     const admin = await startGatewayAdminOnPostgres({ plugins: pluginTypes(plugins) }, plugins)
     const post = async (path: string, form: Record<string, string>) =>

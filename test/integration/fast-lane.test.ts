@@ -254,7 +254,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     expect(count('fast')).equal(1)
   })
 
-  it('closes a connection after the idle time since its last response, not earlier', async () => {
+  it('closes a connection after the idle time since its last response, not earlier @slow', async () => {
     await start({ limits: { idleMs: 100 } })
     const socket = await connect(gateway.port)
     socket.write(get)

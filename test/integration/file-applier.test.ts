@@ -140,7 +140,7 @@ describe('files that a node applies', () => {
     expect(await logger.next('parts of the files were left out')).to.deep.include({ omitted })
   })
 
-  it('are compared in a thread of their own if they are large', async () => {
+  it('are compared in a thread of their own if they are large @slow', async () => {
     const model = new GatewayModel({ plugins: [], clock, random: systemRandom })
     const service = serviceOf(new GatewayConfiguration({ model, clock, random: systemRandom, store }))
     let runs = 0
@@ -161,7 +161,7 @@ describe('files that a node applies', () => {
     expect(runs).to.equal(2)
   })
 
-  it('write nothing if nothing differs', async () => {
+  it('write nothing if nothing differs @slow', async () => {
     const one = await prepare('one', fileOf('a', 'b'))
     await one.applier.start()
     const before = await head()
@@ -172,14 +172,14 @@ describe('files that a node applies', () => {
     expect(await test.query('select * from applied_file')).to.deep.equal([record])
   })
 
-  it('are written once by nodes that start at once', async () => {
+  it('are written once by nodes that start at once @slow', async () => {
     const same = await Promise.all(['one', 'two', 'three'].map((node) => prepare(node, fileOf('a', 'b'))))
     await Promise.all(same.map(({ applier }) => applier.start()))
     const written = await test.query(`select distinct first from events where body like '%start --apply%'`)
     expect(written).to.have.length(1)
   })
 
-  it('replace each other even if both were planned before', async () => {
+  it('replace each other even if both were planned before @slow', async () => {
     const arrived = Promise.withResolvers<void>()
     let count = 0
     const gated = new PostgresStore(database)
@@ -195,7 +195,7 @@ describe('files that a node applies', () => {
     expect(await names()).to.deep.equal([node])
   })
 
-  it('change nothing if they are faulty, and say so once', async () => {
+  it('change nothing if they are faulty, and say so once @slow', async () => {
     const { applier, logger, write } = await prepare('one', fileOf('a'))
     await applier.start()
     const before = await head()
@@ -214,7 +214,7 @@ describe('files that a node applies', () => {
     expect((await head()).position).to.equal(before.position + 2)
   })
 
-  it('prevent the start if they are faulty', async () => {
+  it('prevent the start if they are faulty @slow', async () => {
     const { applier } = await prepare('one', `${fileOf('a')}  prot: 5\n`)
     const error = await applier.start().catch((error) => error)
     expect(error).to.include({ code: 'files-refused' })
@@ -242,7 +242,7 @@ describe('files that a node applies', () => {
     expect([count, (await logger.next('files applied')).create]).to.deep.equal([3, 1])
   })
 
-  it('wait for a datastore that is away, unless the node starts', async () => {
+  it('wait for a datastore that is away, unless the node starts @slow', async () => {
     let isAway = true
     let failures = 0
     const own = new PostgresStore(database)

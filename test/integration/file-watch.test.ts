@@ -49,7 +49,7 @@ describe('watched files', () => {
     expect(steps).to.be.empty
   })
 
-  it('are not given while a process writes them, however long it pauses', async function () {
+  it('are not given while a process writes them, however long it pauses @slow', async function () {
     if (process.platform !== 'linux') this.skip()
     const { next } = await watching()
     const file = await open(path, 'w')

@@ -134,7 +134,7 @@ describe('failing upstream', () => {
     }
   })
 
-  it('leaks no connection, and sends each request at most twice', async () => {
+  it('leaks no connection, and sends each request at most twice @slow', async () => {
     await start(shortly)
     const ways = Object.values(manners)
     const turns = 960

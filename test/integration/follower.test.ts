@@ -31,7 +31,7 @@ describe('log follower on Postgres', () => {
     expect(node.subscriber.loads).to.deep.equal(['start'])
   })
 
-  it('applies a transaction of 10,000 rows as one step', async () => {
+  it('applies a transaction of 10,000 rows as one step @slow', async () => {
     node = await startNode(test)
     await test.query(`insert into consumers (username) select 'n' || n from generate_series(1, 10000) n`)
     await atHead(node, test)
@@ -126,7 +126,7 @@ describe('log follower during a datastore failure', () => {
 
   afterEach(() => node.stop())
 
-  it('continues when the server is back after a stop or crash', async () => {
+  it('continues when the server is back after a stop or crash @slow', async () => {
     for (const [i, end] of (['stop', 'kill'] as const).entries()) {
       await server[end]()
       await until(() => !node.pull.reachability().reachable)
@@ -144,7 +144,7 @@ describe('log follower during a datastore failure', () => {
     expect(node.subscriber.loads).to.deep.equal(['start'])
   })
 
-  it('opens no connection for a node that has stopped meanwhile', async () => {
+  it('opens no connection for a node that has stopped meanwhile @slow', async () => {
     await server.stop()
     await until(() => !node.pull.reachability().reachable)
     await node.stop()

@@ -67,7 +67,7 @@ describe('the gate of the datastore', () => {
     expect(await read()).to.include('datastore-away incomplete')
   })
 
-  it('notices a missing trigger without any write', async () => {
+  it('notices a missing trigger without any write @slow', async () => {
     expect(await read()).to.equal('done')
     await owned.query('drop trigger log_change on consumers')
     await until(async () => (await read()).includes('incomplete'))
@@ -120,7 +120,7 @@ describe('the gate of the datastore', () => {
     await until(async () => (await read()) === 'done')
   })
 
-  it('waits for pg_restore, but not for the session that it leaves in a pooler', async () => {
+  it('waits for pg_restore, but not for the session that it leaves in a pooler @slow', async () => {
     const { host, port, user, password, database: name } = owned
     const session = new pg.Client({
       host,

@@ -257,7 +257,7 @@ describe("Kong 3's Admin API", () => {
     await ask('DELETE /routes/expressed')
   })
 
-  it('forgets a key when its time is over, which other changes do not move', async () => {
+  it('forgets a key when its time is over, which other changes do not move @slow', async () => {
     await ask('PUT /consumers/brief', {})
     const made = await ask('POST /consumers/brief/key-auth', new URLSearchParams({ key: 'brief', ttl: '1' }))
     expect(made.body.ttl).to.equal(1)

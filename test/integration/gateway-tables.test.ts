@@ -31,7 +31,7 @@ describe('tables of the gateway model', () => {
     expect(found.map(({ name }) => name)).to.include.members(logged.map(({ name }) => name))
   })
 
-  it('can be removed and made again', async () => {
+  it('can be removed and made again @slow', async () => {
     const pool = new pg.Pool({ ...owned, max: 1 })
     const db = new Kysely<unknown>({ dialect: new PostgresDialect({ pool }) })
     const tables = `select from pg_tables where tablename like 'gateway_%' and tablename <> 'gateway_changes'`

@@ -117,7 +117,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       expect(code).equal(status.OK)
     })
 
-    it('forwards a large message', async () => {
+    it('forwards a large message @slow', async () => {
       forward()
       const message = Buffer.alloc(16 * 1024 * 1024, 'troop')
       const told = await client.one('one', message)
@@ -146,7 +146,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
   })
 
   describe('gRPC calls that do not end', () => {
-    it('cancels a call at the server after its deadline', async () => {
+    it('cancels a call at the server after its deadline @slow', async () => {
       forward()
       const told = await client.one('wait', 'x', {}, { deadline: Date.now() + 2000 })
       expect(told).include({ code: status.DEADLINE_EXCEEDED })
@@ -247,7 +247,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       await until(() => count('upstreamOpen') === 0)
     })
 
-    it('opens another connection after a silent call, until the server responds', async () => {
+    it('opens another connection after a silent call, until the server responds @slow', async () => {
       const relay = await TcpProxy.to('127.0.0.1', server.port)
       forward({ url: `grpc://127.0.0.1:${relay.port}` })
       expect(await client.one('one', 'x')).include({ code: status.OK })
@@ -292,7 +292,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       expect(count('upstreamOpened')).most(2)
     })
 
-    it('replaces a connection at its maximum age by one to the next address, while its calls continue', async () => {
+    it('replaces a connection at its maximum age by one to the next address, while its calls continue @slow', async () => {
       const other = await new GrpcServer().start(undefined, `127.0.0.2:${server.port}`)
       let lookups = 0
       const resolver = new HostResolver({ clock: fairClock })

@@ -305,7 +305,7 @@ describe('host resolver', () => {
       expect(answers.filter((one) => one === '127.0.0.2')).length(2)
     })
 
-    it('responds with 502 and a reason if the DNS server never responds', async () => {
+    it('responds with 502 and a reason if the DNS server never responds @slow', async () => {
       gateway.addApi({ request_host: 'test', upstream_url: 'http://up.test' })
       dns.names.set('up.test', 'silence')
       expect(await answer()).equal(502)

@@ -323,7 +323,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect((await slow).body).equal('slow')
     })
 
-    it('pauses a response for a slow client', async () => {
+    it('pauses a response for a slow client @slow', async () => {
       forward()
       let written = 0
       const size = 64 * 1024 * 1024
@@ -537,7 +537,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect(goodbyes[0]).deep.equal([0, 1])
     })
 
-    it('does not wait for an idle client that never responds', async () => {
+    it('does not wait for an idle client that never responds @slow', async () => {
       const socket = await connectSilentClient()
       await until(() => count('active') === 2)
       session.destroy()

@@ -79,7 +79,7 @@ forRoutesAndApis('HTTPS upstreams', (model) => {
     expect(names, 'without the dot of a complete name').deep.equal(['localhost', 'localhost'])
   })
 
-  it("trusts only the system's and the configured authorities", async () => {
+  it("trusts only the system's and the configured authorities @slow", async () => {
     const dir = await mkdtemp(join(tmpdir(), 'troop-trust-'))
     const systems = join(dir, 'system.pem')
     const own = newPair()

@@ -112,7 +112,7 @@ describe('key filter on Postgres', () => {
     expect(catalog.filter.keys).to.equal(121)
   })
 
-  it('contains all keys although rows change while it reads its pages', async () => {
+  it('contains all keys although rows change while it reads its pages @slow', async () => {
     await insertMany('before ', 1000)
     let writing = true
     const writes = async () => {

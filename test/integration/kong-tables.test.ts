@@ -72,7 +72,7 @@ describe("a database with Kong's tables", () => {
   const readConsumers = 'select username, current_schema() as schema from consumers'
 
   for (const [version, records] of Object.entries(recordTables)) {
-    it(`changes nothing of ${version} by migrations, writes and a reset`, async () => {
+    it(`changes nothing of ${version} by migrations, writes and a reset @slow`, async () => {
       await installKong('public', records)
       const before = await snapshot('public')
       await migrate()
@@ -86,7 +86,7 @@ describe("a database with Kong's tables", () => {
     })
   }
 
-  it('says how to bring the configuration over, until the gateway has an API or a route', async () => {
+  it('says how to bring the configuration over, until the gateway has an API or a route @slow', async () => {
     await installKong('public')
     expect((await migrate()).join()).to.include('troop config apply kong.yml')
     expect(await migrate()).to.have.length(1)
@@ -96,7 +96,7 @@ describe("a database with Kong's tables", () => {
     expect(await migrate()).to.deep.equal([])
   })
 
-  it("keeps its data after Kong's schema has been dropped", async () => {
+  it("keeps its data after Kong's schema has been dropped @slow", async () => {
     await installKong('public')
     await migrate()
     await run(addConsumer)
@@ -105,7 +105,7 @@ describe("a database with Kong's tables", () => {
     expect(await run(readConsumers)).to.have.length(1)
   })
 
-  it('stays in public if its tables were there before a bootstrap of Kong', async () => {
+  it('stays in public if its tables were there before a bootstrap of Kong @slow', async () => {
     await migrate()
     await run(addConsumer)
     await test.query(`create table ${recordTables['Kong 3']}`)
@@ -119,7 +119,7 @@ describe("a database with Kong's tables", () => {
     expect(await run('delete from consumers').catch(describeError)).to.include('does not exist')
   })
 
-  it('lets the operator choose if the named schema is that of Kong, and a gateway is in public', async () => {
+  it('lets the operator choose if the named schema is that of Kong, and a gateway is in public @slow', async () => {
     await migrate()
     await run(addConsumer)
     await installKong('kong')

@@ -118,7 +118,7 @@ describe('local copy of Postgres', () => {
     expect([await find('k7'), await find('k2500')]).to.deep.equal([null, 'k2500'])
   })
 
-  it('leaves lookups to Postgres while its folder cannot be written, and is filled afterwards', async () => {
+  it('leaves lookups to Postgres while its folder cannot be written, and is filled afterwards @slow', async () => {
     await addKeys(3)
     const blocked = join(folder, 'copy')
     await writeFile(blocked, '')

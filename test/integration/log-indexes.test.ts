@@ -45,7 +45,7 @@ describe('the indexes of the log', () => {
     dump = undefined
   }
 
-  it('come after the migrations of a long log, and give the schema that the released migration gives', async () => {
+  it('come after the migrations of a long log, and give the schema that the released migration gives @slow', async () => {
     await resetDatabase(database.primary, clock)
     await migrateUp(
       database.primary,
@@ -88,7 +88,7 @@ describe('the indexes of the log', () => {
     expect([built, outcomes]).to.deep.equal([['events_subjects'], ['busy', 'busy', 'busy', 'complete']])
   })
 
-  it('give way to a migration that needs the log, and are repaired afterwards', async () => {
+  it('give way to a migration that needs the log, and are repaired afterwards @slow', async () => {
     const before = await definitions()
     await test.query('drop index events_subjects')
     await beginDump()

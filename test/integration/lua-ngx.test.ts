@@ -167,7 +167,7 @@ describe("nginx's functions for Lua", () => {
 })
 
 describe('Lua runtimes that have been replaced', () => {
-  it('keep the tables of open requests, but only the latest three do', async () => {
+  it('keep the tables of open requests, but only the latest three do @slow', async () => {
     const opened = Promise.withResolvers<undefined>()
     let arrived = Promise.withResolvers<void>()
     const access = () => {

@@ -139,7 +139,7 @@ describe('pre-function and post-function', () => {
       ).to.deep.equal(ids.map((id) => `${id} ${id} ${id} ${id}`))
     })
 
-    it("free a request's tables when it ends", async () => {
+    it("free a request's tables when it ends @slow", async () => {
       await pre({ access: ['ngx.ctx.large = string.rep("x", 2^20) .. kong.request.get_path()'] })
       for (let n = 0; n < 60; n++) expect((await lua.send(`/${n}`)).status).to.equal(200)
     })

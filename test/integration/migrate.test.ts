@@ -220,7 +220,7 @@ describe('database migrations', () => {
     expect(await headOf(owned)).to.equal(head)
   })
 
-  it('waits for a backup that locks a table, while nodes can read it', async () => {
+  it('waits for a backup that locks a table, while nodes can read it @slow', async () => {
     await up(ranks)
     const backup = new pg.Client({ ...owned, application_name: 'pg_dump' })
     await backup.connect()
@@ -250,7 +250,7 @@ describe('database migrations', () => {
     })
   }
 
-  it('locks no table of the gateway against readers while it indexes the log', async () => {
+  it('locks no table of the gateway against readers while it indexes the log @slow', async () => {
     const locks: unknown[][] = []
     const observed = {
       async up(trx: Kysely<unknown>) {
@@ -272,7 +272,7 @@ describe('database migrations', () => {
     expect(locks).to.deep.equal([[]])
   })
 
-  it('compares hosts of APIs as ASCII under any collation of the database', async () => {
+  it('compares hosts of APIs as ASCII under any collation of the database @slow', async () => {
     const turkish = `${owned.database}_tr`
     await owned.query(`create database ${turkish} template template0 locale_provider icu icu_locale 'tr-TR'`)
     const there = open(turkish)

@@ -314,7 +314,7 @@ describe('mtls-auth', () => {
       expect([await send(under('1.2.4')), await send(under('1.2.5'))]).deep.equal(['alice', failed])
     })
 
-    it('enforces limits on policies at their distance, also if they are not critical', async () => {
+    it('enforces limits on policies at their distance, also if they are not critical @slow', async () => {
       const any = 'certificatePolicies=2.5.29.32.0'
       const own = ['certificatePolicies=1.2.3']
       const cases: [ofIssuer: string[], ofClient: string[], outcome: string][] = [
@@ -330,7 +330,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('follows mappings of policies, unless an authority above forbids them', async () => {
+    it('follows mappings of policies, unless an authority above forbids them @slow', async () => {
       const maps = [isAuthority, 'certificatePolicies=1.2.3', 'policyMappings=1.2.3:1.2.4']
       const cases: [limits: string, policy: string, outcome: string][] = [
         ['requireExplicitPolicy:0', '1.2.4', 'alice'],
@@ -347,7 +347,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it("follows a root's demand for a policy only if it is critical", async () => {
+    it("follows a root's demand for a policy only if it is critical @slow", async () => {
       for (const [demand, outcome] of [
         [demandsPolicy, failed],
         ['policyConstraints=requireExplicitPolicy:0', 'alice'],
@@ -399,7 +399,7 @@ describe('mtls-auth', () => {
       [`DER:3017a1${shop}`, ['/O=Other/CN=alice'], ['/O=SHOP/CN=alice']],
     ]
     for (const [constraints, inside, outside] of constrained)
-      it(`enforces the name constraints ${constraints}`, async () => {
+      it(`enforces the name constraints ${constraints} @slow`, async () => {
         await configure({ skip_consumer_lookup: true })
         const by = middle(isAuthority, `nameConstraints=critical,${constraints}`)
         for (const name of [...inside, ...outside]) {
@@ -511,7 +511,7 @@ describe('mtls-auth', () => {
     after(() => issuer?.stop())
     beforeEach(() => configure({ revocation_check_mode: 'STRICT', cert_cache_ttl: 0 }))
 
-    it('reads the list once within cert_cache_ttl, and keeps a revocation through an outage', async () => {
+    it('reads the list once within cert_cache_ttl, and keeps a revocation through an outage @slow', async () => {
       await configure({ cert_cache_ttl: dayMs / 4 })
       const before = issuer.requests
       reply = () => issuing.list(root, [alice])

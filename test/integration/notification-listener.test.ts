@@ -58,7 +58,7 @@ describe('notification listener', () => {
     await node.stop()
     await until(async () => (await backends()).length === 0)
   })
-  it('detects a silent connection, and misses no change meanwhile', async () => {
+  it('detects a silent connection, and misses no change meanwhile @slow', async () => {
     proxy.blackHole()
     await insert(test, 'into-the-void')
     await atHead(node, test)

@@ -272,7 +272,7 @@ describe('/openapi.json', () => {
     }
 
     for (const encoding of ['json', 'form'] as const) {
-      it(`describes accepted bodies and their responses, as ${encoding}`, async () => {
+      it(`describes accepted bodies and their responses, as ${encoding} @slow`, async () => {
         for (const { path, url, schema } of collections()) {
           const body = exampleAt(path, schema)
           if (encoding === 'json') expectValid(path, body, ...bodyAt(path))
@@ -295,7 +295,7 @@ describe('/openapi.json', () => {
       })
     }
 
-    it('describes which attributes can be absent or null', async () => {
+    it('describes which attributes can be absent or null @slow', async () => {
       for (const { path, url, schema } of collections()) {
         const body = exampleAt(path, schema)
         const properties = Object.entries<Schema>(schema.properties as never)
@@ -308,7 +308,7 @@ describe('/openapi.json', () => {
       }
     })
 
-    it('describes which bodies the API refuses', async () => {
+    it('describes which bodies the API refuses @slow', async () => {
       let tried = 0
       for (const { path, url, schema } of collections()) {
         const body = exampleAt(path, schema)

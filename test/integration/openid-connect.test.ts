@@ -204,7 +204,7 @@ describe('sign-in by OpenID Connect', () => {
       await until(async () => (await statusOf(old)) === 401)
     })
 
-    it('fetches the keys once for 1,000 unknown key ids', async () => {
+    it('fetches the keys once for 1,000 unknown key ids @slow', async () => {
       await configure()
       const key = signingKey('')
       for (let round = 0; round < 50; round++) {

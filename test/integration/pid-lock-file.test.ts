@@ -117,12 +117,12 @@ describe('pid lock file', () => {
     expect(await readdir(dir)).to.deep.equal([])
   })
 
-  it('grants the lock of a dead process to exactly one of many', async () => {
+  it('grants the lock of a dead process to exactly one of many @slow', async () => {
     expect(await race(() => leave(path))).to.deep.equal(oneEach)
     expect(await readdir(dir)).to.deep.equal([])
   })
 
-  it('takes over the lock of a dead process although an earlier takeover died halfway', async () => {
+  it('takes over the lock of a dead process although an earlier takeover died halfway @slow', async () => {
     const both = () => Promise.all([leave(path), leave(takeoverLockPath(path))])
     expect(await race(both)).to.deep.equal(oneEach)
     expect(await readdir(dir)).to.deep.equal([])

@@ -43,7 +43,7 @@ const withoutEntry = `
   syncBuiltinESMExports()`
 
 describe('troop program', () => {
-  it('runs for a user without an entry in /etc/passwd, with and without HOME', async () => {
+  it('runs for a user without an entry in /etc/passwd, with and without HOME @slow', async () => {
     for (const env of [{ HOME: '/' }, {}]) {
       const { stdout, stderr } = await troopAfter(withoutEntry, ['status', '-c', '/dev/null'], { env })
       expect({ env, stderr }).to.deep.equal({ env, stderr: '' })
@@ -58,7 +58,7 @@ describe('troop program', () => {
     expect(stderr).to.match(/^\[ERR\] troop needs Node 24\.9 or newer, and .*\n {6}install a newer one/)
   })
 
-  it('ends on a signal as process 1, which has no default signal handlers', async () => {
+  it('ends on a signal as process 1, which has no default signal handlers @slow', async () => {
     const asFirst = `Object.defineProperty(process, 'pid', { value: 1 })`
     // Without an answer, nothing but the signal can end the command.
     const silent = createServer((socket) => socket.resume()).listen(0, '127.0.0.1')

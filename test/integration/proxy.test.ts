@@ -331,7 +331,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
   })
 
   describe('streaming', () => {
-    it('pauses a fast upstream for a slow client, with little buffering', async () => {
+    it('pauses a fast upstream for a slow client, with little buffering @slow', async () => {
       forward()
       const total = 64 * 1024 * 1024
       let written = 0
@@ -369,7 +369,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       expect(read).equal(total)
     })
 
-    it('pauses a fast client for a slow upstream, with little buffering', async () => {
+    it('pauses a fast client for a slow upstream, with little buffering @slow', async () => {
       forward()
       const resumed = Promise.withResolvers<http.IncomingMessage>()
       upstream.answer = (request, response) => {
@@ -656,7 +656,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       await Promise.all(closed)
     })
 
-    it('aborts a response that stalls, but not one for a slow client', async () => {
+    it('aborts a response that stalls, but not one for a slow client @slow', async () => {
       await restart({ outbound: { timeouts: { readMs: 100 } } })
       forward()
       upstream.answer = (_request, response) => {
@@ -991,7 +991,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       expect(failed).include({ code: 'listen-failed', message: `cannot listen on 127.0.0.1:${port}` })
     })
 
-    it('responds with 408 to a stalled upload, but not to a slow one', async () => {
+    it('responds with 408 to a stalled upload, but not to a slow one @slow', async () => {
       await restart({ inboundTimeoutMs: 200 })
       forward()
       const still = upload(['Content-Length', '10'])

@@ -43,7 +43,7 @@ describe('many rows in one transaction', () => {
   const changesOf = (plan: Plan): RowChange[] =>
     writesOf(plan).map(({ kind, before, after }) => ({ entity: table(kind), before, after }))
 
-  it('makes the tables what any plan says, with one event for each row', async () => {
+  it('makes the tables what any plan says, with one event for each row @slow', async () => {
     const check = fc.asyncProperty(configuration, async (drafts) => {
       const entries = entriesOf(drafts)
       const planned = await plan(entries)

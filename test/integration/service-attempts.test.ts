@@ -189,7 +189,7 @@ describe('attempts to reach a service', () => {
     expect(await statusOf()).equal(200)
   })
 
-  it('tries any request again if no connection opens', async () => {
+  it('tries any request again if no connection opens @slow', async () => {
     const deaf = await deafServer()
     servers.push(deaf)
     const good = await serve((socket) => socket.write(fine), '127.0.0.2', deaf.port)
@@ -235,7 +235,7 @@ describe('attempts to reach a service', () => {
     expect(server.calls).length(2)
     client.close()
   })
-  it('ends a gRPC call after the connect time-out of its service', async () => {
+  it('ends a gRPC call after the connect time-out of its service @slow', async () => {
     const deaf = await deafServer()
     servers.push(deaf)
     addService({ protocol: 'grpc', port: deaf.port, connect_timeout: 100, retries: 1 })

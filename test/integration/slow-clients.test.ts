@@ -67,7 +67,7 @@ inEachLaneAndModel('slow clients', (lane, model) => {
     expect(all.map((text) => /HTTP\/1\.1 408 /.test(text))).deep.equal([true, true])
   })
 
-  it('closes a silent connection without a response, also after the idle time behind one', async () => {
+  it('closes a silent connection without a response, also after the idle time behind one @slow', async () => {
     await start({ limits: { headMs: 100, idleMs: 100 } })
     expect(await exchange(gateway.port, '')).equal('')
     expect(await exchange(gateway.port, `${get}\r\n`)).match(/^HTTP\/1\.1 200 (?!.*HTTP)/s)

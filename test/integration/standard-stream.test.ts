@@ -66,7 +66,7 @@ describe('lines on standard output', function () {
 
   const expectAllLines = (output: string) => expect(linesOf(output)).deep.equal(allLines)
 
-  it('stay whole on a pipe that is read late, also if it belongs to another user', async () => {
+  it('stay whole on a pipe that is read late, also if it belongs to another user @slow', async () => {
     const { reader, writer } = await openPipe()
     const child = launch(`${program} wait ${process.getuid?.() === 0 ? nobody : ''}`, writer)
     await child.queued()
@@ -74,14 +74,14 @@ describe('lines on standard output', function () {
     expect(await child.ended()).equal(0)
   })
 
-  it('stay whole on a socket that is read late, as under systemd', async () => {
+  it('stay whole on a socket that is read late, as under systemd @slow', async () => {
     const child = launch(`${program} wait`, 'pipe')
     await child.queued()
     expectAllLines(await text(child.stdout))
     expect(await child.ended()).equal(0)
   })
 
-  it('stay whole on a terminal that is read late', async function () {
+  it('stay whole on a terminal that is read late @slow', async function () {
     if (process.platform !== 'linux' || !findProgram('script')) this.skip()
     const { reader, writer } = await openPipe()
     const child = launch(`script -qec "${program} wait" /dev/null`, writer)
@@ -99,7 +99,7 @@ describe('lines on standard output', function () {
     expect(child.writtenAtOnce()).below(output.length / 2)
   })
 
-  it('do not hold up a stop if they are never read, and are counted', async () => {
+  it('do not hold up a stop if they are never read, and are counted @slow', async () => {
     const { reader, writer } = await openPipe()
     const dropped = await launch(`${program} stop`, writer).ended()
     const begun = (await read(reader)).split('\n').filter((line) => line.startsWith('r'))

@@ -351,7 +351,7 @@ describe('Postgres store', () => {
       }
     })
 
-    it('reads small tables in three round trips, and thousands of rows in each further one', async () => {
+    it('reads small tables in three round trips, and thousands of rows in each further one @slow', async () => {
       const proxy = await TcpProxy.to(test.host, test.port)
       const far = openDatabase(test, { port: proxy.port })
       const pages: string[] = []
@@ -439,7 +439,7 @@ describe('Postgres store', () => {
       expect((await find(someone.id as string)).value).to.deep.equal([special.row])
     })
 
-    it('reads rows that are exactly as new as their stamp, under concurrent writes', async () => {
+    it('reads rows that are exactly as new as their stamp, under concurrent writes @slow', async () => {
       const { row, stamp: created } = await addApi({ upstream_url: 'http://up/0' })
       const written = new Map<number, string>([[created.position, 'http://up/0']])
       let writing = true

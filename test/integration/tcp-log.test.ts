@@ -160,7 +160,7 @@ describe('tcp-log', () => {
     expect(dropped()).deep.equal([])
   })
 
-  it('delays no request for a receiver that does not read, and drops its records', async () => {
+  it('delays no request for a receiver that does not read, and drops its records @slow', async () => {
     add({ timeout: 100 })
     receiver.onConnection = (socket) => socket.pause()
     // More than the system keeps for a connection: some of it has to wait here.

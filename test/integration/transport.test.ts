@@ -430,7 +430,7 @@ describe('TLS transport during failures', () => {
     expect(order.filter((method) => method !== 'probe')).to.deep.equal([...Array(8).fill('big'), 'small'])
   })
 
-  it('uses a new connection when the preferred one is dead unnoticed', async () => {
+  it('uses a new connection when the preferred one is dead unnoticed @slow', async () => {
     const world = sockets()
     const [a, b] = [await startNode(world, 'a'), await startNode(world, 'b')]
     const { proxy, address } = await through(b)

@@ -518,7 +518,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       )
     })
 
-    it('nothing in a change that opens nothing', async () => {
+    it('nothing in a change that opens nothing @slow', async () => {
       const writes = [
         () => write('PATCH', '/services/orders', { port: 1 }),
         () => write('POST', '/plugins', { name: 'prometheus' }),
@@ -610,7 +610,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
     })
   })
 
-  it('gives any earlier configuration, and the undo of the undo gives the newest again', async () => {
+  it('gives any earlier configuration, and the undo of the undo gives the newest again @slow', async () => {
     const name = fc.constantFrom('a', 'b')
     const entry = fc.record({ name, port: fc.integer({ min: 1, max: 3 }) })
     const fileOf = (entries: readonly { name: string; port: number }[]) =>

@@ -250,7 +250,7 @@ forRoutesAndApis('upstream connections', (model) => {
       expect(failure().message).equal('the upstream read nothing of the request for 150 ms')
     })
 
-    it('waits for a slow client beyond the timeouts of the upstream', async () => {
+    it('waits for a slow client beyond the timeouts of the upstream @slow', async () => {
       await restart({ sendMs: 150, readMs: 150 })
       forward(upstream.url)
       const socket = await connect(gateway.port)
@@ -266,7 +266,7 @@ forRoutesAndApis('upstream connections', (model) => {
         .include('"body":"abc"')
     })
 
-    it('responds with 504 if the upstream is silent for readMs, but not if it continues', async () => {
+    it('responds with 504 if the upstream is silent for readMs, but not if it continues @slow', async () => {
       await restart({ readMs: 200 })
       forward(upstream.url)
       upstream.answer = () => {}

@@ -90,7 +90,7 @@ async function amongChanges(
 }
 
 describe('catalog of worker threads', () => {
-  it('returns nothing older than the position applied by the main thread, under load', async () => {
+  it('returns nothing older than the position applied by the main thread, under load @slow', async () => {
     for (const { stale, fromMemory, changesSeen } of await amongChanges(makeWorld())) {
       expect(stale).to.equal(0)
       expect(fromMemory).to.be.above(0)
@@ -98,7 +98,7 @@ describe('catalog of worker threads', () => {
     }
   })
 
-  it('finds every key that the main thread has, while the shared filter changes and moves', async () => {
+  it('finds every key that the main thread has, while the shared filter changes and moves @slow', async () => {
     const world = makeWorld({ filterKeysMax: 10_000, pageRows: 100 })
     const before = Array.from({ length: 500 }, (_, n) =>
       create(credential, rowOf(1000 + n, { key: `before ${n}` })),
@@ -113,7 +113,7 @@ describe('catalog of worker threads', () => {
     expect(world.catalog.filter).to.include({ inUse: true, keys: before.length + changes + 2 })
   })
 
-  it('reports no mismatch in consistency checks under load', async () => {
+  it('reports no mismatch in consistency checks under load @slow', async () => {
     const world = makeWorld()
     let busy = true
     const auditing = async () => {

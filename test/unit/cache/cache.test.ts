@@ -280,7 +280,7 @@ describe('Cache', () => {
     )
   })
 
-  it('estimates the heap use of entries within 10 percent', async () => {
+  it('estimates the heap use of entries within 10 percent @slow', async () => {
     for (const { kind, made, real, estimated } of await heapUses()) {
       expect(estimated / real, `${kind}, ${made}`).to.be.within(0.9, 1.1)
     }

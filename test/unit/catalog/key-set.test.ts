@@ -5,7 +5,7 @@ import { KeySet } from '../../../src/catalog/key-set.ts'
 const secret = Int32Array.of(1, -2, 3, -4)
 
 describe('KeySet', () => {
-  it('contains keys that were added more often than removed, in every thread', () => {
+  it('contains keys that were added more often than removed, in every thread @slow', () => {
     const operation = fc.record({ add: fc.boolean(), key: fc.integer({ min: 0, max: 3000 }) })
     fc.assert(
       fc.property(fc.array(operation, { maxLength: 6000, size: 'max' }), (operations) => {

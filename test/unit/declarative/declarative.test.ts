@@ -570,7 +570,7 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
       expect((await errorsOf(text)).join('\n')).to.match(expected)
   })
 
-  it('name the most entities that there can be', async () => {
+  it('name the most entities that there can be @slow', async () => {
     const hint = '"troop config import" writes a larger file to a new database'
     const consumers = Array.from({ length: 20_001 }, (_, i) => `- username: u${i}`)
     expect(await errorsOf(`${v3}consumers:\n${consumers.join('\n')}`)).to.deep.equal([

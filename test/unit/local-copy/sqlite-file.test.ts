@@ -83,7 +83,7 @@ describe('SQLite file of the local copy', () => {
     )
   })
 
-  it('leaves no row out of a page, or throws, if it is damaged', () => {
+  it('leaves no row out of a page, or throws, if it is damaged @slow', () => {
     expectNoWrongAnswer((file) =>
       rows.every(({ id }, i) => {
         const images = (some: readonly { image: string }[]) => some.map(({ image }) => image)
@@ -92,7 +92,7 @@ describe('SQLite file of the local copy', () => {
     )
   })
 
-  it('deletes a row, or throws, if it is damaged', () => {
+  it('deletes a row, or throws, if it is damaged @slow', () => {
     const deletions = rows.map(({ id }) => ({ entity: 'keys', id, row: null }))
     expectNoWrongAnswer((file) => {
       file.commit(state, deletions)

@@ -37,7 +37,7 @@ describe('buildDn', () => {
     expect(value('*ž日')).equal('*ž日')
   })
 
-  it('keeps any value within one component', () => {
+  it('keeps any value within one component @slow', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         const escaped = value(text)

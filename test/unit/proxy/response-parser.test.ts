@@ -319,7 +319,7 @@ describe('ResponseParser', () => {
     )
     const method = oneOf('GET', 'GET', 'HEAD')
 
-    it('gives the same result for any split into chunks', () => {
+    it('gives the same result for any split into chunks @slow', () => {
       fc.assert(
         fc.property(text, method, fc.boolean(), fc.array(fc.nat(300)), (text, method, closes, cuts) => {
           const each = Array.from({ length: text.length }, (_, i) => i)

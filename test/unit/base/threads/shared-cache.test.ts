@@ -61,7 +61,7 @@ describe('SharedCache', () => {
     expect(cache.get(a)).equal(undefined)
   })
 
-  it('returns whole values while other threads write', async () => {
+  it('returns whole values while other threads write @slow', async () => {
     const buffer = sharedCacheBuffer(200_000)
     const cache = new SharedCache(buffer)
     const url = new URL('../../../../src/base/threads/shared-cache.ts', import.meta.url).href
