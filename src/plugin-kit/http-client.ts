@@ -56,13 +56,16 @@ export class HttpClient {
    * @throws {Error} if the service is away or late, or if its body exceeds 1 MiB
    */
   async send(call: HttpCall): Promise<HttpResult> {
-    const { url, method = 'GET', headers, isRepeatable = repeatableMethods.has(method.toUpperCase()) } = call
+    const { url, method = 'GET', isRepeatable = repeatableMethods.has(method.toUpperCase()) } = call
+    // With a text as body, Node would encode the headers as UTF-8, too.
+    const bytes = typeof call.body === 'string' ? Buffer.from(call.body) : call.body
+    const headers = bytes?.length ? withLength(call.headers, bytes.length) : call.headers
     const isEncrypted = url.protocol === 'https:'
     const proxy = this.#proxy?.serves(url) ? this.#proxy : undefined
     const detour = isEncrypted ? undefined : proxy?.forwarding(url, headers)
     const { head, body } = await this.#transport.send({
       request: { ...urlToHttpOptions(url), method, headers, maxHeaderSize: headBytesMax, ...detour },
-      body: call.body,
+      body: bytes,
       tls: isEncrypted ? this.#trustFor(call) : undefined,
       tunnel: isEncrypted ? proxy : undefined,
       isRepeatable,
@@ -80,4 +83,12 @@ export class HttpClient {
   #trustFor({ skipsVerification }: HttpCall) {
     return skipsVerification ? { rejectUnauthorized: false } : { secureContext: trustedContext(this.#host) }
   }
+}
+
+/** Node sends the body of a GET or DELETE without a length, so the server would take it for the next request. */
+function withLength(headers: HttpCall['headers'], bytes: number): HttpCall['headers'] {
+  const isFramed = Object.keys(headers ?? {}).some((name) =>
+    /^(content-length|transfer-encoding)$/i.test(name),
+  )
+  return isFramed ? headers : { ...headers, 'content-length': String(bytes) }
 }

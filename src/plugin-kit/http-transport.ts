@@ -136,7 +136,8 @@ class Attempt {
         else this.#noteProgress()
       })
       .on('response', (head) => this.#read(head))
-      .on('error', (error) => this.fail(error))
+      // Some servers send stray bytes after a complete response, such as a body for HEAD.
+      .on('error', (error) => this.#head?.complete || this.fail(error))
       .on('close', () => this.#head ?? this.fail(new Error('the connection was closed without a response')))
       .end(body)
     this.#restartTimer()

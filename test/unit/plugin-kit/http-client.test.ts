@@ -45,6 +45,21 @@ describe('the HTTP client of plugins, on a reused connection', () => {
       expect([await send(call), requests]).deep.equal(['socket hang up', 1])
     })
 
+  it('takes a complete response although stray bytes follow it', async () => {
+    onReuse = (socket) => socket.write('HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok')
+    expect([await send({ method: 'HEAD' }), requests]).deep.equal([200, 1])
+  })
+
+  it('sends the body of a DELETE with its length, and each character of a header as one byte', async () => {
+    let seen = {}
+    service.answer = ({ headers }, response) => {
+      seen = headers
+      response.end()
+    }
+    await send({ method: 'DELETE', headers: { 'x-name': 'é' }, body: 'é' })
+    expect(seen).include({ 'content-length': '2', 'x-name': 'é' })
+  })
+
   it('does not repeat a call that `close` has ended', async () => {
     onReuse = () => client.close()
     expect([await send(), requests]).deep.equal(['socket hang up', 1])
