@@ -17,6 +17,8 @@ export interface View {
    * Projections are not covered: a row that was found by one must be matched again. Never throws.
    */
   holds(): boolean
+  /** Counts as a lookup. Call it when a request reads a row of a projection, which may be newer than its match. */
+  noteLookup?(): void
   /** The position when the view was opened. */
   readonly position: Position
 }

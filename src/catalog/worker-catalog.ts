@@ -301,6 +301,10 @@ class WorkerView implements View {
     return this.#opened.position
   }
 
+  noteLookup(): void {
+    this.#onLookup?.()
+  }
+
   one(entity: Table, lookup: Lookup, ...values: (string | null)[]): Row | null | Promise<Row | null> {
     return this.#find({ entity, lookup, values }) as Row | null | Promise<Row | null>
   }

@@ -94,6 +94,7 @@ export class ScriptedCatalog implements Catalog {
         const rows = ask(...query)
         return rows instanceof Promise ? rows.then((rows) => rows[0] ?? null) : (rows[0] ?? null)
       },
+      noteLookup: () => onLookup?.(),
       holds: () => given.every(({ query, rows }) => this.#answer(query) === rows),
     }
   }

@@ -72,6 +72,12 @@ describe('runs of access', () => {
     expect([await send(), runs]).to.deep.equal([200, 2])
   })
 
+  it('runs again if a read of the present tables follows the change of the service', async () => {
+    first = () => runs === 1 && tagService()
+    second = ({ catalog }) => catalog.noteLookup?.()
+    expect([await send(), runs]).to.deep.equal([200, 2])
+  })
+
   it('keeps the results of once for each key, plugin and request', async () => {
     let starts = 0
     const results: number[] = []

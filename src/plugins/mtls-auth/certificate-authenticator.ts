@@ -55,6 +55,8 @@ export class CertificateAuthenticator {
         throw new Refusal(421, 'The host differs from the server name of the TLS connection')
       return this.#conclude(attempt, 'No required TLS certificate was sent')
     }
+    // The authorities come from the present tables, which must fit the configuration that the request was matched with.
+    catalog.noteLookup?.()
     return andThen(this.#verify(presented, config), (client) =>
       typeof client === 'string'
         ? this.#refuse(attempt, own, client, 'TLS certificate failed verification')

@@ -35,14 +35,14 @@ export class GrantStore {
   makeCode(ask: GrantRequest, grant: Grant, more: Row): Promise<Row> {
     const { random, writer } = this.#host
     const values = { ...this.#rowOf(ask, grant), ...more, code: random.hex(16) }
-    return ask.once('grant', () => writer.insert(this.#model.codes, values))
+    return this.#once(ask, () => writer.insert(this.#model.codes, values))
   }
 
   /** @param renewable  adds a refresh token, unless the token never expires */
   makeToken(ask: GrantRequest, grant: Grant, renewable: boolean): Promise<Row> {
     const { writer } = this.#host
     const values = { ...this.#rowOf(ask, grant), ...this.#pair(ask.config, renewable) }
-    return ask.once('grant', () => writer.insert(this.#model.tokens, values))
+    return this.#once(ask, () => writer.insert(this.#model.tokens, values))
   }
 
   /** Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI. */
@@ -51,7 +51,7 @@ export class GrantStore {
     const where = { ...code, [columns.client]: String(client.id), [columns.place]: this.#placeOf(ask) }
     const values = this.#pair(ask.config, true)
     const exchange = (where: Where) => this.#host.writer.exchange(codes, where, tokens, values)
-    return ask.once('grant', async () => {
+    return this.#once(ask, async () => {
       const token = await exchange(where)
       if (token || bindsDefaultUri || code.redirect_uri === undefined) return token
       return exchange({ ...where, redirect_uri: null })
@@ -69,11 +69,16 @@ export class GrantStore {
     const exchange = (place: string | null) =>
       this.#host.writer.exchange(tokens, { ...where, [columns.place]: place }, tokens, values)
     const place = this.#model.placeOf(ask.request)
-    return ask.once('grant', async () => (await exchange(place)) ?? (place === null ? null : exchange(null)))
+    return this.#once(ask, async () => (await exchange(place)) ?? (place === null ? null : exchange(null)))
   }
 
   async revoke({ id }: Row): Promise<void> {
     await this.#host.writer.remove(this.#model.tokens, { id: String(id) })
+  }
+
+  /** A grant is bound to its service or API, so a second run of `access` for another one must not get the first grant. */
+  #once<T>(ask: GrantRequest, write: () => T): T {
+    return ask.once(`grant ${this.#model.placeOf(ask.request)}`, write)
   }
 
   #pair(config: JsonObject, renewable: boolean): Row {

@@ -237,7 +237,7 @@ export class Guard {
 
   /** `troop explain` gets the usual status and the reason, and nothing is sent or written for it. */
   async #reply(
-    { request, tools }: Access,
+    { request, settings, tools }: Access,
     status: number,
     reason: string,
     make: () => Promise<Reply>,
@@ -247,7 +247,7 @@ export class Guard {
       return { status }
     }
     // A code or a logout works only once.
-    const { answer, cookies } = await tools.once('reply', make)
+    const { answer, cookies } = await tools.once(`reply ${settings.issuer}`, make)
     this.#cookies.set(request, cookies)
     redactReply(request)
     return answer

@@ -13,6 +13,7 @@ import { ProxyRequest } from '../pipeline/proxy-request.ts'
 import { claims } from './dialect/forwarded-headers.ts'
 import type { RoutePlan } from './plans/route-plan.ts'
 import type { RoutePlans } from './plans/route-plans.ts'
+import { serviceUpstream } from './plans/service-upstream.ts'
 import { upstreamHost, upstreamPath } from './plans/upstream-request.ts'
 import type { RouteMatch } from './router/route-index.ts'
 
@@ -69,9 +70,10 @@ export class MatchedRoute implements Match {
   }
 
   upstreamOf({ service, serviceChanges }: ProxyRequest): Upstream | undefined {
+    const { upstream, certificate, authorities } = this.#plan
     return service && serviceChanges
-      ? this.#plans.changedUpstream(service, serviceChanges)
-      : this.#plan.upstream
+      ? serviceUpstream({ ...service, ...serviceChanges }, certificate, authorities)
+      : upstream
   }
 
   isSame(other: Match | null): boolean {

@@ -58,12 +58,6 @@ export class RoutePlans {
     return andThen(rows, (rows) => (rows.length === 0 ? plan.chain : this.#consumerChain(rows, plan)))
   }
 
-  /** @param changes  values that plugins have set in place of the service's own */
-  changedUpstream(service: Row, changes: Row): Upstream {
-    const certificate = this.#tables.certificate(service.client_certificate)
-    return serviceUpstream({ ...service, ...changes }, certificate, this.#tables.authoritiesOf(service))
-  }
-
   #consumerChain(rows: readonly Row[], plan: RoutePlan): Chain {
     const chains = this.#consumerChains.get(rows) ?? new WeakMap<RoutePlan, Chain>()
     this.#consumerChains.set(rows, chains)
@@ -111,6 +105,8 @@ export class RoutePlans {
       route,
       service,
       upstream,
+      certificate,
+      authorities,
       plugins,
       chain: unusable ? { ...chain, unusable } : chain,
       rewrites,
