@@ -37,7 +37,7 @@ describe('a placeholder as a secret in the Admin API', () => {
     return { status: response.status, warning: response.headers.get('x-troop-warning'), body }
   }
 
-  it('is refused with the name of the field in each kind of credential @slow', async () => {
+  it('is refused with the name of the field in each kind of credential', async () => {
     const { body: client } = await send('POST /consumers/bob/oauth2', { name: 'app' })
     const cases: [line: string, field: string, others: JsonObject][] = [
       ['POST /consumers/bob/key-auth', 'key', {}],

@@ -29,7 +29,13 @@ export default class JobReporter extends Mocha.reporters.Base {
     runner.on(EVENT_TEST_PASS, (test) => this.#send(test, 'passed'))
     runner.on(EVENT_TEST_FAIL, (test) => this.#send(test, 'failed'))
     runner.on(EVENT_TEST_PENDING, (test) => this.#send(test, 'skipped'))
+    // Code that calls `process.exit(0)` would otherwise drop the remaining tests, and the job would count as passed.
+    const fail = () => {
+      process.exitCode ||= 1
+    }
+    process.once('exit', fail)
     runner.once(EVENT_RUN_END, () => {
+      process.off('exit', fail)
       if (this.failures.length > 0) Mocha.reporters.Base.list(this.failures)
     })
   }

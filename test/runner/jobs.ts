@@ -23,7 +23,16 @@ const slowFiles = [
 ]
 
 /** These files take more than a minute. Their jobs come first, so that a run does not end with one of them. */
-const longest: readonly string[] = []
+const longest = [
+  'test/containers/image.test.ts',
+  'test/containers/chart-install.test.ts',
+  'test/clients/keycloak.test.ts',
+  'test/clients/restores.test.ts',
+  'test/clients/unusable-postgres.test.ts',
+  'test/model/model.test.ts',
+  'test/system/cli.test.ts',
+  'test/system/faults.test.ts',
+]
 
 const suites: Readonly<Record<string, () => Job[]>> = {
   everyday: everydayJobs,
@@ -60,13 +69,13 @@ function slowJobs(): Job[] {
 
 /** Returns the files that `npm test` loads, grouped by the process that they share. */
 function sharingFiles(): string[][] {
-  const others = ['simulation', 'fuzz', 'soak', 'model', 'bench', 'runner'].flatMap(testsIn)
+  const others = ['simulation', 'fuzz', 'soak', 'model', 'bench'].flatMap(testsIn)
   return [
     testsIn('system/everyday'),
-    ...deal(testsIn('integration'), 4),
+    ...deal(testsIn('integration'), 5),
     ...deal(testsIn('unit'), 2),
     [...others, ...testsOf('test/*.test.ts')],
-  ].filter((files) => files.length > 0)
+  ]
 }
 
 function eachAlone(files: readonly string[]): Job[] {

@@ -89,6 +89,7 @@ describe('Admin routes of a cluster', () => {
       await cluster.write('PUT', path)
       expect((await cluster.two.call('/pooled')).status, path).to.equal(status)
     }
+    expect((await read('/upstreams/pool/health')).data[0]).to.include({ target, health: 'HEALTHY' })
     expect((await read(`/cluster/targets?upstream=${id}`)).data[0]).to.deep.include({
       target,
       unhealthy_on: [],
