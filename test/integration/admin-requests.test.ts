@@ -229,7 +229,7 @@ describe('admin requests', () => {
       expect(reply.body.config.blacklist).to.deep.equal(addresses)
     })
 
-    it('refuses a body above 10 MB, with and without Content-Length, and keeps the connection [contract 6] @slow', async () => {
+    it('refuses a body above 10 MB, with and without Content-Length, and keeps the connection @slow [contract 6]', async () => {
       const form = { 'content-type': 'application/x-www-form-urlencoded' }
       const text = (bytes: number) => `username=${'a'.repeat(bytes - 9)}`
       const announced = await post('/consumers', text(bodyBytesMax + 1), form)
