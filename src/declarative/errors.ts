@@ -82,7 +82,7 @@ export class PathLiteral extends FileWarning {
   }
 }
 
-/** A value is valid, but probably does not do what its author intends. */
+/** A value is valid, but probably does not have the intended effect. */
 export class ValueDoubtful extends FileWarning {
   constructor(message: string, place: FaultPlace) {
     super('value-doubtful', message, place)

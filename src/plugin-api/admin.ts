@@ -49,7 +49,7 @@ export interface AdminReply {
   readonly nodes?: NodeAnswers
 }
 
-/** What a plugin may use of the node's main thread. It gets the same object for as long as the node runs. */
+/** The services of the node's main thread. A plugin gets the same object for as long as the node runs. */
 export interface AdminHost {
   /** The name of this node in the cluster. */
   readonly nodeName: string

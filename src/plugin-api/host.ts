@@ -18,7 +18,7 @@ export interface PluginHost {
   readonly writer: Writer
   /** @deprecated Only the plugin session needs it. */
   readonly tables?: readonly Table[]
-  /** Counts for the plugin's `metrics`; undefined where nobody asks for them. */
+  /** Counts for the plugin's `metrics`; undefined if the gateway collects no metrics. */
   readonly series?: SeriesWriter
   /** @deprecated It belongs to the plugin proxy-cache. */
   readonly responseCache?: SharedCache
@@ -135,7 +135,7 @@ export interface Counting {
    * rejects with {CountersAway} if counting failed or its outcome is unknown.
    */
   take(ask: Ask): Tally | Promise<Tally>
-  /** Returns the counts of the current windows. Errors are those of `take`. */
+  /** Returns the counts of the current windows. It fails in the same way as `take`. */
   read(ask: Ask): PerPeriod<number> | Promise<PerPeriod<number>>
   /** Counts `times` requests regardless of limits, in the background. Failures lose the count. */
   add(ask: Ask, times: number): void
@@ -148,7 +148,7 @@ export type Limits = Readonly<Partial<Record<Period, number>>>
 export interface Ask {
   /** Table of the cluster-wide counters, from `counterTable`. */
   readonly table: string
-  /** ID of the API, or of what else the limit is for. */
+  /** The id of the API or other entity that the limit applies to. */
   readonly api: string
   /** Subject of the limit, e.g. a consumer ID or an address. */
   readonly identifier: string

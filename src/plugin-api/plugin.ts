@@ -42,7 +42,7 @@ export interface Plugin {
   readonly asksForCertificate?: (config: JsonObject) => readonly string[]
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
-  /** Says why a valid configuration for APIs will not do what its author means. */
+  /** Says why a valid configuration for APIs will not have the intended effect. */
   readonly warnOfConfig?: (config: JsonObject) => string | undefined
   /**
    * Says why this node can't run a stored configuration, such as one of an older version. Requests that it applies to then get
@@ -128,7 +128,7 @@ export interface Phases<Config = JsonObject> {
 export interface AccessTools {
   /** A consistent view for this request or handshake. Don't catch the error `unknown` of a lookup: it becomes a 503. */
   readonly catalog: View
-  /** The plugin's row: `id`, and what it is configured for in `route` and `service`, for APIs in `api_id`. */
+  /** The plugin's row: `id`, and its scope in `route` and `service`, for APIs in `api_id`. */
   readonly plugin: Row
   /** Undefined for a request that an API has matched: APIs have no vaults. */
   readonly vaults?: VaultValues | undefined

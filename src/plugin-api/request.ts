@@ -23,13 +23,13 @@ export interface PluginRequest {
   readonly clientAddress: string
   /** As in `X-Kong-Request-Id`. Undefined for a request that an API has matched. */
   readonly id?: string | undefined
-  /** For a route, what an API with its host, path and upstream would be. */
+  /** For a route, an equivalent API with the same host, path and upstream. */
   readonly api: Row
   /** Null for a request that an API has matched. */
   readonly route: Row | null
   /** Null also for a route without service. */
   readonly service: Row | null
-  /** What the groups of the route's regular expression matched, by number from 1 and by name. */
+  /** The captures of the route's regular expression, by number from 1 and by name. */
   readonly captures: Readonly<Record<string, string>> | undefined
   /** The client's path as routes are compared with it: decoded, and without `..` and `//`. Undefined for an API. */
   readonly matchedPath?: string | undefined

@@ -1,4 +1,4 @@
-// The statuses of gRPC that stand for those of HTTP.
+// Maps HTTP statuses to gRPC statuses.
 
 /**
  * gRPC statuses by HTTP status, as in Google's APIs. 404 and 502 follow

@@ -105,7 +105,7 @@ function commonRow(directive: string): Row {
 }
 
 const proxyProtocol = translated(['stream_proxy_protocol'], '', (text) =>
-  // Unlike Kong's own flags, those of nginx take any letter case, and no other words.
+  // Unlike Kong's own flags, the flags of nginx take any letter case, and no other words.
   /^(on|off)$/i.test(text)
     ? { texts: { stream_proxy_protocol: text } }
     : { refusal: { reason: 'must be on or off', remedy: 'write on for version 1 of the PROXY header' } },

@@ -1,4 +1,4 @@
-// Whether a node starts, serves or stops, and what a stop means in each of these states.
+// Whether a node starts, serves or stops, and the effect of a stop in each of these states.
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -32,7 +32,7 @@ export class NodeLife {
     }
 
   constructor() {
-    // Either can be rejected while nobody awaits it.
+    // Either promise can be rejected before a caller awaits it.
     this.#ended.promise.catch(() => undefined)
     this.#interrupted.promise.catch(() => undefined)
   }

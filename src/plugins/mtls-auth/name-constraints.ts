@@ -65,7 +65,7 @@ function namesOf(certificate: X509Certificate, isClient: boolean): Name[] {
 }
 
 /**
- * Troop finds a consumer by the text of a name, whatever its form. So each text also counts in the form that it looks like,
+ * Troop finds a consumer by the text of a name, regardless of its form. So each text also counts in the form that it looks like,
  * or an authority that is limited to some hosts could name any other host in a URI.
  */
 function impliedNames(alternatives: readonly Name[], commonNames: readonly string[]): Name[] {

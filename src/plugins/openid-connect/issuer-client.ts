@@ -89,7 +89,7 @@ export class IssuerClient {
   /**
    * The library knows one name of the issuer. If the ID token has another allowed name, it validates the same response again
    * under that one.
-   * @param fields  replace those of the library's form
+   * @param fields  replace the same fields in the library's form
    */
   async #askForTokens(grant: Call<Tokens>, fields: Record<string, string> = {}): Promise<Tokens> {
     let response: Response | undefined

@@ -1,4 +1,4 @@
-// Decides what to do with a request: its match, and what the plugins say, all as of one position of the log. If a
+// Resolves a request: its match and the results of its plugins, all as of one position of the log. If a
 // lookup finds that the configuration has changed, the request starts over; attempt.ts has the rule.
 import { codeOf } from '../../base/errors.ts'
 import type { LogThrottle } from '../../base/logs/log-throttle.ts'
