@@ -66,11 +66,22 @@ export interface NodeAdminHost extends AdminHost {
 }
 
 /** A request with the notes that shipped plugins leave on it. */
-export interface NodeRequest extends PluginRequest {
+export interface NotedRequest extends PluginRequest {
   /** Change the request's log record before the first plugin gets it. */
   recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
   /** The token that the plugin jwt has accepted. */
   verifiedJwt?: string | undefined
+}
+
+/** The request that the phases of a node get. */
+export interface NodeRequest extends NotedRequest {
+  /** Aborts when the client has left or the response has ended. The first read creates it, so read it only before a wait. */
+  readonly abortSignal: AbortSignal
+}
+
+/** Returns `NodeRequest.abortSignal` of the request that a phase has got. */
+export function abortSignalOf(request: PluginRequest): AbortSignal {
+  return (request as NodeRequest).abortSignal
 }
 
 type ShippedDefinition<Config> = Definition<Config, ShippedPlugin, NodeHost>

@@ -2,7 +2,7 @@
 import type { Row } from '../../base/json.ts'
 import type { AccessTools } from '../../plugin-api/plugin.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
-import type { NodeRequest } from '../../plugin-api/shipped.ts'
+import type { NotedRequest } from '../../plugin-api/shipped.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import type { LuaRef } from '../runtime/values.ts'
 import { CallerTables, type TableRuntime } from './caller-tables.ts'
@@ -21,7 +21,7 @@ const tablesLost = "Lua has started again during the request, so the request's t
 
 const states = new PerRequest<RequestState>()
 
-export function stateOf(request: NodeRequest): RequestState {
+export function stateOf(request: NotedRequest): RequestState {
   let state = states.get(request)
   if (!state) {
     state = new RequestState(request)
@@ -31,7 +31,7 @@ export function stateOf(request: NodeRequest): RequestState {
 }
 
 export class RequestState {
-  readonly request: NodeRequest
+  readonly request: NotedRequest
   readonly fields: RequestFields
   /** Set in `rewrite` and `access`. */
   tools: AccessTools | undefined
@@ -50,7 +50,7 @@ export class RequestState {
   #isEvicted = false
   #isKeeping = false
 
-  constructor(request: NodeRequest) {
+  constructor(request: NotedRequest) {
     this.request = request
     this.fields = new RequestFields(request)
   }

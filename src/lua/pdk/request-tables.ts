@@ -1,7 +1,7 @@
 // The tables that live as long as a request: `kong.ctx.shared`, `kong.ctx.plugin` and `ngx.ctx`.
 import type { Row } from '../../base/json.ts'
 import { workspace } from '../../model/logged-row.ts'
-import type { NodeRequest } from '../../plugin-api/shipped.ts'
+import type { NotedRequest } from '../../plugin-api/shipped.ts'
 import { pathAndQuery } from '../../plugin-kit/request-target.ts'
 import { results } from '../runtime/library.ts'
 import { type HostValue, type LuaRef, toBytes } from '../runtime/values.ts'
@@ -10,7 +10,7 @@ import { schemeOf } from './client-request.ts'
 import { callerIn, during, type PdkFunction, withRequest } from './context.ts'
 
 /** The members of `ngx.ctx` and `kong.ctx.shared` that Kong and its plugins set. */
-const members: Readonly<Record<string, (request: NodeRequest) => HostValue>> = {
+const members: Readonly<Record<string, (request: NotedRequest) => HostValue>> = {
   'ngx.route': ({ route }) => tableOfSubject(route),
   'ngx.router_matches': (request) => ({ uri_captures: capturesOf(request) }),
   'ngx.service': ({ service }) => tableOfSubject(service),
@@ -101,7 +101,7 @@ local function request_table(kind)
 end
 `
 
-function capturesOf({ captures = {} }: NodeRequest): HostValue {
+function capturesOf({ captures = {} }: NotedRequest): HostValue {
   const keyOf = (name: string) => (/^\d+$/.test(name) ? Number(name) : name)
   return new Map(Object.entries(captures).map(([name, value]) => [keyOf(name), toBytes(value)]))
 }

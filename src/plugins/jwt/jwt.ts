@@ -5,7 +5,7 @@ import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { described, flag, notForConsumers, number, record, set, text, when } from '../../model/fields.ts'
 import { tableOf } from '../../model/stored.ts'
 import { type AccessTools, andThen } from '../../plugin-api/plugin.ts'
-import { defineShippedPlugin, type NodeRequest } from '../../plugin-api/shipped.ts'
+import { defineShippedPlugin, type NotedRequest } from '../../plugin-api/shipped.ts'
 import {
   Authenticator,
   authenticationFields,
@@ -81,7 +81,7 @@ export const jwt = defineShippedPlugin({
     })
     const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
 
-    const findCredential = (request: NodeRequest, config: TokenConfig, { catalog, vaults }: AccessTools) => {
+    const findCredential = (request: NotedRequest, config: TokenConfig, { catalog, vaults }: AccessTools) => {
       const token = readToken(request, config, tokens)
       if (token instanceof Denial) return token
       const claim = config.key_claim_name ?? 'iss'
@@ -133,7 +133,7 @@ function invalid(message: string): Denial {
 
 /** Several places may have the same token, but not different ones: the upstream might read another one. */
 function readToken(
-  request: NodeRequest,
+  request: NotedRequest,
   { uri_param_names, cookie_names, header_names }: TokenConfig,
   tokens: TokenCache,
 ): ReturnType<TokenCache['read']> | Denial {

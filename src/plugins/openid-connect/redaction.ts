@@ -1,14 +1,14 @@
 // Keeps tokens and the secrets of cookies out of the records of logging plugins.
 import type { Json } from '../../base/json.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
-import type { NodeRequest } from '../../plugin-api/shipped.ts'
+import type { NotedRequest } from '../../plugin-api/shipped.ts'
 
 type Headers = Record<string, Json>
 
 const redacted = 'REDACTED'
 
 /** @param names  of the headers with tokens that the service gets */
-export function redactTokens(request: NodeRequest, names: readonly string[]): void {
+export function redactTokens(request: NotedRequest, names: readonly string[]): void {
   edit(request, 'request', (headers) => {
     for (const name of names)
       if (Object.hasOwn(headers, name.toLowerCase())) headers[name.toLowerCase()] = redacted
@@ -16,7 +16,7 @@ export function redactTokens(request: NodeRequest, names: readonly string[]): vo
 }
 
 /** For the plugin's own answers, which set cookies and send the ID token to the issuer's page for logouts. */
-export function redactReply(request: NodeRequest): void {
+export function redactReply(request: NotedRequest): void {
   edit(request, 'response', (headers) => {
     if (headers['set-cookie']) headers['set-cookie'] = redacted
     if (typeof headers.location === 'string')
@@ -24,7 +24,7 @@ export function redactReply(request: NodeRequest): void {
   })
 }
 
-function edit(request: NodeRequest, side: 'request' | 'response', change: (headers: Headers) => void): void {
+function edit(request: NotedRequest, side: 'request' | 'response', change: (headers: Headers) => void): void {
   const changeSide = (record: LogRecord) => change((record[side] as { headers: Headers }).headers)
   // Other edits, such as edits by Lua code, may remove the headers from the record.
   request.recordEdits = [changeSide, ...(request.recordEdits ?? [])]

@@ -77,6 +77,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   readonly #reply: Reply
   #isResolved = false
   #isFinished = false
+  #isClosed = false
   /** Both are null without a match. */
   #match: Match | null = null
   #request: ProxyRequest | null = null
@@ -121,6 +122,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
 
   get abortSignal(): AbortSignal {
     this.#abortController ??= new AbortController()
+    if (this.#isClosed) this.#abortController.abort()
     return this.#abortController.signal
   }
 
@@ -324,6 +326,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   onClose(isComplete: boolean): void {
     try {
       if (!isComplete) this.#abortExchange()
+      this.#isClosed = true
       this.#abortController?.abort()
       // Otherwise `#onResolved` finishes the request.
       if (this.#isResolved) this.#finish()

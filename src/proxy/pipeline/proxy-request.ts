@@ -7,7 +7,7 @@ import { BufferedBody, heldBytesMaxDefault, streamOf } from '../http/buffered-bo
 import { removeContentFields } from '../http/content-fields.ts'
 import { BodyRefused, bodyTooLarge } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
-import type { IncomingRequest, RequestStream } from '../http/request.ts'
+import type { Client, IncomingRequest, RequestStream } from '../http/request.ts'
 import type { Target } from '../http/url.ts'
 import { concatChunks, pipedRequest, pipeThrough, singleChunk } from './piped-body.ts'
 
@@ -65,6 +65,8 @@ export class ProxyRequest implements NodeRequest {
   verifiedJwt: string | undefined = undefined
   authenticatedGroups: readonly string[] | null = null
   responseObservers: readonly ResponseObserver[] = noObservers
+  /** Undefined if no client waits for the request. */
+  client: Client | undefined = undefined
   readonly #heldBytesMax: number
   /** The body that a plugin has set. */
   #newBody: Buffer | undefined = undefined
@@ -92,6 +94,11 @@ export class ProxyRequest implements NodeRequest {
     this.path = options.path
     this.query = options.query
     this.#heldBytesMax = options.heldBytesMax ?? heldBytesMaxDefault
+  }
+
+  get abortSignal(): AbortSignal {
+    this.client ??= { abortSignal: new AbortController().signal }
+    return this.client.abortSignal
   }
 
   /**

@@ -83,7 +83,7 @@ export class RequestResolver {
     const headers = headersOf(incoming, target)
     const { readConsistency } = this.#deps
     const minPosition = readConsistency.minPosition(incoming, headers)
-    const input = { incoming, target, headers, minPosition }
+    const input = { incoming, target, headers, minPosition, client }
     const wait = readConsistency.wait(minPosition, client)
     return wait ? wait.then(() => this.#attempt(input, 1)) : this.#attempt(input, 1)
   }
@@ -130,7 +130,9 @@ export class RequestResolver {
   }
 
   #open(input: ResolverInput, match: Match): ProxyRequest {
-    return match.open(input, this.#deps.clientAddress(input.incoming, input.headers), this.#deps)
+    const request = match.open(input, this.#deps.clientAddress(input.incoming, input.headers), this.#deps)
+    request.client = input.client
+    return request
   }
 
   #runAccessPhase(match: Match, request: ProxyRequest, view: View): Resolution | Promise<Resolution> {
@@ -214,6 +216,7 @@ function logLineFor(error: unknown, match: Match | undefined, plugin: string | u
 interface ResolverInput extends RoutedRequest {
   /** The response must not come from an older state of the log. */
   readonly minPosition: Position
+  readonly client: Client
 }
 
 /** The result is read only, so headers that need no other host are not copied. */
