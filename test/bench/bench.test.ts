@@ -17,6 +17,7 @@ const left = [
   'flood',
   'footprint',
   'memory',
+  'overload',
   'page',
   'scale',
   'steady',

@@ -88,7 +88,7 @@ describe('the PROXY protocol', () => {
       balancer = await Nginx.start(
         program,
         ({ port }) => `server { listen 127.0.0.1:${port}; ${pass} }`,
-        'stream',
+        { block: 'stream' },
       )
       for (const version of versions[scheme]) {
         expect(await addressSeen(`${scheme}://127.0.0.1:${balancer.port}`, version), version).to.equal(client)

@@ -15,6 +15,13 @@ export interface NginxPlace {
 /** Returns the `http` block of the configuration. */
 export type NginxConfig = (place: NginxPlace) => string
 
+export interface NginxOptions {
+  /** With `stream`, the configuration is the block for TCP, which needs `streamModule`. Default: `http`. */
+  readonly block?: 'http' | 'stream'
+  /** Connections to clients and to upstreams together. Default: 2,048. */
+  readonly connections?: number
+}
+
 /** Debian's package libnginx-mod-stream has this file. */
 export const streamModule = '/usr/lib/nginx/modules/ngx_stream_module.so'
 
@@ -32,22 +39,16 @@ export class Nginx {
     this.#child = child
   }
 
-  /**
-   * @param program  its path, see program.ts
-   * @param block    with `stream`, `config` is the block for TCP, which needs `streamModule`
-   */
-  static async start(
-    program: string,
-    config: NginxConfig,
-    block: 'http' | 'stream' = 'http',
-  ): Promise<Nginx> {
+  /** @param program  its path, see program.ts */
+  static async start(program: string, config: NginxConfig, options: NginxOptions = {}): Promise<Nginx> {
+    const { block = 'http', connections = 2048 } = options
     const dir = await mkdtemp(join(tmpdir(), 'troop-nginx-'))
     const files = join(dir, 'files')
     await mkdir(files)
     for (let attempt = 1; ; attempt++) {
       const place = { port: await freePort(), files }
       const path = join(dir, 'nginx.conf')
-      await writeFile(path, configuration(dir, { [block]: config(place) }))
+      await writeFile(path, configuration(dir, connections, { [block]: config(place) }))
       const child = spawn(program, ['-p', dir, '-c', path, '-e', 'stderr'], {
         stdio: ['ignore', 'ignore', 'pipe'],
       })
@@ -78,7 +79,11 @@ export class Nginx {
   }
 }
 
-function configuration(dir: string, { http = '', stream }: { http?: string; stream?: string }): string {
+function configuration(
+  dir: string,
+  connections: number,
+  { http = '', stream }: { http?: string; stream?: string },
+): string {
   const kinds = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   return `
     ${stream ? `load_module ${streamModule};` : ''}
@@ -86,8 +91,8 @@ function configuration(dir: string, { http = '', stream }: { http?: string; stre
     master_process off;
     pid ${dir}/nginx.pid;
     error_log stderr notice;
-    worker_rlimit_nofile 4096;
-    events { worker_connections 2048; }
+    worker_rlimit_nofile ${2 * connections};
+    events { worker_connections ${connections}; }
     ${stream ? `stream { ${stream} }` : ''}
     http {
       ${kinds.map((kind) => `${kind}_temp_path ${dir}/${kind};`).join(' ')}

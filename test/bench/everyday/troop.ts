@@ -69,7 +69,7 @@ async function addPlugins(node: NodeProcess, route: string): Promise<void> {
     await create(node, `/routes/${route}/plugins`, { name, config })
 }
 
-async function create(node: NodeProcess, path: string, body: JsonObject): Promise<void> {
+export async function create(node: NodeProcess, path: string, body: JsonObject): Promise<void> {
   const { status, text } = await node.askGateway('POST', path, body)
   if (status !== 201) throw new Error(`POST ${path}: ${status} ${text}`)
 }

@@ -1,0 +1,28 @@
+// A control group that limits memory as a container does (cgroups(7)). It needs root.
+import { existsSync } from 'node:fs'
+import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+
+const groups = '/sys/fs/cgroup'
+
+/** Returns a command that executes a program within the limit, or undefined if this user cannot set one. */
+export async function limitMemory(
+  bytes: number,
+  releases: AsyncDisposableStack,
+): Promise<readonly string[] | undefined> {
+  const isVersion2 = existsSync(join(groups, 'cgroup.controllers'))
+  try {
+    const group = join(isVersion2 ? groups : await ownMemoryGroup(), `troop-bench-${process.pid}`)
+    await mkdir(group)
+    releases.defer(() => rmdir(group))
+    await writeFile(join(group, isVersion2 ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
+    return ['sh', '-c', 'echo $$ > "$0" && exec "$@"', join(group, 'cgroup.procs')]
+  } catch {
+    return undefined
+  }
+}
+
+async function ownMemoryGroup(): Promise<string> {
+  const [, path = '/'] = /^\d+:memory:(.*)$/m.exec(await readFile('/proc/self/cgroup', 'utf8')) ?? []
+  return join(groups, 'memory', path)
+}

@@ -1,0 +1,42 @@
+// Asks the healthy route at random moments, whatever the responses take. Half of the requests use kept connections, and half new ones.
+import { Agent, get } from 'node:http'
+import { systemClock } from '../../../src/base/clock.ts'
+import { gapMs } from '../proxy/open-loop.ts'
+
+export interface Probed {
+  /** Infinity for a request that got no 200 in time. No request is repeated. */
+  readonly tookMs: readonly number[]
+  readonly lost: number
+}
+
+const requestsPerS = 200
+const patienceMs = 5000
+
+export async function probe(port: number, seconds: number): Promise<Probed> {
+  const kept = new Agent({ keepAlive: true })
+  const requests: Promise<number>[] = []
+  const startMs = systemClock.monotonic()
+  for (let dueMs = startMs; dueMs < startMs + seconds * 1000; dueMs += gapMs(requestsPerS)) {
+    const leftMs = dueMs - systemClock.monotonic()
+    if (leftMs > 0) await systemClock.sleep(leftMs)
+    requests.push(timeRequest(port, requests.length % 2 === 0 && kept))
+  }
+  const tookMs = await Promise.all(requests)
+  kept.destroy()
+  return { tookMs, lost: tookMs.filter((ms) => ms === Number.POSITIVE_INFINITY).length }
+}
+
+function timeRequest(port: number, agent: Agent | false): Promise<number> {
+  const startMs = systemClock.monotonic()
+  return new Promise((resolve) => {
+    const lose = () => resolve(Number.POSITIVE_INFINITY)
+    const request = get({ host: '127.0.0.1', port, path: '/healthy', agent, timeout: patienceMs })
+    request.on('error', lose).once('timeout', () => request.destroy())
+    request.once('response', (response) => {
+      response.on('error', lose).resume()
+      response.once('end', () =>
+        response.statusCode === 200 ? resolve(systemClock.monotonic() - startMs) : lose(),
+      )
+    })
+  })
+}
