@@ -4,32 +4,38 @@ import {
   isAvailable,
   isDown,
   isGone,
+  isOnTrial,
   type Report,
   step,
   withPresence,
+  withTrials,
   withVerdict,
 } from './health.ts'
+import { ResponseTimes } from './response-times.ts'
+import { TrialSchedule } from './trial-schedule.ts'
+
+/** The buffer begins with the response times and the schedule of trials. */
+const numbersOffset = ResponseTimes.bytes + TrialSchedule.bytes
 
 /** Indices. The open requests of worker 1 follow. */
 const wordAt = 0
-const latencyAt = 1
-
-/** Weight of the newest latency in the average. */
-const newest = 0.1
-/** In µs: the largest 32-bit number. */
-const latencyMax = 2 ** 31 - 1
+const doubtAt = 1
 
 export class AddressMemory {
   readonly buffer: SharedArrayBuffer
+  readonly times: ResponseTimes
+  readonly trials: TrialSchedule
   readonly #numbers: Int32Array
 
   static bufferFor(workers: number): SharedArrayBuffer {
-    return new SharedArrayBuffer((latencyAt + 1 + workers) * Int32Array.BYTES_PER_ELEMENT)
+    return new SharedArrayBuffer(numbersOffset + (doubtAt + 1 + workers) * Int32Array.BYTES_PER_ELEMENT)
   }
 
   constructor(buffer: SharedArrayBuffer) {
     this.buffer = buffer
-    this.#numbers = new Int32Array(buffer)
+    this.times = new ResponseTimes(buffer)
+    this.trials = new TrialSchedule(buffer, ResponseTimes.bytes)
+    this.#numbers = new Int32Array(buffer, numbersOffset)
   }
 
   get isAvailable(): boolean {
@@ -44,6 +50,10 @@ export class AddressMemory {
     return isGone(Atomics.load(this.#numbers, wordAt))
   }
 
+  get isOnTrial(): boolean {
+    return isOnTrial(Atomics.load(this.#numbers, wordAt))
+  }
+
   get counts(): number {
     return countsOf(Atomics.load(this.#numbers, wordAt))
   }
@@ -56,6 +66,15 @@ export class AddressMemory {
   /** Returns true if the verdict has changed. */
   setVerdict(isHealthy: boolean): boolean {
     return this.#change((word) => withVerdict(word, isHealthy))
+  }
+
+  setTrials(hasTrials: boolean): void {
+    this.#change((word) => withTrials(word, hasTrials))
+  }
+
+  /** Returns true if the verdict has changed. A verdict that was given during the trial holds. */
+  passTrial(): boolean {
+    return this.#change((word) => (isOnTrial(word) ? withVerdict(word, true) : word))
   }
 
   /** A change is visible to all threads before any message that follows. */
@@ -75,32 +94,37 @@ export class AddressMemory {
     }
   }
 
-  /** Moving average in µs; 0 before the first response. Lost updates of other threads do no harm. */
-  get latency(): number {
-    return this.#numbers[latencyAt] as number
+  /** True if the address has failed lately, whatever its health checks say. Lost updates of other threads do no harm. */
+  get isDoubted(): boolean {
+    return (this.#numbers[doubtAt] as number) > 0
   }
 
-  observeLatency(ms: number): void {
-    const latency = Math.min(latencyMax, Math.max(1, Math.round(ms * 1000)))
-    const before = this.latency
-    this.#numbers[latencyAt] = before === 0 ? latency : Math.ceil(before + (latency - before) * newest)
+  /** @param responses  the number of good responses that end the doubt */
+  doubt(responses: number): void {
+    if ((this.#numbers[doubtAt] as number) < responses) this.#numbers[doubtAt] = responses
+  }
+
+  lessenDoubt(): void {
+    const responses = this.#numbers[doubtAt] as number
+    if (responses > 0) this.#numbers[doubtAt] = responses - 1
   }
 
   /** Requests of all workers. */
   get open(): number {
     const numbers = this.#numbers
     let sum = 0
-    for (let i = latencyAt + 1; i < numbers.length; i++) sum += Atomics.load(numbers, i)
+    for (let i = doubtAt + 1; i < numbers.length; i++) sum += Atomics.load(numbers, i)
     return sum
   }
 
   /** @param worker  from 1 */
   addOpen(worker: number, count: 1 | -1): void {
-    Atomics.add(this.#numbers, latencyAt + worker, count)
+    Atomics.add(this.#numbers, doubtAt + worker, count)
   }
 
   /** Forgets the requests of a worker that has ended. */
   clearOpen(worker: number): void {
-    Atomics.store(this.#numbers, latencyAt + worker, 0)
+    Atomics.store(this.#numbers, doubtAt + worker, 0)
+    this.times.endSilence()
   }
 }

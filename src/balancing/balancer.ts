@@ -2,7 +2,7 @@
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { HashRing } from './hash-ring.ts'
-import { type Outcome, outcomeOf, statusFailure } from './health.ts'
+import { isServed, type Outcome, outcomeOf, statusFailure, success } from './health.ts'
 import { TargetAddress } from './target-address.ts'
 import { type BalancerSettings, isEnough, type RequestNews, type UpstreamState } from './upstream-state.ts'
 import { Wheel } from './wheel.ts'
@@ -16,6 +16,10 @@ const comparedMax = 16
 const turnsMax = 8
 /** Time between two messages about failures of one address. A message for each request would keep the main thread busy. */
 const newsIntervalMs = 1000
+/** Good responses in a row after which an address that has failed may get more than its share again. */
+const responsesAfterFailure = 10
+/** A trial that is due waits this long for a request that another address could serve if the trial fails. */
+const trialPatienceMs = 2000
 
 export interface BalancerOptions {
   /** From 1. */
@@ -34,6 +38,8 @@ export class Balancer {
   #epochSeen: number | undefined
   #addresses: readonly TargetAddress[] = []
   #available: readonly TargetAddress[] = []
+  #onTrial: readonly TargetAddress[] = []
+  #served = 0
   #wheel: Wheel | undefined
   /** Made for the first hashed request. */
   #ring: HashRing<TargetAddress> | undefined
@@ -64,6 +70,11 @@ export class Balancer {
   /** True if more addresses may come, since a name is being looked up. */
   get isResolving(): boolean {
     return this.#state.isResolving
+  }
+
+  /** The number of this worker's requests that got a good response. */
+  get served(): number {
+    return this.#served
   }
 
   /** Resolves after the next `update` or `wake`. */
@@ -99,12 +110,48 @@ export class Balancer {
    * @param value  for consistent hashing
    */
   choose(tried: readonly TargetAddress[], value = ''): TargetAddress | undefined {
-    const epoch = Atomics.load(this.#epoch, 0)
-    if (epoch !== this.#epochSeen) this.#findAvailable(epoch)
+    this.#catchUp()
     const available = this.#available
     if (available.length < 2) return available[0]
     const isOpen = tried.length === 0 || available.some((address) => !tried.includes(address))
     return this.#chooseOf(available, isOpen ? tried : [], value)
+  }
+
+  /** True if `choose` would return an address that was not tried. */
+  hasUntried(tried: readonly TargetAddress[]): boolean {
+    this.#catchUp()
+    return this.#available.some((address) => !tried.includes(address))
+  }
+
+  /**
+   * Returns an unhealthy address whose trial is due, if the request suits it. The caller then has the only trial of the node.
+   * While no address is available, every request suits, since it would fail anyway.
+   * @param isRepeatable  true if the request can go to another address whatever happens to it
+   */
+  takeTrial(tried: readonly TargetAddress[], isRepeatable: boolean, value = ''): TargetAddress | undefined {
+    this.#catchUp()
+    if (this.#onTrial.length === 0) return undefined
+    const isServing = this.#available.length > 0
+    if (isServing && tried.length > 0) return undefined
+    const now = this.#options.clock.monotonic()
+    const dueBy = isServing && !isRepeatable ? now - trialPatienceMs : now
+    for (const address of this.#onTrial) {
+      const { memory } = address
+      if (!memory.trials.isDue(dueBy) || !memory.isOnTrial || tried.includes(address)) continue
+      if ((!isServing || this.#mayOwn(address, value)) && memory.trials.take(now)) return address
+    }
+    return undefined
+  }
+
+  /** False if hashing would give the value to another address, whose client must not be moved for a trial. */
+  #mayOwn(address: TargetAddress, value: string): boolean {
+    if (this.#state.settings.algorithm !== 'consistent-hashing') return true
+    return this.#hashRing().find(value, (one) => one === address || one.memory.isAvailable) === address
+  }
+
+  #hashRing(): HashRing<TargetAddress> {
+    this.#ring ??= new HashRing(this.#addresses, this.#state.targets, this.#state.settings.slots)
+    return this.#ring
   }
 
   #chooseOf(
@@ -114,20 +161,26 @@ export class Balancer {
   ): TargetAddress | undefined {
     switch (this.#state.settings.algorithm) {
       case 'consistent-hashing':
-        this.#ring ??= new HashRing(this.#addresses, this.#state.targets, this.#state.settings.slots)
-        return this.#ring.find(value, (address) => address.memory.isAvailable && !tried.includes(address))
+        return this.#hashRing().find(
+          value,
+          (address) => address.memory.isAvailable && !tried.includes(address),
+        )
       case 'least-connections':
-        return this.#leastLoaded(available, tried, () => 1)
+        return this.#leastLoaded(available, tried, undefined)
       case 'latency':
-        return this.#leastLoaded(available, tried, latencyRule(available))
+        return this.#leastLoaded(available, tried, this.#options.clock.monotonic())
       default:
         return available[this.#nextTurn(available, tried)]
     }
   }
 
-  /** Counts a request until `end`. The address may be gone already: see `isOpen`. */
-  begin({ memory }: TargetAddress): void {
+  /** Counts a request until `end`, and returns its `startedAt` for the calls below. The address may be gone already. */
+  begin({ memory }: TargetAddress): number | undefined {
     memory.addOpen(this.#options.worker, 1)
+    if (this.#state.settings.algorithm !== 'latency') return undefined
+    const now = this.#options.clock.monotonic()
+    memory.times.onRequest(now)
+    return now
   }
 
   end({ memory }: TargetAddress): void {
@@ -135,17 +188,52 @@ export class Balancer {
   }
 
   /** Records the status of a response. */
-  onStatus(address: TargetAddress, status: number): void {
+  onStatus(address: TargetAddress, status: number, startedAt?: number): void {
     const outcome = outcomeOf(status, this.#state.settings.passive)
+    if (isServed(status, outcome)) this.#onServed(address, startedAt)
+    else this.onUnserved(address, startedAt)
     if (outcome) this.report(address, outcome)
-    else if (status >= 500) this.#tell(address, { outcome: statusFailure(status), isNewVerdict: false })
+    else if (status >= 500) this.#blame(address, statusFailure(status), false)
+  }
+
+  isGood(status: number): boolean {
+    return isServed(status, outcomeOf(status, this.#state.settings.passive))
+  }
+
+  /** Records the status of the response to a trial, after `onStatus`. */
+  onTrialStatus(address: TargetAddress, status: number): void {
+    if (!this.isGood(status) || !address.memory.passTrial()) return
+    Atomics.add(this.#epoch, 0, 1)
+    this.#tell(address, { outcome: success, isNewVerdict: true })
+  }
+
+  #onServed(address: TargetAddress, startedAt: number | undefined): void {
+    address.servedAt = ++this.#served
+    address.memory.lessenDoubt()
+    if (startedAt === undefined) return
+    const now = this.#options.clock.monotonic()
+    address.memory.times.onResponse(now - startedAt, now)
+  }
+
+  /** Records a request without a good response. Its client may just have left, so one good response ends the doubt. */
+  onUnserved({ memory }: TargetAddress, startedAt: number | undefined): void {
+    memory.doubt(1)
+    if (startedAt === undefined) return
+    const now = this.#options.clock.monotonic()
+    memory.times.onFailure(now - startedAt, now)
   }
 
   report(address: TargetAddress, outcome: Outcome): void {
     const { report } = outcome
     const isNewVerdict = address.memory.report(report, this.#state.settings.passive.limits[report])
     if (isNewVerdict) Atomics.add(this.#epoch, 0, 1)
-    if (isNewVerdict || report !== 'success') this.#tell(address, { outcome, isNewVerdict })
+    if (report !== 'success') this.#blame(address, outcome, isNewVerdict)
+    else if (isNewVerdict) this.#tell(address, { outcome, isNewVerdict })
+  }
+
+  #blame(address: TargetAddress, outcome: Outcome, isNewVerdict: boolean): void {
+    address.memory.doubt(responsesAfterFailure)
+    this.#tell(address, { outcome, isNewVerdict })
   }
 
   #tell(address: TargetAddress, news: RequestNews): void {
@@ -155,11 +243,17 @@ export class Balancer {
     this.#options.onNews(address, news)
   }
 
+  #catchUp(): void {
+    const epoch = Atomics.load(this.#epoch, 0)
+    if (epoch !== this.#epochSeen) this.#findAvailable(epoch)
+  }
+
   #findAvailable(epoch: number): void {
     const present = this.#addresses.filter(({ memory }) => !memory.isGone)
     const available = present.filter(({ memory }) => memory.isAvailable)
     const { settings } = this.#state
     this.#available = isEnough(available, { addresses: present, settings }) ? available : []
+    this.#onTrial = present.filter(({ memory }) => memory.isOnTrial)
     // A new wheel, since the turns of a missing address must not all go to the next one.
     this.#wheel = new Wheel(
       this.#available.map(({ weight }) => weight),
@@ -179,44 +273,39 @@ export class Balancer {
     return i
   }
 
+  /**
+   * An address that fails at once has few open requests, and would attract all others. So an address that has failed lately, or
+   * has no response time yet, competes only in its own turn: it never gets more than round-robin would give it.
+   * @param now  undefined to compare open requests alone
+   */
   #leastLoaded(
     available: readonly TargetAddress[],
     tried: readonly TargetAddress[],
-    costOf: (address: TargetAddress) => number,
-  ): TargetAddress | undefined {
-    const first = this.#nextTurn(available, tried)
+    now: number | undefined,
+  ): TargetAddress {
+    const turn = this.#nextTurn(available, tried)
     const isScanned = available.length <= comparedMax
-    let best: TargetAddress | undefined
-    let lowest = Number.POSITIVE_INFINITY
-    const compared = isScanned ? available.length : 2
-    for (let i = 0; i < compared; i++) {
+    let best = available[turn] as TargetAddress
+    let lowest = loadOf(best, now)
+    const rivals = isScanned ? available.length - 1 : 1
+    for (let i = 1; i <= rivals; i++) {
       const next = isScanned
-        ? (first + i) % available.length
-        : i === 0
-          ? first
-          : this.#nextTurn(available, tried)
-      const address = available[next] as TargetAddress
-      if (tried.includes(address)) continue
-      const load = (costOf(address) * (address.memory.open + 1)) / address.weight
+        ? (turn + i) % available.length
+        : (this.#wheel as Wheel).draw(this.#options.random.fraction())
+      const rival = available[next] as TargetAddress
+      const { memory } = rival
+      if (memory.isDoubted || (now !== undefined && !memory.times.isMeasured) || tried.includes(rival))
+        continue
+      const load = loadOf(rival, now)
       if (load >= lowest) continue
-      best = address
+      best = rival
       lowest = load
     }
     return best
   }
 }
 
-/** An address without responses counts as average, or it would get all requests until the first one. */
-function latencyRule(available: readonly TargetAddress[]): (address: TargetAddress) => number {
-  let sum = 0
-  let count = 0
-  // A few are enough for an average.
-  for (let i = 0; i < available.length && i < comparedMax; i++) {
-    const { latency } = (available[i] as TargetAddress).memory
-    if (latency === 0) continue
-    sum += latency
-    count++
-  }
-  const average = count === 0 ? 1 : sum / count
-  return ({ memory }) => memory.latency || average
+function loadOf({ memory, weight }: TargetAddress, now: number | undefined): number {
+  const cost = now === undefined ? 1 : memory.times.expectedMs(now)
+  return (cost * (memory.open + 1)) / weight
 }

@@ -9,7 +9,7 @@ import { TargetResolver } from './target-resolver.ts'
 import type { FromWorker, ToWorker } from './upstream-state.ts'
 
 export interface HealthMonitorOptions
-  extends Pick<MonitoredUpstreamDeps, 'workers' | 'clock' | 'logger' | 'tlsFor'> {
+  extends Pick<MonitoredUpstreamDeps, 'workers' | 'hasTrials' | 'clock' | 'logger' | 'tlsFor'> {
   readonly resolver: NameResolver
 }
 

@@ -33,6 +33,11 @@ export function outcomeOf(
   return unhealthyStatuses.includes(status) ? statusFailure(status) : undefined
 }
 
+/** True for a good response. A status in neither list is good unless it is a server's error: any client can cause a 404. */
+export function isServed(status: number, outcome: Outcome | undefined): boolean {
+  return outcome ? outcome === success : status < 500
+}
+
 export function statusFailure(status: number): Failure {
   return { report: 'http', reason: `status ${status}` }
 }
@@ -41,6 +46,8 @@ export function statusFailure(status: number): Failure {
 const down = 1
 /** The address was removed, or has weight 0. */
 const gone = 1 << 30
+/** The address is down, and a trial request may bring it back (trial-schedule.ts). Each verdict clears this bit. */
+const onTrial = 1 << 29
 const places = { success: 1, http: 1, tcp: 9, timeout: 17 } as const
 const countMask = 0xff
 
@@ -51,7 +58,7 @@ export function step(word: number, report: Report, limit: number): number {
   const place = places[report]
   const isCounted = isDown(word) === (report === 'success')
   // A success ends a row of failures, and the other way round.
-  if (!isCounted) return kept | (word & down)
+  if (!isCounted) return kept | (word & (down | onTrial))
   const count = ((word >>> place) & countMask) + 1
   if (count >= limit) return kept | (isDown(word) ? 0 : down)
   return word + (1 << place)
@@ -72,12 +79,22 @@ export function isAvailable(word: number): boolean {
 
 /** Returns the counters as one number. */
 export function countsOf(word: number): number {
-  return word & ~(down | gone)
+  return word & ~(down | gone | onTrial)
 }
 
 /** Returns the word with another verdict, and counters of 0. */
 export function withVerdict(word: number, isHealthy: boolean): number {
   return (word & gone) | (isHealthy ? 0 : down)
+}
+
+/** True if the address takes trial requests, and no others. */
+export function isOnTrial(word: number): boolean {
+  return (word & (onTrial | gone)) === onTrial
+}
+
+/** An address that is up gets no trials. */
+export function withTrials(word: number, hasTrials: boolean): number {
+  return hasTrials && isDown(word) ? word | onTrial : word & ~onTrial
 }
 
 export function withPresence(word: number, isPresent: boolean): number {

@@ -15,6 +15,8 @@ export interface ProbeContext {
   readonly tls: () => ConnectionOptions
   readonly limiter: ConcurrencyLimiter
   readonly clock: Clock
+  /** False if only probes and operators bring an address back. */
+  readonly hasTrials: boolean
   /** A probe has changed the verdict. */
   onVerdict(address: MonitoredAddress, outcome: Outcome): void
   /** A probe has got a status that is in neither list, and that differs from the last such status. */
@@ -59,6 +61,18 @@ export class MonitoredAddress {
     if (intervalMs === 0 || this.#isStopped) return
     const delayMs = Math.max(0, sinceMs + intervalMs - clock.monotonic())
     this.#timer = clock.after(delayMs, () => void this.#probe())
+  }
+
+  /** Lets requests try the address if it is out and no probe would bring it back. A running schedule goes on. */
+  scheduleTrials(): void {
+    const { clock, settings, hasTrials } = this.#context()
+    const { healthyMs, unhealthyMs, checks } = settings
+    const returnsByProbes = unhealthyMs > 0 && checks.limits.success > 0
+    // A request must not overrule probes: a server can fail them on purpose, and still serve.
+    const isOutByProbes = healthyMs + unhealthyMs > 0 && this.#outages?.at(-1)?.by === 'probe'
+    const isTried = hasTrials && !this.isMarked && !returnsByProbes && !isOutByProbes
+    if (isTried && !this.memory.isOnTrial) this.memory.trials.start(clock.monotonic())
+    this.memory.setTrials(isTried)
   }
 
   /** Those of the last hour, oldest first. */

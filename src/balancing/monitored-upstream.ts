@@ -23,6 +23,8 @@ export interface UpstreamRows {
 
 export interface MonitoredUpstreamDeps {
   readonly workers: number
+  /** The setting `proxy.target_trials`. Default true. */
+  readonly hasTrials?: boolean
   readonly resolver: TargetResolver
   readonly clock: Clock
   readonly logger: Logger
@@ -118,7 +120,7 @@ export class MonitoredUpstream {
   }
 
   update({ upstream, targets, certificate }: UpstreamRows): void {
-    const { clock, tlsFor } = this.#deps
+    const { clock, tlsFor, hasTrials = true } = this.#deps
     this.#name = String(upstream.name)
     this.#settings = upstreamSettings(upstream, certificate)
     const { probe, balancer } = this.#settings
@@ -126,6 +128,7 @@ export class MonitoredUpstream {
     this.#probes = {
       settings: probe,
       clock,
+      hasTrials,
       limiter: new ConcurrencyLimiter(probe.concurrency),
       tls: () => tlsFor(balancer.clientCertificate),
       onVerdict: (address, outcome) => this.onVerdict(address, 'probe', outcome),
@@ -140,7 +143,10 @@ export class MonitoredUpstream {
     for (const row of targets) this.#setTarget(row)
     // Otherwise the intervals go on, or frequent changes would prevent all probes.
     if (isNew) for (const address of this.#addresses()) address.scheduleProbe()
-    for (const address of this.#addresses()) this.#restoreUnchecked(address)
+    for (const address of this.#addresses()) {
+      this.#restoreUnchecked(address)
+      address.scheduleTrials()
+    }
   }
 
   stop(): void {
@@ -159,10 +165,12 @@ export class MonitoredUpstream {
 
   /** Logs a new verdict, and lets the workers see it. */
   onVerdict(address: MonitoredAddress, by: 'probe' | 'request' | 'admin', outcome?: Outcome): void {
-    this.raiseEpoch()
     address.recordVerdict(by, outcome?.report)
+    // A worker's message about its verdict can arrive after a mark.
+    address.isMarked &&= address.memory.isDown
     address.scheduleProbe()
-    address.isMarked &&= by === 'admin'
+    address.scheduleTrials()
+    this.raiseEpoch()
     const fields = { ...this.#fieldsOf(address), by }
     const cause = outcome && outcome.report !== 'success' && { reason: outcome.reason }
     if (address.memory.isDown) this.#deps.logger.warn('a target is unhealthy', { ...fields, ...cause })

@@ -14,6 +14,8 @@ export class TargetAddress implements RingEntry {
   readonly memory: AddressMemory
   /** When this worker last told the main thread about a request, on the monotonic clock. */
   toldAt = Number.NEGATIVE_INFINITY
+  /** The value of `Balancer.served` after the last request that this address has served. */
+  servedAt = 0
 
   constructor({ id, host, address, port, weight, memory }: AddressState) {
     this.id = id

@@ -29,8 +29,16 @@ export class Wheel {
 
   /** Returns the index of the entry whose turn it is. */
   next(): number {
-    const at = (this.#at + this.#step) % this.#total
-    this.#at = at
+    this.#at = (this.#at + this.#step) % this.#total
+    return this.#entryAt(this.#at)
+  }
+
+  /** Returns the index of an entry by weight, without a turn. @param fraction  in [0, 1) */
+  draw(fraction: number): number {
+    return this.#entryAt(fraction * this.#total)
+  }
+
+  #entryAt(at: number): number {
     const ends = this.#ends
     let low = 0
     let high = ends.length - 1

@@ -491,6 +491,17 @@ export const settings = {
     minimum: 1,
     help: 'Client connections per worker; more are closed at once. Each takes about 10 KB and a file descriptor, and its request another descriptor.',
   },
+  'proxy.retry_budget': {
+    type: 'boolean',
+    default: true,
+    reload: true,
+    help: 'Limits the [retries after time-outs](overload.md#retries-and-faulty-targets) of each service to a fifth of its requests. With `off`, each request gets all `retries` of its service.',
+  },
+  'proxy.target_trials': {
+    type: 'boolean',
+    default: true,
+    help: 'Lets a [trial request](overload.md#retries-and-faulty-targets) bring back a target that failed requests have taken out, if no probe would. With `off`, the target stays out until you mark it as healthy.',
+  },
   'proxy.fast_lane': {
     type: 'boolean',
     default: true,

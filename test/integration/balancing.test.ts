@@ -8,6 +8,7 @@ import { expect } from 'chai'
 import type { Balancer } from '../../src/balancing/balancer.ts'
 import { Balancing } from '../../src/balancing/balancing.ts'
 import { HealthMonitor } from '../../src/balancing/health-monitor.ts'
+import type { TargetAddress } from '../../src/balancing/target-address.ts'
 import type { Row } from '../../src/base/json.ts'
 import type { LogFields } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
@@ -139,6 +140,26 @@ describe('balancing', () => {
     expect(counts()).to.deep.equal([10, 20, 0])
     const [first] = targets as [Target]
     expect(first.requests[0]?.host).to.equal(`127.0.0.1:${first.port}`)
+  })
+
+  it('hides a failed trial from its client, and takes the target back after a good one', async () => {
+    configure([100, 100], { healthchecks: { passive: passiveChecks(1) } })
+    const [first, second] = targets as [Target, Target]
+    first.status = 503
+    while (first.requests.length === 0) await send()
+    const { memory } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
+    await until(() => memory.isOnTrial)
+    const makeDue = () => memory.trials.start(fairClock.monotonic() - 60_000)
+
+    makeDue()
+    expect(await send({ method: 'PUT', body: 'order' })).to.include({ status: 200, body: `${second.port}` })
+    for (const { requests } of [first, second]) expect(requests.at(-1)?.body).to.equal('order')
+    expect(healths()).to.deep.equal(['UNHEALTHY', 'HEALTHY'])
+
+    first.status = 200
+    makeDue()
+    expect((await send()).body).to.equal(`${first.port}`)
+    expect(healths()).to.deep.equal(['HEALTHY', 'HEALTHY'])
   })
 
   it('sends nothing to targets that may be removed without the knowledge of this node', async () => {

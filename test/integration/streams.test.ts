@@ -367,6 +367,15 @@ describe('a stream route', () => {
       expect(memories.map(({ isAvailable }) => isAvailable)).to.deep.equal([false, true])
     })
 
+    it('takes a target back when a trial connection opens', async () => {
+      const [memory] = await balance([await named('a')], { healthchecks: { passive: passiveChecks(1) } })
+      memory?.setVerdict(false)
+      memory?.setTrials(true)
+      memory?.trials.start(clock.monotonic() - 10_000)
+      expect(await sayAs('10.0.0.1')).to.equal('a')
+      expect(memory?.isAvailable).to.equal(true)
+    })
+
     it('counts a connection for its target until it closes', async () => {
       const memories = await balance([await serve(greet)], { algorithm: 'least-connections' })
       const client = open()

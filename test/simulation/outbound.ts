@@ -66,7 +66,7 @@ export class SimulatedOutbound implements Outbound {
       onExhausted() {},
     }
     this.#context = {
-      ...{ timeouts: defaultTimeouts, freshness: options.freshness },
+      ...{ timeouts: defaultTimeouts, freshness: options.freshness, counters: http.counters },
       balancing: {
         find: ({ host }) => balancing.find(host),
         lookUpRecords: () => undefined,

@@ -60,6 +60,16 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Requests that failed at the upstream. `kind` is the response: `invalid` 502, `unavailable` 503, `timeout` 504.',
         ({ proxy }) => failuresOf(proxy),
       ),
+      counter(
+        'upstream_retries_total',
+        'Further attempts after a failure, of requests and of the connections of stream routes.',
+        ({ proxy }) => proxy.get('retries'),
+      ),
+      counter(
+        'upstream_retries_denied_total',
+        'Requests and connections that failed because their service had used up its [budget for retries](overload.md#retries-and-faulty-targets).',
+        ({ proxy }) => proxy.get('retriesDenied'),
+      ),
       gauges(
         ['state'],
         'upstream_connections',

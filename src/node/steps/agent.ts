@@ -70,6 +70,7 @@ function createMonitor({ setup, services: { clock, logger } }: WithDatabase): He
     resolver: createResolver(setup.config, clock),
     tlsFor: probeTls(() => setup.proxy.upstreamTls),
     workers: setup.config.workers,
+    hasTrials: setup.config['proxy.target_trials'],
     clock,
     logger: logger.scope('balancing'),
   })

@@ -15,6 +15,7 @@ import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
+import { retryBudgetBuffer } from '../../proxy/outbound/retry-budget.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import { type Counter, counterCount, ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import {
@@ -95,6 +96,7 @@ export class WorkerPool {
   readonly #options: WorkerPoolOptions
   readonly #slots: readonly WorkerSlot[]
   readonly #localCounters = localCountersBuffer()
+  readonly #retryBudget = retryBudgetBuffer()
   readonly #responseCache = sharedCacheBuffer(responseBytesMax)
   readonly #luaMemory = sharedDictionaryBuffer()
   /** Responses that proxy-cache stores, shared by all workers. */
@@ -298,6 +300,7 @@ export class WorkerPool {
         balancing: balancing.connect(number),
         subjectSlots: this.#subjectSlots,
         localCounters: this.#localCounters,
+        retryBudget: this.#retryBudget,
         responseCache: this.#responseCache,
         luaMemory: this.#luaMemory,
       },

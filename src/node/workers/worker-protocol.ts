@@ -55,6 +55,8 @@ export interface WorkerSetup {
   readonly subjectSlots: Readonly<Record<SubjectKind, SharedArrayBuffer>>
   /** Request counts of all workers, see counters/local-counters.ts. */
   readonly localCounters: SharedArrayBuffer
+  /** See proxy/outbound/retry-budget.ts. */
+  readonly retryBudget: SharedArrayBuffer
   /** See base/threads/shared-cache.ts. */
   readonly responseCache: SharedArrayBuffer
   /** For `ngx.shared`, see base/threads/shared-dictionary.ts. */

@@ -29,6 +29,7 @@ import { StreamInbound } from '../../proxy/inbound/stream-inbound.ts'
 import type { TlsOptions } from '../../proxy/inbound/tls-server.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
+import { RetryBudget } from '../../proxy/outbound/retry-budget.ts'
 import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts'
 import { PluginActivityTracker } from '../../proxy/pipeline/plugin-activity-tracker.ts'
 import { createProxy, type Gateway } from '../../proxy/proxy.ts'
@@ -271,6 +272,9 @@ class ProxyWorker implements WorkerMethods {
         counters: this.#counters,
         resolver: this.#hosts,
         balancing: this.#balancing,
+        retryBudget: config['proxy.retry_budget']
+          ? new RetryBudget(this.#setup.retryBudget, systemClock)
+          : undefined,
         freshness,
         tlsContext: this.#upstreamTls,
         // Idle connections use descriptors that requests to other upstreams may need.

@@ -33,6 +33,8 @@ export interface ServiceConnection {
   readonly sendMs: number
   /** Between two reads. */
   readonly readMs: number
+  /** A hash of the service's id, under which its retries are counted. Undefined: its retries have no budget. */
+  readonly key?: number
   /** Additional attempts. */
   readonly retries: number
   /** Null: the settings of the node apply. */

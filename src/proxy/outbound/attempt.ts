@@ -20,8 +20,12 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
   readonly keptBytesMax: number
   /** False if the upstream has targets, and this node may not know that they were removed (`on_stale: refuse`). */
   readonly knowsTargets: boolean
+  /** True if the chosen target was removed or found unhealthy meanwhile. It must not get the request. */
+  readonly isTargetOut: boolean
   /** Undefined for the first attempt. */
   readonly failed: readonly AttemptRecord[] | undefined
+  /** True if the attempt has to fail instead of passing on a response with this status, since another target will be asked. */
+  rejects(status: number): boolean
   onStatus(status: number): void
   /** The attempt has ended, however it did. */
   onRelease(): void

@@ -5,10 +5,12 @@ import { describeError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
+import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import { type Attempt, type AttemptFailure, type AttemptOwner, isIdempotent } from './attempt.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
 import type { Exchange, FailureReceiver, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import { RequestBody } from './request-body.ts'
+import type { RetryBudget } from './retry-budget.ts'
 import type { Timeouts } from './timeouts.ts'
 
 /** Shared by all requests of an outbound. */
@@ -18,6 +20,9 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
   readonly balancing: BalancingContext
   /** See `HttpOutboundOptions`. */
   readonly freshness?: Deadline | undefined
+  /** Undefined: each request gets all `retries` of its service. */
+  readonly retryBudget?: RetryBudget | undefined
+  readonly counters: ProxyCounters
   createAttempt(owner: AttemptOwner<Receiver>): Attempt
   /** Returns why the client certificate of a service cannot be presented. */
   tlsFault(service: ServiceConnection): UpstreamFailed | undefined
@@ -41,6 +46,16 @@ const own: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'exhauste
 /** After these, a service may be found by SRV records. */
 const unreached: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'refused', 'connect-timeout'])
 
+/** Retries after these failures add to the load of a service that may have too much already. */
+const timedOut: ReadonlySet<UpstreamFailureReason> = new Set([
+  'connect-timeout',
+  'send-timeout',
+  'read-timeout',
+])
+
+/** A trial waits no longer for its connection while a healthy target could serve the client. It allows for one lost packet. */
+const trialConnectMs = 2000
+
 export class Attempts<Receiver extends FailureReceiver> implements Exchange, AttemptOwner<Receiver> {
   readonly request: OutboundRequest
   readonly receiver: Receiver
@@ -52,6 +67,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #harmless = 0
   #retries = 0
   #leaves = 0
+  /** True if the newest attempt was taken from the budget for retries. */
+  #isBudgeted = false
   /** Undefined if the upstream's host is a plain one. */
   #balanced: BalancedRequest | undefined
 
@@ -64,6 +81,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   /** @throws {TypeError} for the first attempt, as `Outbound.send` */
   start(): void {
+    const { service } = this.request.upstream
+    if (service?.key !== undefined) this.#context.retryBudget?.countRequest(service.key)
     if (this.#findTarget(false)) this.#send()
     else this.#giveUp(this.#noTarget())
   }
@@ -155,10 +174,38 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #prepareRetry(failure: AttemptFailure): boolean {
     const { error, isHarmless } = failure
     const { upstream } = this.request
-    if (!this.#mayRepeat(failure) || !this.#findTarget(isHarmless)) return false
+    if (!this.#mayRepeat(failure) || !this.#fitsBudget(error) || !this.#findTarget(isHarmless)) return false
+    this.#context.counters.add('retries', 1)
     this.body?.pause()
     if (!isHarmless) this.receiver.onRetry(error, upstream)
     return true
+  }
+
+  #fitsBudget({ reason }: UpstreamFailed): boolean {
+    const { retryBudget, counters } = this.#context
+    const key = this.request.upstream.service?.key
+    this.#isBudgeted = false
+    if (!retryBudget || key === undefined || !timedOut.has(reason) || this.#evadesDeadServer(reason))
+      return true
+    this.#isBudgeted = retryBudget.take(key)
+    if (!this.#isBudgeted) counters.add('retriesDenied', 1)
+    return this.#isBudgeted
+  }
+
+  /** True if the time-out points to one dead server rather than to a slow service, and a retry can go to another server. */
+  #evadesDeadServer(reason: UpstreamFailureReason): boolean {
+    const balanced = this.#balanced
+    const isUnsent = reason === 'connect-timeout'
+    if (balanced)
+      return (isUnsent || balanced.isTrial || balanced.isTargetSilentAlone) && balanced.hasOtherTarget
+    // A name may have more addresses, until an attempt returns to one that has failed.
+    return isUnsent && isIP(this.request.upstream.host) === 0 && this.#failuresAtAddress() === 1
+  }
+
+  /** Counts the failed attempts at the address of the newest one. */
+  #failuresAtAddress(): number {
+    const { address } = this.#current
+    return this.failed?.filter((attempt) => attempt.address === address).length ?? 0
   }
 
   /** Returns undefined unless the host of a service could not be reached, and SRV records would count. */
@@ -184,8 +231,24 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#leaves++ < leavesMax && this.#findTarget(false)
   }
 
+  get isTargetOut(): boolean {
+    return this.#balanced?.isTargetOut === true
+  }
+
+  rejects(status: number): boolean {
+    const balanced = this.#balanced
+    if (!balanced?.failsTrial(status)) return false
+    const { method, upstream } = this.request
+    const isRepeatable =
+      isIdempotent(method) && this.body?.canBeSent !== false && upstream.service?.retries !== 0
+    return isRepeatable && balanced.hasOtherTarget
+  }
+
   onStatus(status: number): void {
-    this.#balanced?.onStatus(status)
+    if (this.#balanced) this.#balanced.onStatus(status)
+    // Another address of the name has answered, so the time-out was the fault of one server.
+    else if (this.#isBudgeted && this.#failuresAtAddress() === 0)
+      this.#context.retryBudget?.giveBack(this.request.upstream.service?.key as number)
   }
 
   onRelease(): void {
@@ -201,7 +264,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (!repeatable || own.has(error.reason) || this.body?.canBeSent === false) return false
     if (repeatable === 'idempotent' && !isIdempotent(method)) return false
     if (isHarmless && this.#harmless++ < harmlessMax) return true
-    return this.#retries++ < (upstream.service?.retries ?? 0)
+    const retries = upstream.service?.retries ?? 0
+    // A trial is the gateway's own risk, so it uses up no retry.
+    if (this.#balanced?.isTrial) return repeatable === 'all' || retries > 0
+    return this.#retries++ < retries
   }
 
   get knowsTargets(): boolean {
@@ -209,7 +275,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   get timeouts(): Timeouts {
-    return this.request.upstream.service ?? this.#context.timeouts
+    const timeouts = this.request.upstream.service ?? this.#context.timeouts
+    if (!this.#balanced?.isTrial || !this.#balanced.hasOtherTarget) return timeouts
+    return { ...timeouts, connectMs: Math.min(timeouts.connectMs, trialConnectMs) }
   }
 
   get keptBytesMax(): number {

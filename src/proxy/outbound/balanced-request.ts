@@ -8,6 +8,7 @@ import { describeError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { UpstreamFailed, UpstreamFailureReason } from '../http/errors.ts'
 import type { Upstream } from '../http/upstream.ts'
+import { isIdempotent } from './attempt.ts'
 import type { OutboundRequest } from './outbound.ts'
 import type { TargetUpstreams } from './target-upstreams.ts'
 
@@ -53,11 +54,16 @@ export class BalancedRequest {
   #target: TargetAddress | undefined
   #isOpen = false
   #expectsTargets = false
-  #startedAt = 0
+  #isTrial = false
+  #hasStatus = false
+  #startedAt: number | undefined
+  /** The value of `Balancer.served` when the request began. */
+  readonly #servedBefore: number
 
   constructor(context: BalancingContext, balancer: Balancer, request: OutboundRequest) {
     this.#context = context
     this.#balancer = balancer
+    this.#servedBefore = balancer.served
     this.#request = request
     this.#service = request.upstream
     const { headers, preservesHost, upstream, origin } = request
@@ -78,7 +84,28 @@ export class BalancedRequest {
 
   /** True if the target was removed, or found unhealthy, since it was chosen. */
   get isTargetOut(): boolean {
-    return this.#target?.memory.isAvailable === false
+    const memory = this.#target?.memory
+    return memory !== undefined && !memory.isAvailable && !(this.#isTrial && memory.isOnTrial)
+  }
+
+  /** True if the target is unhealthy, and this attempt tests whether it has recovered. */
+  get isTrial(): boolean {
+    return this.#isTrial
+  }
+
+  /** True if a retry would go to a healthy target that this request has not tried. */
+  get hasOtherTarget(): boolean {
+    return this.#balancer.hasUntried(this.#target ? [...this.#tried, this.#target] : this.#tried)
+  }
+
+  /** True if the target has served nothing since the request began, while other targets have. */
+  get isTargetSilentAlone(): boolean {
+    const before = this.#servedBefore
+    return this.#balancer.served > before && this.#target !== undefined && this.#target.servedAt <= before
+  }
+
+  failsTrial(status: number): boolean {
+    return this.#isTrial && !this.#balancer.isGood(status)
   }
 
   /**
@@ -86,7 +113,7 @@ export class BalancedRequest {
    * @param staysIfPossible  true to try the same one again
    */
   chooseTarget(staysIfPossible: boolean): boolean {
-    const { upstreams, clock } = this.#context
+    const { upstreams } = this.#context
     const before = this.#target
     const stays = staysIfPossible && before !== undefined && !this.isTargetOut
     if (before && !stays) this.#tried = [...this.#tried, before]
@@ -94,10 +121,10 @@ export class BalancedRequest {
     if (!target) return false
     this.#target = target
     // Counted before the last look at its health: a write that removes the target sees either the count, or no request.
-    this.#balancer.begin(target)
+    this.#startedAt = this.#balancer.begin(target)
     this.#isOpen = true
+    this.#hasStatus = false
     const { settings } = this.#balancer
-    if (settings.algorithm === 'latency') this.#startedAt = clock.monotonic()
     const { upstream, hostField } = upstreams.find(target, this.#service, settings)
     this.#request.upstream = upstream
     if (this.#ownsHost) this.#request.headers.replace(hostField)
@@ -113,9 +140,16 @@ export class BalancedRequest {
       if (!balancer || balancer.addresses === searched) return undefined
       this.#balancer = balancer
       searched = balancer.addresses
-      const target = balancer.choose(this.#tried, this.#value)
+      const trial = balancer.takeTrial(this.#tried, this.#isRepeatable, this.#value)
+      this.#isTrial = trial !== undefined
+      const target = trial ?? balancer.choose(this.#tried, this.#value)
       if (target) return target
     }
+  }
+
+  get #isRepeatable(): boolean {
+    const { body, method } = this.#request
+    return !body && isIdempotent(method) && this.#service.service?.retries !== 0
   }
 
   /** True from a successful choice until `release`. */
@@ -141,10 +175,9 @@ export class BalancedRequest {
 
   onStatus(status: number): void {
     if (!this.#target) return
-    const { algorithm } = this.#balancer.settings
-    if (algorithm === 'latency')
-      this.#target.memory.observeLatency(this.#context.clock.monotonic() - this.#startedAt)
-    this.#balancer.onStatus(this.#target, status)
+    this.#hasStatus = true
+    this.#balancer.onStatus(this.#target, status, this.#startedAt)
+    if (this.#isTrial) this.#balancer.onTrialStatus(this.#target, status)
   }
 
   onFailure(error: UpstreamFailed): void {
@@ -153,8 +186,10 @@ export class BalancedRequest {
   }
 
   release(): void {
-    if (this.#isOpen && this.#target) this.#balancer.end(this.#target)
+    if (!this.#isOpen || !this.#target) return
     this.#isOpen = false
+    this.#balancer.end(this.#target)
+    if (!this.#hasStatus) this.#balancer.onUnserved(this.#target, this.#startedAt)
   }
 }
 

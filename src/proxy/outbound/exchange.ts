@@ -244,6 +244,15 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
   onHead(status: number, reason: string, headers: Headers): void {
     if (this.#waiting === 'none') return
     if (status < 400 && !this.#learnVersion()) return
+    if (this.#owner.rejects(status)) {
+      this.#owner.onStatus(status)
+      this.#fail(
+        'no-target',
+        `an unhealthy target answered a trial request with status ${status}`,
+        'idempotent',
+      )
+      return
+    }
     this.#wait('read')
     this.#body?.release()
     this.#owner.onStatus(status)
@@ -292,6 +301,7 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
     const tunnel = new Tunnel(connection.detach(), Buffer.from(rest))
     this.#tunnel = tunnel
     this.#wait('tunnel')
+    this.#owner.onStatus(101)
     const client = this.#receiver.onUpgrade(upgrade, headers)
     if (client) tunnel.join(client)
     else this.abort()
@@ -319,7 +329,7 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
   /** Returns false if the target has left: whoever removes it waits only for requests that it got before. */
   #sendHead(): boolean {
     if (!this.#isHeadPending) return true
-    if (this.#request.upstream.target?.memory.isAvailable === false) {
+    if (this.#owner.isTargetOut) {
       this.#fail('refused', 'the target was removed or found unhealthy', 'all')
       return false
     }

@@ -31,6 +31,7 @@ import type {
   TargetForecast,
 } from './outbound.ts'
 import { Pool } from './pool.ts'
+import type { RetryBudget } from './retry-budget.ts'
 import { StreamAttempt } from './stream-attempt.ts'
 import { TargetUpstreams } from './target-upstreams.ts'
 import { defaultTimeouts, sweepMs, sweepMsMax, type Timeouts } from './timeouts.ts'
@@ -48,6 +49,8 @@ export interface HttpOutboundOptions {
   readonly balancing?: Pick<Balancing, 'find'> | undefined
   /** After it, targets get no requests. Default: they always do. */
   readonly freshness?: Deadline | undefined
+  /** Default: each request gets all `retries` of its service. */
+  readonly retryBudget?: RetryBudget | undefined
   /** Default: the system's authorities. */
   readonly tlsContext?: UpstreamTlsContext
   /**
@@ -125,13 +128,16 @@ export class HttpOutbound implements Outbound {
     })
     this.#tlsContext = options.tlsContext ?? new UpstreamTlsContext()
     this.#now = clock.monotonic()
+    const counters = new ProxyCounters(options.counters)
     this.#context = {
       timeouts,
+      counters,
+      retryBudget: options.retryBudget,
       freshness: options.freshness,
       http: {
         clock,
         heldBytesMax,
-        counters: new ProxyCounters(options.counters),
+        counters,
         writes: new WriteBatch(),
         // Closing idle connections frees descriptors for the whole process.
         onExhausted: () => this.#closeIdle(),

@@ -76,7 +76,7 @@ export class Http2Exchange implements Attempt, BodySink {
     this.#since = undefined
     this.#bytesBefore = connection.bytesRead
     this.#writtenBefore = connection.bytesWritten
-    if (this.#request.upstream.target?.memory.isAvailable === false) {
+    if (this.#owner.isTargetOut) {
       // As below.
       queueMicrotask(() => this.#fail('refused', 'the target was removed or found unhealthy', 'all'))
       return

@@ -82,8 +82,7 @@ export class StreamAttempt implements Attempt {
   /** A target that has left meanwhile gets no byte of the client. */
   #onConnect(socket: Socket): void {
     this.address = socket.remoteAddress
-    if (this.#endpoint.upstream.target?.memory.isAvailable === false)
-      this.#fail('refused', 'the target was removed or found unhealthy', 'all')
+    if (this.#owner.isTargetOut) this.#fail('refused', 'the target was removed or found unhealthy', 'all')
     else if (!this.#owner.knowsTargets) this.#fail('no-target', targetsUnknown, undefined)
     else this.#handOver(socket)
   }

@@ -18,7 +18,7 @@ import {
  *
  * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened` counts all
  * that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a connection that had carried
- * another.
+ * another. `retries` counts attempts after a failure, and `retriesDenied` those that the budget for retries prevented.
  */
 const counterNames = [
   'active',
@@ -39,6 +39,8 @@ const counterNames = [
   'upstreamOpened',
   'upstreamNotOpened',
   'upstreamReused',
+  'retries',
+  'retriesDenied',
 ] as const
 export type Counter = (typeof counterNames)[number]
 

@@ -97,7 +97,7 @@ describe('Balancer', () => {
   it('prefers fast addresses without sending everybody to one', () => {
     const upstream = new SharedUpstream(even(3), { algorithm: 'latency' })
     const [balancer] = upstream.balancers
-    for (const [i, memory] of upstream.memories.entries()) memory.observeLatency(i === 0 ? 50 : 10)
+    for (const [i, memory] of upstream.memories.entries()) memory.times.onResponse(i === 0 ? 50 : 10, 0)
     const counts = upstream.count(110, () => {
       const target = balancer?.choose([]) as TargetAddress
       balancer?.begin(target)

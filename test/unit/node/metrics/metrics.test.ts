@@ -174,6 +174,14 @@ describe('the metrics of a node', () => {
     expect(['200', '418', 'other', '503'].map(responses)).to.deep.equal([1, 1, 1, 0])
   })
 
+  it('have the retries that were made and denied', async () => {
+    const proxy = new ProxyCounters()
+    for (const counter of ['retries', 'retries', 'retriesDenied'] as const) proxy.add(counter, 1)
+    const metrics = await shown({ proxy })
+    expect(metrics.value('troop_upstream_retries_total')).to.equal(2)
+    expect(metrics.value('troop_upstream_retries_denied_total')).to.equal(1)
+  })
+
   it('have responses per API, except for APIs without traffic', async () => {
     const metrics = await shown({
       subjects: {

@@ -1,0 +1,117 @@
+// Bounds the retries of each service by a share of its recent requests, so that retries cannot multiply the load on a service
+// that is slow already. The counts are in a hash table that all workers of a node share. It has no locks: a race can lose a few
+// counts when a period begins, and a budget needs no more precision.
+import type { Clock } from '../../base/clock.ts'
+
+/** Retries may be this share of the requests. */
+const share = 0.2
+/** Retries that are always allowed, for services with few requests. */
+const retriesMin = 10
+
+/** Counts are kept for the last 10 s, in five periods. */
+const periodMs = 2000
+const periods = 5
+
+/** Services that can have requests within these 10 s, in 1 MB. The system allocates memory when it is first used. */
+const entries = 2 ** 14
+/** Entries in which a key can be. A service that finds all of them in use has no budget, and so keeps all its retries. */
+const searchedMax = 16
+
+/** An entry is its key, and then these words for each period. It fills one CPU cache line. */
+const word = { period: 0, requests: 1, retries: 2 } as const
+const periodWords = 3
+const entryWords = 1 + periods * periodWords
+
+const noEntry = -1
+
+export function retryBudgetBuffer(): SharedArrayBuffer {
+  return new SharedArrayBuffer(entries * entryWords * Int32Array.BYTES_PER_ELEMENT)
+}
+
+/** Each method takes the `key` of a `ServiceConnection`. */
+export class RetryBudget {
+  readonly #words: Int32Array
+  readonly #clock: Pick<Clock, 'monotonic'>
+
+  constructor(buffer: SharedArrayBuffer, clock: Pick<Clock, 'monotonic'>) {
+    this.#words = new Int32Array(buffer)
+    this.#clock = clock
+  }
+
+  countRequest(key: number): void {
+    const period = this.#period()
+    const entry = this.#findEntry(key, period)
+    if (entry !== noEntry) this.#add(entry, period, word.requests)
+  }
+
+  /** Counts a retry, or returns false if the budget is used up. */
+  take(key: number): boolean {
+    const period = this.#period()
+    const entry = this.#findEntry(key, period)
+    if (entry === noEntry) return true
+    const allowed = Math.max(retriesMin, this.#sum(entry, period, word.requests) * share)
+    if (this.#sum(entry, period, word.retries) + 1 > allowed) return false
+    this.#add(entry, period, word.retries)
+    return true
+  }
+
+  /** Undoes a `take`. */
+  giveBack(key: number): void {
+    const period = this.#period()
+    const entry = this.#findEntry(key, period)
+    if (entry === noEntry) return
+    // The retry leaves the period that has it. A negative count in a later period would outlast it, and raise the budget.
+    for (let past = period; past > period - periods; past--) {
+      const at = placeOf(entry, past)
+      if (this.#at(at + word.period) !== past || this.#at(at + word.retries) <= 0) continue
+      Atomics.sub(this.#words, at + word.retries, 1)
+      return
+    }
+  }
+
+  /** Periods are numbered from `periods`, so that the zeros of an unused entry lie in the past. */
+  #period(): number {
+    return Math.floor(this.#clock.monotonic() / periodMs) + periods
+  }
+
+  #findEntry(key: number, period: number): number {
+    for (let i = 0; i < searchedMax; i++) if (this.#at(entryOf(key + i)) === key) return entryOf(key + i)
+    for (let i = 0; i < searchedMax; i++) {
+      const entry = entryOf(key + i)
+      const owner = this.#at(entry)
+      if (owner === key) return entry
+      if (this.#sum(entry, period, word.period) > 0) continue
+      const found = Atomics.compareExchange(this.#words, entry, owner, key)
+      if (found === owner || found === key) return entry
+    }
+    return noEntry
+  }
+
+  #add(entry: number, period: number, counter: number): void {
+    const at = placeOf(entry, period)
+    const before = this.#at(at + word.period)
+    if (before < period && Atomics.compareExchange(this.#words, at + word.period, before, period) === before)
+      this.#words.fill(0, at + word.requests, at + periodWords)
+    Atomics.add(this.#words, at + counter, 1)
+  }
+
+  /** Adds up one word of the periods that still count. */
+  #sum(entry: number, period: number, counter: number): number {
+    let sum = 0
+    for (let at = entry + 1; at < entry + entryWords; at += periodWords)
+      if (this.#at(at + word.period) > period - periods) sum += this.#at(at + counter)
+    return sum
+  }
+
+  #at(index: number): number {
+    return this.#words[index] as number
+  }
+}
+
+function entryOf(place: number): number {
+  return (place & (entries - 1)) * entryWords
+}
+
+function placeOf(entry: number, period: number): number {
+  return entry + 1 + (period % periods) * periodWords
+}
