@@ -58,12 +58,13 @@ export function Checks({ upstream, users }: { readonly upstream: Row; readonly u
       : []
   })
   const successes = recoveryOf(upstream)
+  const trial = limitsOf(upstream, 'passive').length > 0 ? 'a good trial request, or ' : ''
   const facts = {
     Request:
       interval > 0 ? `${type === 'tcp' ? 'A connection' : `GET ${http_path}`} every ${interval} s` : 'none',
     'Out after': limits.join('; ') || 'never',
     ...(limits.length > 0 && {
-      'Back after': successes ? counted(successes, 'good check') : 'a verdict by hand',
+      'Back after': successes ? counted(successes, 'good check') : `${trial}a verdict by hand`,
     }),
     'Used by':
       users.length === 0 ? (
