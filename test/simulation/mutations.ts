@@ -345,7 +345,7 @@ export const mutations: readonly Mutation[] = [
   one(
     'a removed target is not noticed before the first byte',
     'src/proxy/outbound/exchange.ts',
-    'if (this.#request.upstream.target?.memory.isAvailable === false) {',
+    'if (this.#owner.isTargetOut) {',
     'if (this.#request.upstream.target === undefined && this.#head.length === 0) {',
   ),
   one(

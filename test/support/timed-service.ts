@@ -27,7 +27,7 @@ export type Server = { readonly ms: number; readonly status?: number } | 'refuse
 
 export interface TimedServiceOptions {
   /** Without it, the servers are the addresses of the service's host. */
-  readonly upstream?: Parameters<typeof upstreamRow>[1]
+  readonly upstream?: Row
   readonly service?: Row
   readonly hasBudget?: boolean
   readonly hasTrials?: boolean
@@ -89,7 +89,7 @@ export class TimedService {
     })
   }
 
-  configure(row: TimedServiceOptions['upstream']): void {
+  configure(row: Row): void {
     const targets = targetRows(Object.fromEntries(this.servers.map((_, i) => [`10.0.0.${i}:80`, 100])))
     this.monitor.update([{ upstream: upstreamRow('up', row), targets, certificate: null }], [])
   }

@@ -1,4 +1,4 @@
-import { xxHash } from '../../../balancing/xx-hash.ts'
+import { hash } from 'node:crypto'
 import type { Row } from '../../../base/json.ts'
 import type { ClientCertificate, Upstream } from '../../http/upstream.ts'
 
@@ -28,7 +28,7 @@ export function serviceUpstream(
       connectMs: Number(service.connect_timeout ?? timeoutMs),
       sendMs: Number(service.write_timeout ?? timeoutMs),
       readMs: Number(service.read_timeout ?? timeoutMs),
-      key: xxHash(String(service.id)) | 0,
+      key: hash('sha256', String(service.id), 'buffer').readInt32LE(),
       retries: Number(retries ?? 5),
       verifiesTls: (tls_verify as boolean | null | undefined) ?? null,
       verifyDepth: (tls_verify_depth as number | null | undefined) ?? null,
