@@ -16,6 +16,7 @@ import { ConfigFromApis } from './config/from-apis.ts'
 import { ConfigImport } from './config/import.ts'
 import { ConfigValidate } from './config/validate.ts'
 import { Dev } from './dev.ts'
+import { EndRequests } from './end-requests.ts'
 import { Explain } from './explain.ts'
 import { History } from './history.ts'
 import { MigrationsList } from './migrations/list.ts'
@@ -53,6 +54,7 @@ export const commands = {
   'config:db-import': ConfigDbImport,
   'config:db-export': ConfigDbExport,
   undo: Undo,
+  'end-requests': EndRequests,
   'cluster:members': ClusterMembers,
   'cluster:positions': ClusterPositions,
   'cluster:reachability': ClusterReachability,

@@ -18,6 +18,7 @@ const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
     'config from-apis',
     'history',
     'undo',
+    'end-requests',
   ],
   CLUSTER: ['members', 'positions', 'reachability', 'verify', 'force-leave', 'keygen'].map(
     (name) => `cluster ${name}`,

@@ -147,11 +147,17 @@ export class ClusterQuery {
   }
 
   /** Returns one reply per node that should be running. */
-  async verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
-    const [expected, answers] = await Promise.all([
-      this.#expectedNodes(),
-      this.#ask('verify', { limitMs }, limitMs + answerTimeoutMs),
-    ])
+  verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
+    return this.askExpected('verify', { limitMs }, limitMs + answerTimeoutMs)
+  }
+
+  /** As `ask`, but a registered node that this one has not met gets a reply, too: an error. */
+  async askExpected(
+    method: string,
+    params: unknown,
+    limitMs: number,
+  ): Promise<ReadonlyMap<string, NodeReply>> {
+    const [expected, answers] = await Promise.all([this.#expectedNodes(), this.#ask(method, params, limitMs)])
     return new Map([...expected.keys()].map((name) => [name, answers.get(name) ?? unknownNode]))
   }
 

@@ -407,6 +407,11 @@ export class Cluster {
     return this.#query.ask(method, params, options)
   }
 
+  /** As `ask`, with one reply for each node that should be running. */
+  askExpected(method: string, params: unknown, limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
+    return this.#query.askExpected(method, params, limitMs)
+  }
+
   /** Connects to the node at `address`, which then introduces the others. @throws the errors of `Transport.dial` */
   async joinAt(address: string): Promise<void> {
     const parsed = parseAddress(address)

@@ -1,4 +1,5 @@
 // Finds the rows that people mean by a kind and a name, such as `route orders`, even if they were renamed or deleted.
+
 import type { Row } from '../base/json.ts'
 import { foreignFields } from '../declarative/entry.ts'
 import type { GatewayModel } from '../model/model.ts'
@@ -6,6 +7,7 @@ import type { Entity } from '../model/schema.ts'
 import { isHiddenField, isSecretField } from '../model/secrets/masked-row.ts'
 import { configuredKinds, tableOf } from '../model/stored.ts'
 import type { Store } from '../store/store.ts'
+import type { Table } from '../tables/define.ts'
 import { isUuid } from '../tables/uuid.ts'
 import type { ChangeLog } from './change-log.ts'
 import { findDeletions, findNewest } from './change-search.ts'
@@ -47,20 +49,30 @@ function entityCalled({ entities }: GatewayModel, word: string): Entity {
 
 /** A name stands for the rows that have it, or had it when they were deleted. Without any, it may be an earlier name. */
 async function findIds(sources: HistorySources, entity: Entity, name: string): Promise<string[]> {
-  const { changeLog, store } = sources
   const table = tableOf(entity)
   const [column, value] = isUuid(name.toLowerCase())
     ? ['id', name.toLowerCase()]
     : [nameColumn(sources, entity), name]
   if (column === undefined) return []
+  const ids = await findPresentOrDeleted(sources, table, column, value)
+  if (ids.length > 0) return ids
+  const renaming = await findNewest(sources.changeLog, table.name, column, value)
+  return renaming ? [(renaming.old ?? renaming.new)?.id as string] : []
+}
+
+/** Returns the ids of the rows that have `value` as their id or name, or had it when they were deleted. */
+export async function findPresentOrDeleted(
+  { changeLog, store }: Pick<HistorySources, 'changeLog' | 'store'>,
+  table: Table,
+  column: string,
+  value: string,
+): Promise<string[]> {
   const [present, deletions] = await Promise.all([
     store.listById(table, { where: { [column]: value }, after: null, size: rowsMax }),
     findDeletions(changeLog, table.name, [value]),
   ])
   const rows = [...present, ...deletions.map(({ old }) => old as Row)].filter((row) => row[column] === value)
-  if (rows.length > 0) return rows.map(({ id }) => id as string)
-  const renaming = await findNewest(changeLog, table.name, column, value)
-  return renaming ? [(renaming.old ?? renaming.new)?.id as string] : []
+  return rows.map(({ id }) => id as string)
 }
 
 /** A lookup by a secret would tell whether a guess is right. */

@@ -1,5 +1,6 @@
 // Connects the parts of one worker's data plane. Each request is resolved (request-resolver.ts), sent upstream or
 // answered, then logged (active-request.ts). Routing and plugins know neither inbound/ nor outbound/.
+
 import type { Clock } from '../base/clock.ts'
 import { LogThrottle } from '../base/logs/log-throttle.ts'
 import { type Logger, silentLogger } from '../base/logs/logger.ts'
@@ -7,6 +8,7 @@ import type { Deadline } from '../base/threads/deadline.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Plugin } from '../plugin-api/plugin.ts'
 import type { NodeHost } from '../plugin-api/shipped.ts'
+import type { EndedCounts, RequestOwner } from '../reports/ended-requests.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AccessLog } from './access-log/access-log.ts'
 import { heldBytesMaxDefault } from './http/buffered-body.ts'
@@ -18,7 +20,9 @@ import type { ClientAuthoritiesFor, ContextFor } from './inbound/tls-server.ts'
 import type { Outbound } from './outbound/outbound.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './pipeline/active-request.ts'
 import { ActiveStream, type ActiveStreamDeps } from './pipeline/active-stream.ts'
+import { Ending } from './pipeline/ending.ts'
 import type { Kong08Routing } from './pipeline/match.ts'
+import { OpenRequests } from './pipeline/open-requests.ts'
 import type { PluginActivityTracker } from './pipeline/plugin-activity-tracker.ts'
 import { PluginChains } from './pipeline/plugin-chains.ts'
 import { ReadConsistency } from './pipeline/read-consistency.ts'
@@ -99,6 +103,8 @@ export interface Gateway {
   readonly trusts: (address: string) => boolean
   /** For requests that never reach `handle`. */
   readonly refusalPage: RefusalPage
+  /** Ends the open requests and connections of a consumer or a route, and resolves when they are closed. */
+  endRequests(owner: RequestOwner): Promise<EndedCounts>
   /** Waits for open requests and the connections of stream routes, then closes upstream connections and plugins. */
   stop(): Promise<void>
 }
@@ -156,7 +162,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   const { routing, resolver } = connect(routeChains, chains, { logger, logThrottle })
   const certificates = new SniCertificates({ catalog, routing })
   const certificateRequests = new CertificateRequests(options.routes, options.routePlugins)
-  const openRequests = new RequestWaitGroup()
+  const openRequests = new OpenRequests()
   const deps: ActiveRequestDeps = {
     resolver,
     heldBytesMax,
@@ -173,7 +179,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     upstreamFailures: new UpstreamFailureLog(clock, logger),
     accessLog: options.accessLog,
     clientAddress,
-    onFinish: () => openRequests.done(),
+    onFinish: (request) => openRequests.remove(request),
   }
   const streams = new StreamRouting({
     tables: options.routes,
@@ -192,12 +198,19 @@ export function createProxy(options: ProxyOptions): Gateway {
   }
   return {
     handleStream(stream) {
-      openRequests.add()
-      void new ActiveStream(streamDeps, stream).run().then(() => openRequests.done())
+      const active = new ActiveStream(streamDeps, stream)
+      openRequests.add(active)
+      void active.run().then(() => openRequests.remove(active))
     },
     handle(incoming, reply) {
-      openRequests.add()
-      new ActiveRequest(deps, incoming, reply).start()
+      const active = new ActiveRequest(deps, incoming, reply)
+      openRequests.add(active)
+      active.start()
+    },
+    endRequests(owner) {
+      const ending = new Ending(owner, clock)
+      for (const request of openRequests.list()) request.endIfSelected(ending)
+      return ending.result()
     },
     refusalPage: (reason) => routing.dialect.refusalPage(reason),
     trusts: (remoteAddress) => peerTrust?.({ remoteAddress }) ?? false,
@@ -220,29 +233,9 @@ export function createProxy(options: ProxyOptions): Gateway {
         request,
       ),
     async stop() {
-      await openRequests.wait()
+      await openRequests.waitUntilEmpty()
       outbound.stop()
       await Promise.all([routeChains.stop(), chains.stop()])
     },
-  }
-}
-
-/** Counts open requests, and waits until there are none. */
-class RequestWaitGroup {
-  #open = 0
-  readonly #waiting: (() => void)[] = []
-
-  add(): void {
-    this.#open++
-  }
-
-  done(): void {
-    this.#open--
-    if (this.#open === 0) for (const resolve of this.#waiting.splice(0)) resolve()
-  }
-
-  wait(): Promise<void> {
-    if (this.#open === 0) return Promise.resolve()
-    return new Promise((resolve) => this.#waiting.push(resolve))
   }
 }

@@ -132,6 +132,20 @@ describe('a stream route', () => {
   }
   const greet = (socket: Socket) => void socket.write('hello')
 
+  it('ends its connections on request, though neither side reads, and logs them', async () => {
+    await start()
+    const flood = (socket: Socket) => void socket.write(Buffer.alloc(8 * 2 ** 20))
+    const { id } = addRoute({ port: await serve(flood) })
+    const clients = [open(), tls.connect({ host, port: tlsPort, ...trusting })]
+    for (const client of clients) flood(client.on('error', () => {}))
+    await Promise.all(clients.map((client) => once(client, 'readable')))
+    const end = (ids: string[]) => gateway.gateway.endRequests({ kind: 'route', ids })
+    expect(await end(['another'])).to.include({ connections: 0 })
+    expect(await end([id as string])).to.include({ connections: 2 })
+    await until(() => [...clients, ...accepted].every((socket) => socket.resume().destroyed))
+    expect(await statusOf(1)).to.equal(200)
+  })
+
   describe('for tcp', () => {
     beforeEach(() => start())
 

@@ -105,4 +105,8 @@ class Ear implements Reply {
     this.observer.onClose(false)
     this.#told('cut')
   }
+
+  reset(): void {
+    this.abort()
+  }
 }

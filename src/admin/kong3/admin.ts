@@ -34,6 +34,7 @@ import { entityRoutes } from './entity-routes.ts'
 import { entitySchemas } from './entity-schemas.ts'
 import { otherMethod, refuse } from './refusal.ts'
 import { configurationRoutes } from './routes/configuration.ts'
+import { type EndRequests, endRequestsRoute } from './routes/end-requests.ts'
 import { type Explain, explainRoute } from './routes/explain.ts'
 import { historyRoutes } from './routes/history.ts'
 import { informationRoutes, type NodeInformation, withEndpoints } from './routes/information.ts'
@@ -58,6 +59,8 @@ export interface GatewayAdminOptions
   readonly cache: NodeCache
   readonly cluster: ClusterView
   readonly explain: Explain
+  /** Undefined without workers: the route is absent then. */
+  readonly endRequests?: EndRequests
   readonly targetHealth: TargetHealthSource
   readonly pluginRoutes: readonly PluginRoute[]
   /** Returns the node's metrics in Prometheus' text format. */
@@ -81,7 +84,7 @@ export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
 }
 
 function createRoutes(options: GatewayAdminOptions): readonly Route[] {
-  const { store, version, changeLog } = options
+  const { store, version, changeLog, endRequests } = options
   const model = new GatewayModel(options)
   const { entities } = model
   const routes = [
@@ -99,6 +102,7 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     }),
     ...(changeLog ? historyRoutes({ changeLog, store, model }) : []),
     ...(changeLog ? undoRoutes({ ...options, model, changeLog }) : []),
+    ...(changeLog && endRequests ? [endRequestsRoute({ ...options, changeLog, endRequests })] : []),
     explainRoute(options.explain),
     ...options.pluginRoutes.map(routeOfPlugin),
     ...probeRoutes(options),

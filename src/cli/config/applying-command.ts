@@ -21,7 +21,8 @@ import { printErrors, printFaults, withRemedy } from './error-list.ts'
 import { messageFlag } from './message-flag.ts'
 import { type WatchReport, watchExitCodes, watchLines } from './watch-report.ts'
 
-const exitCodes = { differs: 2, lagging: 3, unknown: 4 }
+export const laggingExitCode = 3
+const exitCodes = { differs: 2, lagging: laggingExitCode, unknown: 4 }
 
 /** Refusals with a report: errors in files, an outdated plan, a lost answer to the commit. */
 const reportStatuses = [400, 409, 503]
@@ -168,8 +169,7 @@ export abstract class ApplyingCommand extends TroopCommand {
 
   #printDelivery(report: ConfigurationReport, subject: string, flags: ApplyOptions, tookMs: number): void {
     const place = `${report.applied} of ${report.nodes} nodes`
-    // `<host>_<address>`: several nodes can run on one host.
-    const late = report.lagging.map((name) => name.split('_').slice(0, 2).join('_'))
+    const late = report.lagging.map(shortNodeName)
     const back = changesIn(report) > 0 ? [`To take it back: ${this.undoCommand(report.position, flags)}`] : []
     if (late.length > 0) {
       const remedy = `The change is saved, and ${late.length === 1 ? 'this node gets' : 'these nodes get'} it later.`
@@ -178,6 +178,11 @@ export abstract class ApplyingCommand extends TroopCommand {
       this.output.plain(`Nothing to change. ${asIn(report, subject)}, on ${place}.`)
     else this.output.plain([`On ${place} in ${tookMs} ms.`, ...back].join(' '))
   }
+}
+
+/** `<host>_<address>`: several nodes can run on one host. */
+export function shortNodeName(name: string): string {
+  return name.split('_').slice(0, 2).join('_')
 }
 
 /** @param act  shown on a terminal if it takes long */

@@ -259,6 +259,11 @@ export class Agent {
     return report
   }
 
+  /** Resolves when this node has applied `position`. @throws {NotReached} after `limitMs` */
+  waitForPosition(position: Position, limitMs: number): Promise<void> {
+    return this.#follower.waitForPosition(position, limitMs)
+  }
+
   /** Null before the first load. */
   get position(): Position | null {
     const { position } = this.#follower.applied()

@@ -1,4 +1,5 @@
 // Connects the Admin APIs and the status listener with the parts of the node. A reload calls for the options again.
+
 import { hostname } from 'node:os'
 import type { JsonObject } from '../../base/json.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
@@ -10,6 +11,7 @@ import { PostgresRowSearch } from '../../store/row-search.ts'
 import type { AdminApisOptions } from '../admin/admin-apis.ts'
 import { copyViewOf } from '../admin/copy-view.ts'
 import { explain } from '../admin/explain.ts'
+import { endRequests } from '../admin/request-ender.ts'
 import { agentHealth } from '../agent/agent-state.ts'
 import { ClusterActivity } from '../metrics/cluster-activity.ts'
 import type { Metrics } from '../metrics/metrics.ts'
@@ -63,6 +65,7 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
       ...agentHealth(agent),
     }),
     explain: (question) => explain(question, agent.store, workers),
+    endRequests: (owner, limitMs) => endRequests(agent, owner, limitMs),
     countNodes: async () => (await agent.cluster.registered()).length,
     configuration: maskConfiguration(config) as JsonObject,
     version: node.version,

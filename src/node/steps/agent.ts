@@ -1,4 +1,5 @@
 // Puts the agent together, with the health checks that its catalog feeds. Nothing reaches Postgres or other nodes yet.
+
 import assert from 'node:assert/strict'
 import { HealthMonitor } from '../../balancing/health-monitor.ts'
 import { deadlineBuffer } from '../../base/threads/deadline.ts'
@@ -8,6 +9,7 @@ import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { appliedNames, type Config } from '../../config/config.ts'
 import { LostChangesFiles } from '../admin/lost-changes-files.ts'
 import { pluginAnswers } from '../admin/plugin-hosts.ts'
+import { endRequestsAnswers } from '../admin/request-ender.ts'
 import { Agent, type AgentOptions } from '../agent/agent.ts'
 import { postgresDatastore } from '../agent/agent-datastore.ts'
 import { copyOptions } from '../agent/copy-options.ts'
@@ -40,6 +42,10 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
   const targetMarks = new TargetMarks(upstreams)
   const lostChanges = new LostChangesFiles(node.dir, () => setup.plugins)
   const staleness = stalenessOf(config)
+  const endAnswers = endRequestsAnswers({
+    waitForPosition: (position, limitMs) => agent.waitForPosition(position, limitMs),
+    workers: () => later.workers,
+  })
   const agent: Agent = new Agent({
     ...copyOptions(folder, config, node.datastore, () => setup.plugins),
     datastore: postgresDatastore(database, clock, logger.scope('database')),
@@ -49,7 +55,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
       ...clusterSettings(node),
       rename: () => rename(config, agent.cluster.address),
       staleness,
-      answers: { ...targetMarks.answers, ...laterAnswers(later) },
+      answers: { ...targetMarks.answers, ...endAnswers, ...laterAnswers(later) },
       load: () => later.activity?.load(),
     },
     cacheBytes: cacheBytesOf(config).agent,

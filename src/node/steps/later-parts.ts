@@ -6,12 +6,14 @@ import type { WaitingRoom } from '../admin/waiting-room.ts'
 import type { FileApplier } from '../declarative/file-applier.ts'
 import type { NodeActivity } from '../metrics/node-activity.ts'
 import type { ProblemMonitor } from '../problems/problem-monitor.ts'
+import type { WorkerPool } from '../workers/worker-pool.ts'
 
 /**
  * Parts that an earlier part calls back. Each is undefined until its step has run, and the caller has to allow for that: a
  * signal, a probe or another node can come at any moment of the start.
  */
 export interface LaterParts {
+  workers?: WorkerPool
   pluginHosts?: PluginHosts
   waitingRoom?: WaitingRoom
   /** Stays undefined without files to apply. */

@@ -47,6 +47,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     services,
   })
   node.life.resources.use('workers', workers).launch()
+  node.later.workers = workers
   return { ...node, workers, writer, nodeId }
 }
 

@@ -1,4 +1,5 @@
 // Runs the configured number of workers, and replaces those that end or hang.
+
 import type { HeapInfo } from 'node:v8'
 import type { HealthMonitor } from '../../balancing/health-monitor.ts'
 import { backoffMs } from '../../base/backoff.ts'
@@ -25,6 +26,7 @@ import {
   SubjectSlots,
   subjectCountersLength,
 } from '../../proxy/stats/subject-counters.ts'
+import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { localCountersBuffer, releaseLocks } from '../counters/local-counters.ts'
 import type { SystemServices } from '../host/datastore.ts'
@@ -109,6 +111,8 @@ export class WorkerPool {
   #launched: readonly WorkerThread[] = []
   /** Threads that can't be terminated: they block in a system call. */
   readonly #hanging = new Set<WorkerThread>()
+  /** Hanging threads that have left their slots, and have not ended yet. */
+  #terminating = 0
   #keepsAlive = true
   #closing = false
   #deaths = 0
@@ -253,6 +257,19 @@ export class WorkerPool {
     return thread.explain({ ...question, ports })
   }
 
+  /** Returns the counts of the workers that have answered. A thread that hangs keeps its connections. */
+  async endRequests(
+    owner: RequestOwner,
+    limitMs: number,
+  ): Promise<{ counts: EndedCounts[]; isComplete: boolean }> {
+    const outcomes = await Promise.allSettled(
+      this.#threads().map((thread) => thread.endRequests(owner, limitMs)),
+    )
+    const answers = outcomes.filter((outcome) => outcome.status === 'fulfilled')
+    const isComplete = answers.length === outcomes.length && this.#hanging.size + this.#terminating === 0
+    return { counts: answers.flatMap(({ value }) => value ?? []), isComplete }
+  }
+
   /** Tells each client, with its next response, to use another connection. */
   endKeepAlive(): void {
     this.#keepsAlive = false
@@ -367,7 +384,9 @@ export class WorkerPool {
     this.#logger.error('a worker hangs and is replaced', fields)
     const ranMs = this.#options.services.clock.monotonic() - slot.startedAtMs - ms
     slot.thread = undefined
+    this.#terminating++
     await this.#terminate(thread)
+    this.#terminating--
     this.#onThreadExit(slot, ranMs)
   }
 

@@ -1,4 +1,5 @@
 // Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
+
 import type { BalancingEnd } from '../../balancing/balancing.ts'
 import type { LogFields, LogLevel } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
@@ -12,6 +13,7 @@ import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import type { SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CountsEntry } from '../../proxy/stats/traffic-counts.ts'
 import type { RefusedRequest } from '../../reports/cluster-activity.ts'
+import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { SeriesGrowth } from './series-table.ts'
 
@@ -91,6 +93,8 @@ export interface WorkerMethods {
   open(listeners: readonly Listener[]): Promise<readonly Listener[]>
   reload(proxy: ProxySetup): Promise<void>
   explain(request: ExplainedRequest): Promise<RequestExplanation>
+  /** Resolves once the requests are closed. */
+  endRequests(owner: RequestOwner): Promise<EndedCounts>
   /** Returns the series that plugins have counted since the last call. */
   takeSeries(): readonly SeriesGrowth[]
   takeActivity(): WorkerActivity

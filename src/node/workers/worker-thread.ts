@@ -18,6 +18,7 @@ import {
   pluginActivityBytes,
 } from '../../proxy/pipeline/plugin-activity-tracker.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
+import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { WorkerFailed } from '../host/errors.ts'
 import type { AgentMethods } from './agent-client.ts'
@@ -67,6 +68,7 @@ export class WorkerThread implements WatchedThread {
   /** See base/os/process.ts. */
   #name: string | undefined
   #isListening = false
+  #mayHaveRequests = false
 
   constructor({ catalog, setup, countBatch, rowWriter, writeLines, clock, logger }: WorkerThreadOptions) {
     this.#clock = clock
@@ -108,6 +110,7 @@ export class WorkerThread implements WatchedThread {
 
   /** Listens, and returns the bound addresses. @throws {WorkerFailed} */
   async open(listen: readonly Listener[]): Promise<readonly Listener[]> {
+    this.#mayHaveRequests = true
     const bound = await this.#limit(this.#worker.call('open', listen), openLimitMs, 'listen')
     this.#isListening = true
     return bound
@@ -121,6 +124,12 @@ export class WorkerThread implements WatchedThread {
   /** @throws {WorkerFailed} */
   explain(request: ExplainedRequest): Promise<RequestExplanation> {
     return this.#limit(this.#worker.call('explain', request), explainLimitMs, 'explain the request')
+  }
+
+  /** Does not ask a worker that still loads, which may block it for long. @throws {WorkerFailed} */
+  async endRequests(owner: RequestOwner, limitMs: number): Promise<EndedCounts | undefined> {
+    if (!this.#mayHaveRequests) return undefined
+    return this.#limit(this.#worker.call('endRequests', owner), limitMs, 'end the requests')
   }
 
   /** Does not wait for the worker, which may block or have ended. */

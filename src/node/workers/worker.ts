@@ -1,4 +1,5 @@
 // The thread that serves traffic: creates and connects its catalog, router, plugins, listeners and upstream connections.
+
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { Balancing } from '../../balancing/balancing.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -44,6 +45,7 @@ import {
   SubjectSlots,
 } from '../../proxy/stats/subject-counters.ts'
 import { BusiestCounts } from '../../proxy/stats/traffic-counts.ts'
+import { type EndedCounts, type RequestOwner, sumEnded } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { LocalCounters } from '../counters/local-counters.ts'
 import { createResolver, tlsPolicyOf } from '../host/network-options.ts'
@@ -78,6 +80,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #pluginActivity: PluginActivityTracker
   #upstreamTls = new UpstreamTlsContext()
   #gateway: Gateway | undefined
+  /** Gateways that a reload has replaced, until their last requests finish. */
+  readonly #replaced = new Set<Gateway>()
   #pair: KeyPair
 
   constructor(setup: WorkerSetup, port: MessagePort) {
@@ -166,8 +170,19 @@ class ProxyWorker implements WorkerMethods {
     for (const inbound of this.#inbounds) inbound.present(setup.pair)
     this.#pair = setup.pair
     this.#gateway = await this.#makeGateway(setup)
-    // Resolves after its last request, so it is not awaited.
-    before?.stop().catch((error) => this.#logger.error('plugins failed to stop', { error }))
+    if (before) void this.#retire(before)
+  }
+
+  /** Resolves after the gateway's last request. */
+  async #retire(gateway: Gateway): Promise<void> {
+    this.#replaced.add(gateway)
+    await gateway.stop().catch((error) => this.#logger.error('plugins failed to stop', { error }))
+    this.#replaced.delete(gateway)
+  }
+
+  async endRequests(owner: RequestOwner): Promise<EndedCounts> {
+    const gateways = [this.#gateway ?? [], ...this.#replaced].flat()
+    return sumEnded(await Promise.all(gateways.map((gateway) => gateway.endRequests(owner))))
   }
 
   async explain(request: ExplainedRequest): Promise<RequestExplanation> {

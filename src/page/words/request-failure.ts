@@ -19,6 +19,7 @@ const addressFailures: Readonly<Record<string, readonly [deed: string, advice: s
 
 const ownFailures: Readonly<Record<string, string>> = {
   'no-target': 'no target was available',
+  ended: 'an administrator ended the request',
   'no-service': 'the route has no service',
   exhausted: 'the node had no file descriptor or port left',
   unknown: 'the datastore did not answer',

@@ -192,6 +192,12 @@ export function loopDetected(): Refusal {
   return new Refusal(508, 'The request has passed the gateway too often: its upstream leads back to it')
 }
 
+export const endedByAdmin: GatewayResponse = {
+  status: 503,
+  body: { message: 'The request was ended by an administrator' },
+  headers: { Connection: 'close' },
+}
+
 /** The connection closes, since the rest of the body is of no use. */
 export const bodyTooLarge: GatewayResponse = {
   status: 413,

@@ -1,6 +1,6 @@
 // Requests and responses as the gateway sees them, independent of the protocol version.
 import type { Readable } from 'node:stream'
-import type { PluginAnswer } from '../../plugin-api/request.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import type { Headers } from './headers.ts'
 
 /** A request as received. Never changed. */
@@ -40,7 +40,11 @@ export const http2Version = '2.0'
 export interface Client {
   /** Aborts when the client disconnects before the response. Created on first access, since few requests need it. */
   readonly abortSignal: AbortSignal
+  /** Receives the request before plugins see it, in each attempt to resolve it. */
+  onMatch?(request: RequestOwners): void
 }
+
+export type RequestOwners = Pick<PluginRequest, 'route' | 'consumer'>
 
 /** A response of the gateway or a plugin, in place of the upstream's. */
 export type GatewayResponse = PluginAnswer

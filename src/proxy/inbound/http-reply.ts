@@ -143,6 +143,12 @@ export class HttpReply extends SocketReply implements Reply {
     this.socket.destroy()
   }
 
+  override reset(): void {
+    super.reset()
+    // node:http reports no close of a response that waits behind another one.
+    this.#close(false)
+  }
+
   /** True if the connection closes after this response while the client still sends. */
   #needsHalfClose(): boolean {
     if (this.isRequestComplete || this.#response.socket !== this.socket) return false

@@ -167,6 +167,12 @@ export class Http2Reply implements Reply {
     if (this.#state !== 'closed') this.#stream.close(constants.NGHTTP2_INTERNAL_ERROR)
   }
 
+  reset(): void {
+    this.abort()
+    // The stream closes only when its RST_STREAM is written, and the client may have stopped reading the connection.
+    this.#close(false)
+  }
+
   /** Returns the timeout that the client has exceeded. Called by every sweep. */
   expiredTimeout(now: number, limits: ClientLimits): RefusalReason | undefined {
     const { body } = this.#request

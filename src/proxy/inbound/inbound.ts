@@ -39,6 +39,8 @@ export interface Reply {
   upgrade(protocol: string, headers: Headers): Duplex | undefined
   /** Closes the connection or stream, so that the client sees that the response is incomplete. */
   abort(): void
+  /** As `abort`, but discards unsent data and does not wait for the client. */
+  reset(): void
 }
 
 export interface ReplyObserver {

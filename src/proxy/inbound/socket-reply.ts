@@ -1,4 +1,5 @@
 // The common part of all replies over HTTP/1.1: when their writes are flushed, and what ends their request.
+
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
@@ -7,6 +8,7 @@ import type { Headers } from '../http/headers.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { DateLine } from './date-line.ts'
 import { noObserver, type ReplyObserver } from './inbound.ts'
+import { resetSocket } from './socket-reset.ts'
 
 /** Shared by all replies of an inbound. */
 export interface ReplyContext {
@@ -49,6 +51,10 @@ export abstract class SocketReply implements Flushable {
     this.isRequestAborted = true
     if (this.isOpen) this.observer.onRequestAborted(answer)
     else this.socket.destroy()
+  }
+
+  reset(): void {
+    resetSocket(this.socket)
   }
 
   flush(): void {

@@ -9,6 +9,7 @@
 //
 // An error here, whether a plugin's or our own, must end this request and no other. So every callback catches what it
 // throws and gives it to `#fail`.
+import { once } from 'node:events'
 import type { Duplex, Readable } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
@@ -22,6 +23,7 @@ import { type AccessEntry, clientClosedRequest } from '../access-log/line-format
 import type { ClientAddress } from '../http/client-address.ts'
 import {
   BodyRefused,
+  endedByAdmin,
   http2Needed,
   loopDetected,
   PluginFailed,
@@ -30,7 +32,13 @@ import {
 } from '../http/errors.ts'
 import { passableTrailers, upstreamResponseHeaders } from '../http/header-forwarding.ts'
 import { Headers } from '../http/headers.ts'
-import { type Client, type GatewayResponse, http2Version, type IncomingRequest } from '../http/request.ts'
+import {
+  type Client,
+  type GatewayResponse,
+  http2Version,
+  type IncomingRequest,
+  type RequestOwners,
+} from '../http/request.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { Upstream } from '../http/upstream.ts'
 import { upstreamTarget } from '../http/url.ts'
@@ -41,9 +49,11 @@ import { type Cause, type RecentRefusals, reasonOf } from '../stats/recent-refus
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
 import type { BusiestCounts } from '../stats/traffic-counts.ts'
 import { BufferedResponse } from './buffered-response.ts'
+import type { Ending } from './ending.ts'
 import { isLooping } from './forwarding-loop.ts'
 import type { Dialect, Match, ResponseContext, Routing } from './match.ts'
 import { MutableResponse } from './mutable-response.ts'
+import type { OpenRequest } from './open-requests.ts'
 import type { PipedResponse } from './piped-body.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
@@ -68,10 +78,12 @@ export interface ActiveRequestDeps {
   readonly upstreamFailures: UpstreamFailureLog
   readonly accessLog: AccessLog | undefined
   readonly clientAddress: ClientAddress
-  readonly onFinish: () => void
+  readonly onFinish: (request: OpenRequest) => void
 }
 
-export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
+export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, OpenRequest {
+  newer: OpenRequest | undefined
+  older: OpenRequest | undefined
   readonly #deps: ActiveRequestDeps
   readonly #incoming: IncomingRequest
   readonly #reply: Reply
@@ -81,6 +93,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
   /** Both are null without a match. */
   #match: Match | null = null
   #request: ProxyRequest | null = null
+  /** The request of the newest attempt, which is known while plugins still run. */
+  #owners: RequestOwners | undefined
+  /** These calls came while plugins ran, and wait for their result. */
+  #endings: Ending[] | undefined
   #steps: readonly PluginStep[] = []
   #upstream: Upstream | undefined
   /** Its upstream is that of the newest attempt: a target of `#upstream`, or the same. */
@@ -126,6 +142,37 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     return this.#abortController.signal
   }
 
+  onMatch(request: RequestOwners): void {
+    this.#owners = request
+  }
+
+  endIfSelected(ending: Ending): void {
+    if (this.#isClosed) return
+    if (ending.selects(this.#owners)) this.#guard(() => this.#end(ending))
+    else if (!this.#isResolved) {
+      this.#endings = [...(this.#endings ?? []), ending]
+      ending.expectVerdict()
+    }
+  }
+
+  /** The error page bypasses the plugins, since they could hold it back. */
+  #end(ending: Ending): void {
+    const closed = once(this.abortSignal, 'abort')
+    ending.add(this.#status === 101 ? 'websockets' : 'requests', closed)
+    this.#abortExchange()
+    if (this.#status === undefined && this.#reply.isOpen) {
+      ending.limitPage(closed, () => this.#reply.reset())
+      this.#respondWithoutPlugins(endedByAdmin, { reason: 'ended' })
+    } else this.#reply.reset()
+  }
+
+  #askEndings(endings: readonly Ending[]): void {
+    for (const ending of endings) {
+      if (this.#reply.isOpen) this.endIfSelected(ending)
+      ending.onDecided()
+    }
+  }
+
   #onResolved({ match, request, steps, response, plugin, error }: Resolution): void {
     this.#isResolved = true
     this.#match = match
@@ -133,6 +180,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
     this.#steps = steps
     try {
       if (match && !match.answer) this.#deps.counters.add('routed', 1)
+      if (this.#endings) this.#askEndings(this.#endings)
       if (!this.#reply.isOpen) this.#finish()
       else if (response?.isSilent) this.#hangUp(response.status)
       else if (response) this.#respond(response, { plugin, reason: reasonOf(error) })
@@ -361,15 +409,19 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       this.#log('error', 'a request failed in the gateway', { error, plugin })
       if (this.#status === undefined) {
         const page = this.#dialect.errorPage(error, this.#incoming, this.#request)
-        const { body, headers } = this.#dialect.encode(page, this.#context)
-        this.#recordRefusal(page.status, headers, { plugin, reason: reasonOf(error) })
-        this.#sendWhole(new MutableResponse(page.status, headers, 'error'), body)
+        this.#respondWithoutPlugins(page, { plugin, reason: reasonOf(error) })
       } else {
         this.#reply.abort()
       }
     } catch {
       this.#reply.abort()
     }
+  }
+
+  #respondWithoutPlugins(page: GatewayResponse, cause: Cause): void {
+    const { body, headers } = this.#dialect.encode(page, this.#context)
+    this.#recordRefusal(page.status, headers, cause)
+    this.#sendWhole(new MutableResponse(page.status, headers, 'error'), body)
   }
 
   #abortExchange(): void {
@@ -543,7 +595,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client {
       this.#runLogPhase(endedAt)
       if (this.#request?.cleanups) for (const cleanUp of this.#request.cleanups) cleanUp()
     } finally {
-      onFinish()
+      onFinish(this)
     }
   }
 

@@ -1,6 +1,7 @@
 // The life of one connection of a stream route: its match, the plugins' `preread` phase, the end of TLS, the connection to the
 // service, the relay, and the plugins' `log` phase. A refused client gets no text, since its protocol is unknown: the connection
 // is closed, and the status is in the log record only.
+
 import type { Socket } from 'node:net'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LogFields } from '../../base/logs/logger.ts'
@@ -11,10 +12,13 @@ import { clientClosedRequest } from '../access-log/line-formats.ts'
 import { PluginFailed, RowUnusable, resolutionFailed, statusOf } from '../http/errors.ts'
 import type { ServiceConnection, Upstream } from '../http/upstream.ts'
 import { formatProxyHeader } from '../inbound/proxy-header.ts'
+import { resetSocket } from '../inbound/socket-reset.ts'
 import type { IncomingStream } from '../inbound/stream-inbound.ts'
 import type { Exchange, StreamRequest } from '../outbound/outbound.ts'
 import type { ActiveRequestDeps } from './active-request.ts'
+import type { Ending } from './ending.ts'
 import { tlsOf } from './log-record.ts'
+import type { OpenRequest } from './open-requests.ts'
 import type { Chain, PluginStep } from './plugin-chains.ts'
 import { relay, waitForClose } from './relay.ts'
 import { streamLogRecord } from './stream-log-record.ts'
@@ -40,7 +44,9 @@ export interface ActiveStreamDeps
   readonly match: (stream: IncomingStream) => StreamMatch
 }
 
-export class ActiveStream {
+export class ActiveStream implements OpenRequest {
+  newer: OpenRequest | undefined
+  older: OpenRequest | undefined
   readonly #deps: ActiveStreamDeps
   readonly #stream: IncomingStream
   /** The TLS socket, once TLS has ended here. */
@@ -71,6 +77,13 @@ export class ActiveStream {
     } catch (error) {
       this.#log('warn', 'a connection cannot be logged', { error })
     }
+  }
+
+  endIfSelected(ending: Ending): void {
+    const sockets = [this.#client, this.#upstream ?? []].flat().filter(({ destroyed }) => !destroyed)
+    if (sockets.length === 0 || !ending.selects(this.#match)) return
+    ending.add('connections', Promise.all(sockets.map(waitForClose)))
+    for (const socket of sockets) resetSocket(socket)
   }
 
   /** Returns the status of the session. */

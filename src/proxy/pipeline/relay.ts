@@ -1,8 +1,7 @@
 // Passes the bytes of two connections on unchanged, in both directions.
 import type { Socket } from 'node:net'
-import { TLSSocket } from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { parentOf } from '../inbound/client-hello.ts'
+import { resetSocket } from '../inbound/socket-reset.ts'
 
 /** The bytes are compared this often within the idle time, which therefore ends up to a quarter late. */
 const checksPerIdleTime = 4
@@ -25,15 +24,8 @@ async function forward(from: Socket, to: Socket): Promise<void> {
   from.pipe(to)
   await waitForClose(from)
   if (from.readableEnded) to.destroySoon()
-  else if (from.errored) reset(to)
+  else if (from.errored) resetSocket(to)
   else to.destroy()
-}
-
-/** After an orderly end, the peer would take a cut transfer for a whole one. */
-function reset(socket: Socket): void {
-  // libuv refuses to reset a socket whose end is under way, and node:net then never closes that socket.
-  if (socket.destroyed || socket.writableEnded) socket.destroy()
-  else (socket instanceof TLSSocket ? parentOf(socket) : socket).resetAndDestroy()
 }
 
 /** Unlike `once` of node:events, it does not reject at an error. */

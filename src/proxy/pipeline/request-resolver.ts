@@ -125,6 +125,7 @@ export class RequestResolver {
       // An API takes the request if its route no longer matches. It gets the request as the client sent it.
       const opened = this.#open(routed, match)
       const next = match.dialect === provisional.dialect ? request.takeRouteOf(opened) : opened
+      input.client.onMatch?.(next)
       return this.#runAccessPhase(match, next, view)
     })
   }
@@ -132,6 +133,7 @@ export class RequestResolver {
   #open(input: ResolverInput, match: Match): ProxyRequest {
     const request = match.open(input, this.#deps.clientAddress(input.incoming, input.headers), this.#deps)
     request.client = input.client
+    input.client.onMatch?.(request)
     return request
   }
 

@@ -1,0 +1,59 @@
+import { Args } from '@oclif/core'
+import { askAdmin } from '../src/cli/admin-client.ts'
+import { laggingExitCode, shortNodeName } from '../src/cli/config/applying-command.ts'
+import { Printer } from '../src/cli/printer.ts'
+import { timeoutFlag } from '../src/cli/timeout-flag.ts'
+import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
+import { type EndedReport, endedReport, endTimeoutsMs, ownerKinds } from '../src/reports/ended-requests.ts'
+
+export class EndRequests extends TroopCommand {
+  static override summary = 'End the open requests of a consumer or a route'
+  static override description =
+    'Ends responses, gRPC calls, WebSockets and TCP connections on all nodes. Clients can connect again, so delete the key, the consumer or the route first.'
+  static override examples = ['troop end-requests consumer acme-mobile', 'troop end-requests route events']
+  static override args = {
+    kind: Args.string({ required: true, ignoreStdin: true, options: [...ownerKinds] }),
+    name: Args.string({
+      required: true,
+      ignoreStdin: true,
+      description: 'or the id; it may be deleted already',
+    }),
+  }
+  static override flags = {
+    timeout: timeoutFlag('time to wait for the nodes', endTimeoutsMs.default),
+    admin: adminFlag,
+    config: configFlag,
+    json: jsonFlag,
+  }
+  protected override printer = new Printer(process.stderr, true)
+
+  override async run(): Promise<void> {
+    this.printsJsonErrors = this.argv.includes('--json')
+    const { args, flags } = await this.parse(EndRequests)
+    const timeout_ms = Math.min(Math.max(flags.timeout, endTimeoutsMs.min), endTimeoutsMs.max)
+    const body = { [args.kind]: args.name, timeout_ms }
+    const reply = await askAdmin(await this.findAdmin(flags), '/end-requests', { body })
+    const report = endedReport.parse(reply.body)
+    if (report.lagging.length > 0) process.exitCode = laggingExitCode
+    if (flags.json) this.printJson({ ...report, errors: [] })
+    else this.#print(report, `${args.kind} ${args.name}`)
+  }
+
+  #print(report: EndedReport, owner: string): void {
+    const ended = countsInWords(report)
+    const result = ended ? `Ended ${ended} of ${owner}` : `Found no open request of ${owner}`
+    this.output.plain(`${result}, on ${report.applied} of ${report.nodes} nodes.`)
+    if (report.lagging.length === 0) return
+    this.printer.line('error', `Not yet on ${report.lagging.map(shortNodeName).join(', ')}.`, [
+      'Requests may still be open there. Run the command again, or stop such a node.',
+    ])
+  }
+}
+
+/** `2 requests and 1 WebSocket` */
+function countsInWords({ requests, websockets, connections }: EndedReport): string {
+  const parts = Object.entries({ request: requests, WebSocket: websockets, connection: connections })
+    .filter(([, count]) => count > 0)
+    .map(([noun, count]) => `${count} ${noun}${count === 1 ? '' : 's'}`)
+  return new Intl.ListFormat('en-GB').format(parts)
+}
