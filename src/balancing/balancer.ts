@@ -200,9 +200,10 @@ export class Balancer {
     return isServed(status, outcomeOf(status, this.#state.settings.passive))
   }
 
-  /** Records the status of the response to a trial, after `onStatus`. */
-  onTrialStatus(address: TargetAddress, status: number): void {
-    if (!this.isGood(status) || !address.memory.passTrial()) return
+  /** Records a good response to a trial. It is no report, since that could overrule a mark that was set meanwhile. */
+  onTrialPassed(address: TargetAddress, startedAt: number | undefined): void {
+    this.#onServed(address, startedAt)
+    if (!address.memory.passTrial()) return
     Atomics.add(this.#epoch, 0, 1)
     this.#tell(address, { outcome: success, isNewVerdict: true })
   }

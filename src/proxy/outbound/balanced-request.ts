@@ -176,8 +176,9 @@ export class BalancedRequest {
   onStatus(status: number): void {
     if (!this.#target) return
     this.#hasStatus = true
-    this.#balancer.onStatus(this.#target, status, this.#startedAt)
-    if (this.#isTrial) this.#balancer.onTrialStatus(this.#target, status)
+    if (this.#isTrial && this.#balancer.isGood(status))
+      this.#balancer.onTrialPassed(this.#target, this.#startedAt)
+    else this.#balancer.onStatus(this.#target, status, this.#startedAt)
   }
 
   onFailure(error: UpstreamFailed): void {

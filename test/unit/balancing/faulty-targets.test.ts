@@ -94,7 +94,7 @@ describe('faulty targets', () => {
   })
 
   describe('that requests have taken out', () => {
-    const healthchecks = { passive: passiveChecks(1) }
+    const healthchecks = { passive: passiveChecks(1, 1) }
     const failing = { ms: 1, status: 503 }
 
     /** Returns a service whose faulty servers are out, and whose counts begin then. */
