@@ -9,10 +9,12 @@ import { type ChangeSearch, type FoundChange, searchChanges } from './change-sea
 import { PastUnknown } from './errors.ts'
 import { describeEnds, findPosition } from './moment.ts'
 import { reportSteps } from './row-reports.ts'
-import { findSubject, type HistorySources } from './subject.ts'
+import { entityCalled, findSubject, type HistorySources } from './subject.ts'
 
 export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'actor' | 'tags'> {
   readonly subject: { readonly kind: string; readonly name: string } | undefined
+  /** Only the changes of this row, without those of its parts. The id may have any form. */
+  readonly row?: { readonly kind: string; readonly id: string } | undefined
   /** Only the change that has an event at this position. */
   readonly change: Position | undefined
   /** Only changes after it. */
@@ -24,15 +26,17 @@ export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'a
 
 /** @throws {SubjectUnknown} {PastUnknown} {DatastoreAway} {DatastoreError} */
 export async function readHistory(sources: HistorySources, request: HistoryRequest): Promise<HistoryPage> {
-  const { subject } = request
+  const { subject, row } = request
   const showsAll = request.showsAll || request.change !== undefined
-  const entities = [...sources.model.entities.values()].filter(({ isIssued }) => showsAll || !isIssued)
+  const entities = row
+    ? [sources.model.entities.get(row.kind) ?? entityCalled(sources.model, row.kind)]
+    : [...sources.model.entities.values()].filter(({ isIssued }) => showsAll || !isIssued)
   const byTable = new Map(entities.map((entity) => [tableOf(entity).name, entity]))
   const { changes, until } = await searchChanges(sources.changeLog, {
     ...request,
     ...(await rangeOf(sources, request)),
     tables: [...byTable.keys()],
-    ids: subject && (await findSubject(sources, subject.kind, subject.name)),
+    ids: row ? [row.id] : subject && (await findSubject(sources, subject.kind, subject.name)),
     hiddenActors: showsAll ? [] : automaticActors,
   })
   return { data: await toEntries(sources, changes, byTable), until }

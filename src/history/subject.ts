@@ -39,7 +39,8 @@ export async function findSubject(sources: HistorySources, kind: string, name: s
   return [...new Set([...ids, ...routes])]
 }
 
-function entityCalled({ entities }: GatewayModel, word: string): Entity {
+/** @throws {SubjectUnknown} */
+export function entityCalled({ entities }: GatewayModel, word: string): Entity {
   const kinds = configuredKinds(entities)
   const written = word.replace(/[- ]/g, '_')
   const kind = kinds.find((kind) => kind === written || kind === `${written}s`)

@@ -144,6 +144,14 @@ describe('history of the configuration', () => {
     expect(right).to.deep.equal(wrong).and.include({ status: 404 })
   })
 
+  it('finds the last change of a row itself behind newer changes of its parts', async () => {
+    const { id } = await ask('/services/orders')
+    expect(await names(`entity=services&name=${id}&size=1`)).not.to.deep.equal(['applied'])
+    expect(await names(`entity=services&id=${id}&size=1`)).to.deep.equal(['applied'])
+    expect(await names('entity=services&id=no-uuid')).to.deep.equal([])
+    expect(await history(`id=${id}`)).to.include({ status: 400 })
+  })
+
   it('follows an entity by each of its names and by its id, with its parts', async () => {
     const id = (await history(`change=${at('renamed')}`)).data[0]?.changes[0]?.id
     for (const name of ['orders-read', 'orders-get', id])

@@ -121,11 +121,11 @@ function useUnloadWarning(isNeeded: boolean): void {
   }, [isNeeded])
 }
 
-/** Returns the last change of the row itself, if it is among the last 20 changes of the row and its parts. */
+/** Returns the last change of the row itself, not of its parts. */
 export async function readLastChange({ entity }: Kind, { id }: Row): Promise<HistoryEntry | undefined> {
-  const query = { entity, name: String(id), size: 20, rows: 5, all: 'true' }
+  const query = { entity, id: String(id), size: 1, rows: 1, all: 'true' }
   const { data } = await read<HistoryPage>('/history', query)
-  return data.find(({ changes }) => changes.some((change) => change.id === id))
+  return data[0]
 }
 
 interface ConflictProps {

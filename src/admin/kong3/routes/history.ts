@@ -36,6 +36,7 @@ export const momentParameter = (name: string, description: string) =>
 const historyParameters = [
   queryParameter('entity', 'with `name`: only this entity and its parts; for example `routes`', text),
   queryParameter('name', 'the name or the id of the entity, also an earlier name', text),
+  queryParameter('id', 'with `entity`, in place of `name`: only this row, without its parts', text),
   queryParameter('change', 'only the change that has this position', count),
   queryParameter('actor', 'a part of the author', text),
   queryParameter('tags', 'only rows that have all of these, separated by commas', text),
@@ -130,13 +131,16 @@ function readQuery(ctx: RouterContext, parameters: readonly Parameter[]): Query 
 }
 
 function parseRequest(query: Query): HistoryRequest {
-  const { entity: kind, name, change } = query
-  if ((kind === undefined) !== (name === undefined))
+  const { entity: kind, name, id, change } = query
+  if (id !== undefined && (kind === undefined || name !== undefined))
+    throw badRequest('id: expected with entity, and without name')
+  if ((kind === undefined) !== ((name ?? id) === undefined))
     throw badRequest('entity and name: expected both or neither')
   const size = Math.max(1, parseInteger('size', query.size ?? sizeDefault, pageRowsMax / rowsDefault))
   const rows = parseInteger('rows', query.rows ?? rowsDefault, Math.floor(pageRowsMax / size))
   return {
     subject: kind === undefined || name === undefined ? undefined : { kind, name },
+    row: kind === undefined || id === undefined ? undefined : { kind, id },
     change: change === undefined ? undefined : parsePosition('change', change),
     actor: query.actor,
     tags: splitList(query.tags ?? ''),
