@@ -44,7 +44,7 @@ describe('traffic through a cluster', () => {
     }
   })
 
-  it('passes the messages of a WebSocket in both directions', async () => {
+  it('passes the messages of a WebSocket in both directions, until end-requests ends it', async () => {
     const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
     server.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
     await once(server, 'listening')
@@ -54,6 +54,11 @@ describe('traffic through a cluster', () => {
       await once(client, 'open')
       client.send('hello')
       expect(String((await once(client, 'message'))[0])).to.equal('told hello')
+      const closed = once(client, 'close')
+      expect(await cluster.troop('end-requests', 'route', 'socket')).to.equal(
+        'Ended 1 WebSocket of route socket, on 2 of 2 nodes.\n',
+      )
+      await closed
     } finally {
       for (const socket of server.clients) socket.terminate()
       server.close()
