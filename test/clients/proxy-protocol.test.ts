@@ -85,11 +85,9 @@ describe('the PROXY protocol', () => {
       const program = requireProgram(this, 'nginx')
       if (!existsSync(streamModule)) skipWithout(this, streamModule)
       const pass = `proxy_pass 127.0.0.1:${portFor(scheme)}; proxy_protocol on;`
-      balancer = await Nginx.start(
-        program,
-        ({ port }) => `server { listen 127.0.0.1:${port}; ${pass} }`,
-        { block: 'stream' },
-      )
+      balancer = await Nginx.start(program, ({ port }) => `server { listen 127.0.0.1:${port}; ${pass} }`, {
+        block: 'stream',
+      })
       for (const version of versions[scheme]) {
         expect(await addressSeen(`${scheme}://127.0.0.1:${balancer.port}`, version), version).to.equal(client)
       }
