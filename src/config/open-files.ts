@@ -7,6 +7,18 @@ export const connectionsMost = 16_384
 /** A node with room for fewer connections in total logs a warning. */
 export const connectionsFew = 1024
 
+/** As many connections as the system's backlog holds. Each takes about 10 KB. */
+const reserveMost = 4096
+
+/**
+ * Number of connections that a worker accepts beyond `connectionsMax`, until others have made room. These connections need no
+ * descriptor for an upstream. An eighth of the limit always fits into the descriptors that the node keeps for itself.
+ * @param room  the result of `roomForConnections`
+ */
+export function reserveForConnections(room: number, connectionsMax: number): number {
+  return Math.min(reserveMost, Math.max(Math.ceil(connectionsMax / 8), 2 * (room - connectionsMax)))
+}
+
 /**
  * Number of client connections per worker.
  * @param filesMax  undefined if the limit is unknown or unlimited

@@ -21,6 +21,7 @@ import type { Outbound } from './outbound/outbound.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './pipeline/active-request.ts'
 import { ActiveStream, type ActiveStreamDeps } from './pipeline/active-stream.ts'
 import { Ending } from './pipeline/ending.ts'
+import { FairShare } from './pipeline/fair-share.ts'
 import type { Kong08Routing } from './pipeline/match.ts'
 import { OpenRequests } from './pipeline/open-requests.ts'
 import type { PluginActivityTracker } from './pipeline/plugin-activity-tracker.ts'
@@ -78,6 +79,8 @@ export interface ProxyOptions {
   readonly counters: Float64Array
   /** Default: requests are not counted by API, route and service. */
   readonly subjects?: Readonly<Record<SubjectKind, SubjectCounters>> | undefined
+  /** Default: no request is shed. */
+  readonly fairShare?: FairShare
   /** Default: objects that no one else reads. */
   readonly routeCounts?: BusiestCounts
   readonly targetCounts?: BusiestCounts<number>
@@ -163,12 +166,16 @@ export function createProxy(options: ProxyOptions): Gateway {
   const certificates = new SniCertificates({ catalog, routing })
   const certificateRequests = new CertificateRequests(options.routes, options.routePlugins)
   const openRequests = new OpenRequests()
+  const counters = new ProxyCounters(options.counters)
+  const subjects = options.subjects ?? forEachKind(() => new SubjectCounters())
+  const { fairShare = new FairShare({ places: Number.POSITIVE_INFINITY, counters, subjects }) } = options
   const deps: ActiveRequestDeps = {
+    fairShare,
     resolver,
     heldBytesMax,
     routing,
-    counters: new ProxyCounters(options.counters),
-    subjects: options.subjects ?? forEachKind(() => new SubjectCounters()),
+    counters,
+    subjects,
     routeCounts: options.routeCounts ?? new BusiestCounts(),
     targetCounts: options.targetCounts ?? new BusiestCounts(),
     refusals: options.refusals ?? new RecentRefusals(),
@@ -223,6 +230,7 @@ export function createProxy(options: ProxyOptions): Gateway {
           catalog,
           host,
           outbound,
+          fairShare,
           plugins: [
             { plugins: options.routePlugins, chains: routeChains },
             { plugins: options.kong08Plugins, chains },

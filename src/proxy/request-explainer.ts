@@ -24,6 +24,7 @@ import { type GatewayResponse, http2Version, type IncomingRequest } from './http
 import { parseTarget, type Target, upstreamTarget } from './http/url.ts'
 import { maskedConfig } from './masked-config.ts'
 import type { Outbound } from './outbound/outbound.ts'
+import type { Admission, FairShare } from './pipeline/fair-share.ts'
 import type { Match } from './pipeline/match.ts'
 import { PluginChains, type PluginStep } from './pipeline/plugin-chains.ts'
 import type { ProxyRequest } from './pipeline/proxy-request.ts'
@@ -31,6 +32,7 @@ import type { RequestResolver, Resolution } from './pipeline/request-resolver.ts
 import { isGrpcType } from './routing/dialect/error-message.ts'
 import type { Comparison } from './routing/route-comparison.ts'
 import type { RouteRouting } from './routing/route-routing.ts'
+import { type Holder, holderName } from './stats/holder.ts'
 
 /** A request, with what this thread can't find out about it. */
 export interface ExplainedRequest extends Omit<RequestQuestion, 'consumer'>, Asker {
@@ -53,6 +55,7 @@ export interface RequestExplainerDeps {
   /** Connects a resolver to the tables that the gateway uses. */
   readonly connect: (routeChains: PluginChains, apiChains: PluginChains) => Resolving
   readonly host: PluginHost
+  readonly fairShare: FairShare
   readonly outbound: Pick<Outbound, 'forecast'>
 }
 
@@ -64,7 +67,7 @@ interface OpenPlugins {
 type Forecast = Pick<ExplainedPlugin, 'outcome' | 'reason'>
 
 export async function explainRequest(
-  { catalog, plugins: [routes, apis], connect, host, outbound }: RequestExplainerDeps,
+  { catalog, plugins: [routes, apis], connect, host, outbound, fairShare }: RequestExplainerDeps,
   question: ExplainedRequest,
 ): Promise<RequestExplanation> {
   const { consumers, isReader = false } = question
@@ -76,7 +79,12 @@ export async function explainRequest(
   )
   const incoming = incomingRequest(question, clock.now())
   const position = catalog.position()
-  const resolution = await resolver.resolve(incoming, { abortSignal: new AbortController().signal })
+  const admission = new AdmissionForecast(fairShare)
+  const resolution = await resolver.resolve(
+    incoming,
+    { abortSignal: new AbortController().signal },
+    admission,
+  )
   const routed = { incoming, headers: incoming.headers, target: parseTarget(incoming.target) as Target }
   // An ambiguous path has no match to compare with others.
   const none: Comparison = { reason: null, close: [] }
@@ -87,6 +95,7 @@ export async function explainRequest(
   const outcome = outcomeOf(resolution, outbound)
   return {
     ...outcome,
+    ...(admission.crowdedBy && { message: shedMessage(holderName(admission.crowdedBy)) }),
     // The URL of an API can have a secret in its query.
     ...(isReader && api && outcome.url && { url: String(maskUrl(outcome.url)) }),
     reason: api ? apiReason(api) : reason,
@@ -105,6 +114,25 @@ export async function explainRequest(
     close,
     errors: [],
   }
+}
+
+/** Tells whether this worker would shed a request, and takes no place. */
+class AdmissionForecast implements Admission {
+  crowdedBy: Holder | undefined
+  readonly #fairShare: FairShare
+
+  constructor(fairShare: FairShare) {
+    this.#fairShare = fairShare
+  }
+
+  admit(_kind: Holder['kind'], row: Row): boolean {
+    this.crowdedBy = this.#fairShare.hasRoomFor(row) ? undefined : this.#fairShare.largest
+    return this.crowdedBy === undefined
+  }
+}
+
+function shedMessage(holder: string): string {
+  return `shed: the worker is nearly full, and the ${holder} has the most open requests`
 }
 
 /** What plugins would answer. */

@@ -151,6 +151,9 @@ export function hasManyErrors({ errors, requests }: Pick<TrafficFigures, 'errors
 /** The `reason` of a request that its service has answered with a status from 500. */
 export const serviceError = 'service-error'
 
+/** The reason of a request that was beyond the fair share of its service. */
+export const shed = 'shed'
+
 /** A request to which the gateway or a plugin has responded with a status from 400, or a service with one from 500. */
 export type RefusedRequest = {
   readonly at: number
@@ -165,13 +168,15 @@ export type RefusedRequest = {
   readonly status: number
   readonly plugin: string | null
   /**
-   * Why an upstream failed, such as `refused`; `service-error`; or the code of an error in the gateway. Null for a request that
+   * Why an upstream failed, such as `refused`; `service-error`; `shed`; or the code of an error in the gateway. Null for a request that
    * was refused as configured. Nodes of 0.2.0 report neither this member nor the next two.
    */
   readonly reason: string | null
   /** Host and port of the last attempt; null if the request was sent nowhere. */
   readonly address: string | null
   readonly consumer: { readonly id: string; readonly name: string | null } | null
+  /** Only with the reason `shed`: the service, API or route with the most open requests in the worker, as in `service orders`. */
+  readonly crowded_by?: string
 }
 
 export type RefusalList = Unanswered & {

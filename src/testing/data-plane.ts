@@ -12,15 +12,18 @@ import { definePlugin, type Plugin } from '../plugin-api/plugin.ts'
 import type { LogRecord } from '../plugin-api/request.ts'
 import type { NodeHost } from '../plugin-api/shipped.ts'
 import { AccessLog, type AccessLogOptions } from '../proxy/access-log/access-log.ts'
+import { ConnectionLimit } from '../proxy/inbound/connection-limit.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'
-import type { ClientLimits } from '../proxy/inbound/limits.ts'
+import { type ClientLimits, defaultLimits } from '../proxy/inbound/limits.ts'
 import type { TlsOptions } from '../proxy/inbound/tls-server.ts'
 import { HttpOutbound, type HttpOutboundOptions } from '../proxy/outbound/http-outbound.ts'
+import { FairShare } from '../proxy/pipeline/fair-share.ts'
 import { createProxy, type Gateway, type ProxyOptions } from '../proxy/proxy.ts'
 import type { HeaderOptions } from '../proxy/routing/dialect/gateway-headers.ts'
 import { RouteTables } from '../proxy/routing/plans/route-tables.ts'
-import { counterCount } from '../proxy/stats/proxy-counters.ts'
+import { counterCount, ProxyCounters } from '../proxy/stats/proxy-counters.ts'
+import { forEachKind, SubjectCounters } from '../proxy/stats/subject-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
 
 export interface DataPlaneOptions {
@@ -45,6 +48,8 @@ export interface DataPlaneOptions {
   readonly freshness?: ProxyOptions['freshness']
   readonly outbound?: Omit<HttpOutboundOptions, 'clock'> | undefined
   readonly limits?: Partial<ClientLimits> | undefined
+  /** Connections that are accepted beyond `limits.connectionsMax`. Default 0. */
+  readonly reserve?: number | undefined
   readonly graceMs?: number | undefined
   /** Default true. */
   readonly fastLane?: boolean | undefined
@@ -78,6 +83,9 @@ export class DataPlane {
   readonly records: LogRecord[] = []
   /** Counted by plugins. */
   readonly series = new SeriesTable(systemClock)
+  /** All subjects share slot 0. */
+  readonly subjects = forEachKind(() => new SubjectCounters())
+  readonly connectionLimit: ConnectionLimit
   readonly inbound: HttpInbound
   readonly tlsInbound: HttpInbound | undefined
   readonly outbound: HttpOutbound
@@ -101,7 +109,18 @@ export class DataPlane {
       heldBytesMax,
       ...options.outbound,
     })
+    const { counters, subjects } = this
+    const { connectionsMax } = { ...defaultLimits, ...options.limits }
+    this.connectionLimit = new ConnectionLimit({
+      connectionsMax,
+      reserve: options.reserve ?? 0,
+      counters,
+      clock,
+      logger,
+    })
     this.gateway = createProxy({
+      subjects,
+      fairShare: new FairShare({ places: connectionsMax, counters: new ProxyCounters(counters), subjects }),
       catalog: this.catalog,
       routes: this.routes,
       routePlugins: routePlugins(plugins),
@@ -142,6 +161,7 @@ export class DataPlane {
       product: `troop/${version}`,
       counters: this.counters,
       limits: options.limits ?? {},
+      connectionLimit: this.connectionLimit,
       graceMs: options.graceMs ?? 1000,
       fastLane: options.fastLane ?? true,
       http2: options.http2 ?? true,

@@ -139,12 +139,14 @@ inEachLaneAndModel('slow clients', (lane, model) => {
     socket.destroy()
   })
 
-  it('closes and counts connections above the maximum, and keeps the open ones', async () => {
+  it('closes and counts connections above the maximum, and keeps those with a request', async () => {
     await start({ limits: { connectionsMax: 1 } })
     const kept = await connect(gateway.port)
+    kept.write(`${get}Connection: close\r\nContent-Length: 2\r\n\r\na`)
+    await until(() => upstream.requests === 1)
     expect(await exchange(gateway.port, `${get}\r\n`)).equal('')
     expect(refusals().connections).equal(1)
-    kept.write(`${get}Connection: close\r\n\r\n`)
+    kept.write('b')
     let received = ''
     for await (const chunk of kept) received += String(chunk)
     expect(received).match(/^HTTP\/1\.1 200 /)

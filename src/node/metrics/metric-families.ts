@@ -107,6 +107,16 @@ export const familyGroups: readonly FamilyGroup[] = [
             record(['reading', 'writing', 'waiting'], (state) => proxy.get(state)),
           ),
       ),
+      counter(
+        'connections_evicted_total',
+        'Client connections without a request that were closed to make room.',
+        ({ proxy }) => proxy.get('evicted'),
+      ),
+      counter(
+        'shed_total',
+        'Requests and connections of stream routes that were refused as beyond a [fair share](overload.md#connections-and-a-fair-share).',
+        ({ proxy }) => proxy.get('shed'),
+      ),
       counter('connections_accepted_total', 'Client connections accepted.', ({ proxy }) =>
         proxy.get('accepted'),
       ),
@@ -448,6 +458,8 @@ function answersOf(proxy: ProxyCounters): Record<string, number> {
 
 /** @param name  in sentences */
 function familiesOf(kind: SubjectKind, name: string): readonly Family[] {
+  // The requests of other routes count for their service.
+  const holder = kind === 'route' ? 'route without a service' : name
   /** Omits those without traffic. */
   const latencies = ({ subjects }: MetricsSnapshot, latency: SubjectLatency) =>
     [...subjects[kind]].flatMap(([label, counts]) => {
@@ -466,6 +478,22 @@ function familiesOf(kind: SubjectKind, name: string): readonly Family[] {
             value,
           })),
         ),
+    ),
+    gauges(
+      [kind, 'state'],
+      `${kind}_open_requests`,
+      `Open requests per ${holder}, before (\`waiting\`) and after (\`responding\`) the head of the response.`,
+      ({ subjects }) =>
+        [...subjects[kind]].flatMap(([label, { requests }]) =>
+          Object.entries(requests)
+            .filter(([, value]) => value > 0)
+            .map(([state, value]) => ({ labels: { [kind]: label, state }, value })),
+        ),
+    ),
+    counters([kind], `${kind}_shed_total`, `\`troop_shed_total\` per ${holder}.`, ({ subjects }) =>
+      [...subjects[kind]].flatMap(([label, { shed }]) =>
+        shed > 0 ? [{ labels: { [kind]: label }, value: shed }] : [],
+      ),
     ),
     ...(['proxy', 'upstream'] as const).map((latency) =>
       histogram(

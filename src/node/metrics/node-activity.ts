@@ -46,6 +46,7 @@ export const activityReplies = {
       reason: name.default(null),
       address: name.default(null),
       consumer: reference.default(null),
+      crowded_by: z.string().exactOptional(),
     }),
   ),
   upstreams: z.array(

@@ -5,7 +5,12 @@ import type { Row } from '../../base/json.ts'
 import { sumArrays } from '../../base/threads/shared-counters.ts'
 import type { ChangeListener, ChangeMessage, Changes } from '../../catalog/change-broadcaster.ts'
 import { byAge } from '../../kong08/routing/segment-trie.ts'
-import { SubjectCounts, SubjectSlots, slotCounters } from '../../proxy/stats/subject-counters.ts'
+import {
+  resetSubjectGauges,
+  SubjectCounts,
+  SubjectSlots,
+  slotCounters,
+} from '../../proxy/stats/subject-counters.ts'
 
 interface MeasuredSubject {
   readonly id: string
@@ -90,7 +95,7 @@ export class SubjectSeries implements ChangeListener {
 
   #assign(slot: number, row: Row): void {
     const id = idOf(row)
-    this.#measured.set(slot, { id, name: nameOf(row), before: this.#countersAt(slot) })
+    this.#measured.set(slot, { id, name: nameOf(row), before: resetSubjectGauges(this.#countersAt(slot)) })
     this.#slotOf.set(id, slot)
     this.#slots.assign(slot, id)
   }

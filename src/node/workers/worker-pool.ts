@@ -21,6 +21,7 @@ import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import { type Counter, counterCount, ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import {
   forEachKind,
+  resetSubjectGauges,
   type SubjectCounts,
   type SubjectKind,
   SubjectSlots,
@@ -343,6 +344,7 @@ export class WorkerPool {
   #onThreadExit(slot: WorkerSlot, ranMs: number): void {
     slot.thread = undefined
     slot.counters.resetGauges()
+    for (const memory of Object.values(slot.stats.subjects)) resetSubjectGauges(new Float64Array(memory))
     releaseLocks(this.#localCounters, slot.number)
     this.#options.balancing.disconnect(slot.number)
     if (this.#closing) return

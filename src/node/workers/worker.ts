@@ -7,6 +7,7 @@ import { Histogram } from '../../base/histogram.ts'
 import { LineBuffer, type WriteLines } from '../../base/logs/line-buffer.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
+import { openFilesMax } from '../../base/os/open-files.ts'
 import { currentThread } from '../../base/os/process.ts'
 import { releaseStartGarbage } from '../../base/os/start-garbage.ts'
 import { keepTickShape } from '../../base/os/tick-shape.ts'
@@ -15,6 +16,7 @@ import { Deadline } from '../../base/threads/deadline.ts'
 import { SharedCache } from '../../base/threads/shared-cache.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
 import type { PublicConfig } from '../../config/config.ts'
+import { reserveForConnections, roomForConnections } from '../../config/open-files.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
 import { Router } from '../../kong08/routing/router.ts'
@@ -24,6 +26,7 @@ import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
 import { AccessLog } from '../../proxy/access-log/access-log.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
+import { ConnectionLimit } from '../../proxy/inbound/connection-limit.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
 import { StreamInbound } from '../../proxy/inbound/stream-inbound.ts'
@@ -32,11 +35,13 @@ import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
 import { RetryBudget } from '../../proxy/outbound/retry-budget.ts'
 import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts'
+import { FairShare } from '../../proxy/pipeline/fair-share.ts'
 import { PluginActivityTracker } from '../../proxy/pipeline/plugin-activity-tracker.ts'
 import { createProxy, type Gateway } from '../../proxy/proxy.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import { responseHeaders } from '../../proxy/routing/dialect/gateway-headers.ts'
 import { RouteTables } from '../../proxy/routing/plans/route-tables.ts'
+import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import { RecentRefusals } from '../../proxy/stats/recent-refusals.ts'
 import {
   forEachKind,
@@ -62,6 +67,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #logger: Logger
   readonly #counters: Float64Array
   readonly #subjects: Readonly<Record<SubjectKind, SubjectCounters>>
+  readonly #fairShare: FairShare
   readonly #counting: Counters & { readonly cluster: ClusterCounters }
   readonly #writer: Writer
   readonly #writeLines: WriteLines
@@ -108,6 +114,11 @@ class ProxyWorker implements WorkerMethods {
           new Float64Array(stats.subjects[kind]),
         ),
     )
+    this.#fairShare = new FairShare({
+      places: config['proxy.connections_max'],
+      counters: new ProxyCounters(this.#counters),
+      subjects: this.#subjects,
+    })
     const common = { clock: systemClock, logger: logger.scope('node') }
     this.#counting = {
       local: new LocalCounters({ buffer: setup.localCounters, owner: setup.number, ...common }),
@@ -135,6 +146,7 @@ class ProxyWorker implements WorkerMethods {
       product: responseHeaders(config.headers).server ? `troop/${version}` : undefined,
       counters: this.#counters,
       limits: clientLimits(config),
+      connectionLimit: connectionLimit(config, this.#counters, logger),
       fastLane: config['proxy.fast_lane'],
       http2: config['proxy.http2'],
       reusePort,
@@ -311,6 +323,7 @@ class ProxyWorker implements WorkerMethods {
       version: this.#setup.version,
       counters: this.#counters,
       subjects: this.#subjects,
+      fairShare: this.#fairShare,
       routeCounts: this.#routeCounts,
       targetCounts: this.#targetCounts,
       refusals: this.#refusals,
@@ -320,6 +333,13 @@ class ProxyWorker implements WorkerMethods {
       clock: systemClock,
     })
   }
+}
+
+function connectionLimit(config: PublicConfig, counters: Float64Array, logger: Logger): ConnectionLimit {
+  const connectionsMax = config['proxy.connections_max']
+  const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
+  const reserve = reserveForConnections(room, connectionsMax)
+  return new ConnectionLimit({ connectionsMax, reserve, counters, logger, clock: systemClock })
 }
 
 function clientLimits(config: PublicConfig): ClientLimits {

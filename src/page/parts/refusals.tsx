@@ -29,6 +29,7 @@ export function explainLink(refusal: RefusedRequest): string {
     by: plugin,
     reason,
     address,
+    crowded_by: refusal.crowded_by,
     route: route?.id,
   })
 }

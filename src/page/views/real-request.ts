@@ -18,6 +18,7 @@ export function realRequestOf({
   reason,
   address,
   route,
+  crowded_by,
 }: Place['query']): RealRequest | undefined {
   if (!got) return undefined
   return {
@@ -27,6 +28,7 @@ export function realRequestOf({
     reason: reason ?? null,
     address: address ?? null,
     route: route ?? null,
+    ...(crowded_by && { crowded_by }),
   }
 }
 

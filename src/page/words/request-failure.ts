@@ -1,7 +1,7 @@
 // Why a request was refused or has failed, in words.
-import { type RefusedRequest, serviceError } from '../../reports/cluster-activity.ts'
+import { type RefusedRequest, serviceError, shed } from '../../reports/cluster-activity.ts'
 
-export type RequestFailure = Pick<RefusedRequest, 'status' | 'plugin' | 'reason' | 'address'>
+export type RequestFailure = Pick<RefusedRequest, 'status' | 'plugin' | 'reason' | 'address' | 'crowded_by'>
 
 /** By reason: what an address did, and what that usually means. */
 const addressFailures: Readonly<Record<string, readonly [deed: string, advice: string]>> = {
@@ -31,12 +31,13 @@ const ownFailures: Readonly<Record<string, string>> = {
 }
 
 /** Returns a clause such as `192.0.2.1:80 refused the connection: 502`. */
-export function causeOf({ status, plugin, reason, address }: RequestFailure): string {
+export function causeOf({ status, plugin, reason, address, crowded_by: holder }: RequestFailure): string {
   const who = plugin ?? 'Troop'
   // Nodes of 0.2.0 report no reasons.
   if (reason === null && plugin === null && status >= 500) return `Troop reported no reason: ${status}`
   if (reason === null) return `${who} refused it with ${status}`
   if (reason === serviceError) return `${address ?? 'the service'} answered with ${status}`
+  if (reason === shed) return `Troop shed it${holder ? ` because of the ${holder}` : ''}: ${status}`
   const [deed] = addressFailures[reason] ?? []
   if (deed) return `${address ?? 'the service'} ${deed}: ${status}`
   return `${ownFailures[reason] ?? `${who} failed (${reason.replaceAll('-', ' ')})`}: ${status}`
@@ -46,5 +47,7 @@ export function causeOf({ status, plugin, reason, address }: RequestFailure): st
 export function adviceFor({ reason }: RequestFailure): string {
   if (reason === null || reason in ownFailures) return ''
   if (reason === serviceError) return 'The error is the service’s own, and Troop has passed it on.'
+  if (reason === shed)
+    return 'The worker was nearly full, and most of its open requests went there. A service that is slow or hangs causes this.'
   return addressFailures[reason]?.[1] ?? 'The log of the node has the error.'
 }

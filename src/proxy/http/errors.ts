@@ -198,6 +198,12 @@ export const endedByAdmin: GatewayResponse = {
   headers: { Connection: 'close' },
 }
 
+/** The answer to a request beyond the fair share of its service. The connection closes, which frees its place. */
+export const overShare = new Refusal(503, 'Too many requests are in progress', {
+  'Retry-After': '1',
+  Connection: 'close',
+})
+
 /** The connection closes, since the rest of the body is of no use. */
 export const bodyTooLarge: GatewayResponse = {
   status: 413,

@@ -5,9 +5,11 @@ import type { RequestHead } from '../access-log/request-head.ts'
 import type { RefusalReason } from '../http/errors.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Counter } from '../stats/proxy-counters.ts'
+import type { ConnectionLimit } from './connection-limit.ts'
 import { DataRateMonitor } from './data-rate-monitor.ts'
 import type { Reply } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
+import { type Occupant, type Place, SocketOccupant } from './place.ts'
 
 export interface ClientReply extends Reply {
   /** When the response was complete while the client still sent its body, on the monotonic clock; else Infinity. */
@@ -26,8 +28,8 @@ export interface ClientReply extends Reply {
  */
 const idleExtraMs = 1000
 
-export class ClientConnection {
-  readonly socket: Socket
+export class ClientConnection extends SocketOccupant {
+  readonly place: Place
   state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
   /** The reply to the current request. Requests of one connection run one after the other (RFC 9112, 9.3.2). */
   reply: ClientReply | undefined
@@ -56,21 +58,29 @@ export class ClientConnection {
   /** When `endWith` was called. */
   #endedSince: number | undefined
 
-  constructor(socket: Socket, now: number) {
-    this.socket = socket
+  constructor(socket: Socket, now: number, limit: ConnectionLimit) {
+    super(socket)
     this.#headSince = now
     this.#bytesBeforeHead = socket.bytesRead
+    this.place = limit.admit(this)
+  }
+
+  get activity(): Occupant['activity'] {
+    if (this.#isDownloading) return 'reads-response'
+    return this.#isSilent ? undefined : 'sends-head'
   }
 
   /** The head of a request is complete. */
   begin(reply: ClientReply): void {
     this.reply = reply
+    this.place.markBusy()
     this.#isHeadBegun = false
     this.#isNew = true
   }
 
   /** The next bytes begin a head. */
   expectHead(): void {
+    this.place.markIdle()
     this.#headSince = undefined
     this.#idleSince = undefined
     if (!this.isFast) this.#bytesBeforeHead = this.#isHeadBegun ? -1 : this.socket.bytesRead
@@ -89,6 +99,7 @@ export class ClientConnection {
    */
   endWith(text: string, now: number): void {
     this.#endedSince = now
+    this.place.markLingering()
     this.socket.end(text, 'latin1')
     this.socket.resume()
   }
@@ -106,7 +117,7 @@ export class ClientConnection {
   }
 
   #slowHead(now: number, { headMs, idleMs }: ClientLimits): RefusalReason | 'expired' | undefined {
-    const isSilent = this.isFast || this.socket.bytesRead === this.#bytesBeforeHead
+    const isSilent = this.#isSilent
     if (isSilent && this.state === 'waiting') {
       // node:http has its own timeout for idle connections.
       if (!this.isFast) return undefined
@@ -129,6 +140,11 @@ export class ClientConnection {
     if (isNew || !this.#isDownloading) this.#download.restart(this.#bytesTaken, now)
     else if (this.#download.isTooSlow(this.#bytesTaken, now, limits.download)) return 'slow-download'
     return undefined
+  }
+
+  /** True if nothing of the next head has arrived. */
+  get #isSilent(): boolean {
+    return this.isFast || this.socket.bytesRead === this.#bytesBeforeHead
   }
 
   /** True while the client has to read more. With TLS, that can outlast the reply. */

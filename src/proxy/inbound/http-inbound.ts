@@ -24,6 +24,8 @@ import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import { encodeResponse } from '../http/response-encoding.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { ClientConnection, type ClientReply } from './client-connection.ts'
+import { parentOf } from './client-hello.ts'
+import { ConnectionLimit } from './connection-limit.ts'
 import { DateLine } from './date-line.ts'
 import { FastRequestParser } from './fast-head.ts'
 import { FastLane, type FastLaneDeps } from './fast-lane.ts'
@@ -32,8 +34,9 @@ import { refusalOf, strictOptions, validateHead } from './head-validation.ts'
 import { HttpReply, hasBody } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
-import { backlog, type ClientLimits, connectionsRemedy, defaultLimits } from './limits.ts'
+import { backlog, type ClientLimits, defaultLimits } from './limits.ts'
 import { NodeHttpLane } from './node-http-lane.ts'
+import { type Place, SocketOccupant } from './place.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import type { ReplyContext } from './socket-reply.ts'
@@ -57,6 +60,8 @@ export interface HttpInboundOptions {
   readonly reusePort?: boolean
   /** Default: `defaultLimits`. */
   readonly limits?: Partial<ClientLimits>
+  /** Shared by the listeners of a worker. Default: `limits.connectionsMax` for this listener alone, without a reserve. */
+  readonly connectionLimit?: ConnectionLimit
   /** Time that `stop` gives open requests. Default 1,000. */
   readonly graceMs?: number
   /** Undefined for plain connections. */
@@ -88,6 +93,9 @@ export class HttpInbound implements Inbound {
   readonly #connections = new Map<Socket, ClientConnection>()
   /** All TCP connections. */
   readonly #sockets = new Set<Socket>()
+  /** The places of TCP connections during their TLS handshake. */
+  readonly #handshakes = new WeakMap<Socket, Place>()
+  readonly #connectionLimit: ConnectionLimit
   readonly #logThrottle: LogThrottle
   readonly #limits: ClientLimits
   readonly #refusalPage: RefusalPage
@@ -114,12 +122,13 @@ export class HttpInbound implements Inbound {
     this.#counters = new ProxyCounters(options.counters)
     this.#logThrottle = new LogThrottle(options.clock)
     this.#limits = { ...defaultLimits, ...options.limits }
+    this.#connectionLimit = options.connectionLimit ?? new ConnectionLimit({ ...options, ...this.#limits })
     this.#replyContext = {
       clock: this.#clock,
       writes: new WriteBatch(),
       date: new DateLine(this.#clock),
       keepAlive: `Keep-Alive: timeout=${Math.floor(this.#limits.idleMs / 1000)}\r\n`,
-      keepsAlive: () => this.#keepsAlive,
+      keepsAlive: () => this.#keepsAlive && this.#connectionLimit.hasRoomToStay,
     }
     const serverOptions = {
       ...strictOptions(this.#limits),
@@ -131,14 +140,10 @@ export class HttpInbound implements Inbound {
     this.#server = this.#tlsServer ?? http.createServer(serverOptions)
     // By default, node:http silently drops fields after the 2,000th.
     this.#server.maxHeadersCount = 0
-    // The limit is shared with this thread's other listeners.
-    Object.defineProperty(this.#server, 'maxConnections', {
-      get: () => this.#limits.connectionsMax - (this.#counters.get('active') - this.#sockets.size),
-    })
     this.#nodeHttp = new NodeHttpLane(this.#server, tls ? 'secureConnection' : 'connection')
     this.#fastLane = options.fastLane === false ? undefined : this.#createFastLane()
     this.#http2Connections = this.#createHttp2Connections()
-    if (tls) this.#server.on('connection', (socket: Socket) => this.#onAccept(socket))
+    if (tls) this.#server.on('connection', (socket: Socket) => this.#onTlsConnection(socket))
     if (tls) this.#server.on('secureConnection', (socket: TLSSocket) => this.#onHandshake(socket))
     else this.#server.on('connection', (socket: Socket) => this.#onPlainConnection(socket))
     this.#server.on('tlsClientError', (error: Error, socket: Socket) => this.#onHandshakeError(error, socket))
@@ -148,8 +153,12 @@ export class HttpInbound implements Inbound {
     this.#server.on('checkExpectation', (request, response) => this.#onRequest(request, response))
     this.#server.on('connect', (request, socket) => this.#onConnect(request, socket as Socket))
     this.#server.on('clientError', (error, socket) => this.#onClientError(error, socket as Socket))
-    this.#server.on('drop', (dropped) => this.#onDrop(dropped?.remoteAddress))
-    const common = { clock: this.#clock, logger: this.#logger, timeoutMs: this.#limits.headMs }
+    const common = {
+      clock: this.#clock,
+      logger: this.#logger,
+      timeoutMs: this.#limits.headMs,
+      connectionLimit: this.#connectionLimit,
+    }
     this.#proxyProtocol =
       options.proxyProtocol && new ProxyProtocol(this.#server, { ...options.proxyProtocol, ...common })
   }
@@ -216,26 +225,29 @@ export class HttpInbound implements Inbound {
     this.#serveConnection(own)
   }
 
-  /** Counts a connection beyond the limit. */
-  #onDrop(peer: string | undefined): void {
-    const details = { open: this.#counters.get('active'), remedy: connectionsRemedy }
-    this.#logRefusal('connections', peer, undefined, details)
+  #onTlsConnection(socket: Socket): void {
+    this.#onAccept(socket)
+    const place = this.#connectionLimit.admit(new SocketOccupant(socket))
+    this.#handshakes.set(socket, place)
+    socket.once('close', () => place.release())
   }
 
   #onHandshake(socket: TLSSocket): void {
+    this.#handshakes.get(parentOf(socket))?.release()
     if (socket.alpnProtocol === 'h2' && hasAddress(socket)) this.#http2Connections.add(socket)
     else this.#serveConnection(socket)
   }
 
   #serveConnection(socket: Socket): void {
-    const connection = new ClientConnection(socket, this.#clock.monotonic())
+    const connection = new ClientConnection(socket, this.#clock.monotonic(), this.#connectionLimit)
     this.#connections.set(socket, connection)
     socket.once('close', () => {
       this.#connections.delete(socket)
+      connection.place.release()
       this.#counters.add('active', -1)
       this.#counters.add(connection.state, -1)
     })
-    if (this.#isDraining || !hasAddress(socket)) socket.destroy()
+    if (this.#isDraining || socket.destroyed || !hasAddress(socket)) socket.destroy()
     else if (this.#fastLane) new FastLane(this.#fastLane, connection)
     else this.#nodeHttp.add(socket)
   }
@@ -262,6 +274,7 @@ export class HttpInbound implements Inbound {
     return new Http2Connections({
       clock: this.#clock,
       limits: this.#limits,
+      connectionLimit: this.#connectionLimit,
       counters: this.#counters,
       handler: this.#handler,
       product: this.#options.product,
@@ -315,11 +328,12 @@ export class HttpInbound implements Inbound {
   }
 
   #begin(connection: ClientConnection, request: IncomingMessage, response: ServerResponse): void {
-    const reply = new HttpReply(request, response, this.#replyContext)
+    const reply = new HttpReply(request, response, this.#replyContext, connection.place)
     response.once('close', () => {
       // The client's body is read to the end: a close before that could lose the response.
       if (!reply.isRequestComplete && !connection.socket.destroyed) {
         reply.lingersSince = this.#clock.monotonic()
+        connection.place.markLingering()
         request.once('close', () => this.#onReplyComplete(connection))
       } else this.#onReplyComplete(connection)
     })
@@ -460,9 +474,9 @@ export class HttpInbound implements Inbound {
     else if (!reply.isRequestComplete) reply.abortRequest(page)
   }
 
-  #logRefusal(reason: RefusalReason, peer: string | undefined, error?: Error, details?: object): void {
+  #logRefusal(reason: RefusalReason, peer: string | undefined, error?: Error): void {
     this.#counters.countRefusal(reason)
-    const fields = { reason, cause: error && describeError(error), peer, ...details }
+    const fields = { reason, cause: error && describeError(error), peer }
     this.#logThrottle.log(`refused ${reason}`, (keptBack) =>
       this.#logger.warn('a client was refused', { ...fields, keptBack }),
     )

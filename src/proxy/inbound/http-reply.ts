@@ -5,11 +5,13 @@ import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, textMax } from './head.ts'
 import type { Reply } from './inbound.ts'
+import type { Place } from './place.ts'
 import { type ReplyContext, SocketReply } from './socket-reply.ts'
 
 export class HttpReply extends SocketReply implements Reply {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
+  readonly #place: Place
   readonly #writtenBefore: number
   /** The headers as sent. */
   #headers = new Headers()
@@ -21,10 +23,11 @@ export class HttpReply extends SocketReply implements Reply {
   #isHalfClosed = false
   #isClosed = false
 
-  constructor(request: IncomingMessage, response: ServerResponse, context: ReplyContext) {
+  constructor(request: IncomingMessage, response: ServerResponse, context: ReplyContext, place: Place) {
     super(request.socket, context)
     this.#request = request
     this.#response = response
+    this.#place = place
     this.#writtenBefore = request.socket.bytesWritten
     response.on('drain', () => this.observer.onDrain())
     response.on('error', () => response.destroy())
@@ -169,7 +172,10 @@ export class HttpReply extends SocketReply implements Reply {
     // The system may not have all of the response yet when a request without a body ends.
     this.#request.once('close', () => this.socket.destroySoon())
     this.#request.resume()
-    this.socket.end(() => this.#close(this.socket.writableFinished))
+    this.socket.end(() => {
+      this.#place.markLingering()
+      this.#close(this.socket.writableFinished)
+    })
   }
 
   #close(isComplete: boolean): void {

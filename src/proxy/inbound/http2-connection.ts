@@ -19,17 +19,20 @@ import { findValue } from '../http/http2-fields.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
 import { encodeResponse } from '../http/response-encoding.ts'
 import type { Counter, ProxyCounters } from '../stats/proxy-counters.ts'
+import type { ConnectionLimit } from './connection-limit.ts'
 import { isGrpc } from './grpc-status.ts'
 import { Http2Body } from './http2-body.ts'
 import { type Http2Head, readHead } from './http2-head.ts'
 import { Http2Reply } from './http2-reply.ts'
 import type { RequestHandler } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
+import type { Place } from './place.ts'
 
 /** Shared by all connections of an inbound. */
 export interface Http2Deps {
   readonly clock: Clock
   readonly limits: ClientLimits
+  readonly connectionLimit: ConnectionLimit
   readonly counters: ProxyCounters
   readonly handler: RequestHandler
   /** `troop/<version>` */
@@ -55,6 +58,7 @@ export class Http2Connection {
   readonly #socket: Socket
   readonly #session: ServerHttp2Session
   readonly #window: FlowWindow
+  readonly #place: Place
   /** Not a Set: its discarded tables would keep finished requests alive until the next full garbage collection. */
   readonly #replies: Http2Reply[] = []
   #state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
@@ -75,6 +79,11 @@ export class Http2Connection {
     const window = streamWindow(deps.open.uploads + 1)
     this.#session = performServerHandshake(socket, sessionOptions(deps.limits, window))
     this.#window = new FlowWindow(this.#session, window)
+    // Destroying the session sends GOAWAY, so the client knows that it can repeat a request that was on the way.
+    this.#place = deps.connectionLimit.admit({
+      peer: socket.remoteAddress,
+      close: () => this.#session.destroy(),
+    })
     this.#session.on('stream', (stream, _headers, _flags, raw) => {
       this.#onStream(stream, raw)
       // GOAWAY names the last request, so the client knows that it can repeat later ones.
@@ -86,6 +95,7 @@ export class Http2Connection {
     })
     socket.once('close', () => {
       this.#isClosed = true
+      this.#place.release()
       this.#closeTimer?.cancel()
       deps.counters.add('active', -1)
       deps.counters.add(this.#state, -1)
@@ -176,6 +186,7 @@ export class Http2Connection {
   #begin(reply: Http2Reply): void {
     this.#replies.push(reply)
     this.#idleSince = undefined
+    this.#place.markBusy()
     this.#enter('writing')
   }
 
@@ -185,6 +196,7 @@ export class Http2Connection {
     if (reply.hasRequestBody) this.#deps.open.uploads--
     if (this.#replies.length > 0) return
     this.#idleSince = this.#deps.clock.monotonic()
+    this.#place.markIdle()
     this.#enter('waiting')
   }
 

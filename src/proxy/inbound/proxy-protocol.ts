@@ -5,6 +5,8 @@ import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
+import type { ConnectionLimit } from './connection-limit.ts'
+import { SocketOccupant } from './place.ts'
 import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
 
 export interface ProxyProtocolOptions {
@@ -14,6 +16,8 @@ export interface ProxyProtocolOptions {
   readonly unknownClient?: Address
   /** Time for the whole header. */
   readonly timeoutMs: number
+  /** A connection takes a place there until its header is complete. Default: no limit. */
+  readonly connectionLimit?: ConnectionLimit
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -80,8 +84,9 @@ export class ProxyProtocol {
 
   /** The bytes after the header stay in the socket. Without a valid header, the socket is closed. */
   #readHeader(socket: Socket): Promise<ProxyHeader | undefined> {
-    const { clock, timeoutMs } = this.#options
+    const { clock, timeoutMs, connectionLimit } = this.#options
     const { promise, resolve } = Promise.withResolvers<ProxyHeader | undefined>()
+    const place = connectionLimit?.admit(new SocketOccupant(socket))
     let bytes: Buffer = Buffer.alloc(0)
     const timer = clock.after(timeoutMs, () => refuse('slow'))
     const refuse = (problem: keyof typeof problems) => {
@@ -102,6 +107,7 @@ export class ProxyProtocol {
     }
     const finish = (header: ProxyHeader | undefined) => {
       timer.cancel()
+      place?.release()
       this.#waiting.delete(socket)
       socket.off('data', onData).off('end', onEnd).off('close', onEnd)
       resolve(header)

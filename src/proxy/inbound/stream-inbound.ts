@@ -13,9 +13,11 @@ import { plainAddress } from '../http/client-address.ts'
 import { ListenFailed } from '../http/errors.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { parentOf, readServerName } from './client-hello.ts'
+import { ConnectionLimit } from './connection-limit.ts'
 import type { HttpInboundOptions } from './http-inbound.ts'
 import type { Inbound } from './inbound.ts'
-import { backlog, connectionsRemedy, defaultLimits } from './limits.ts'
+import { backlog, defaultLimits } from './limits.ts'
+import { type Place, SocketOccupant } from './place.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { createStreamTlsServer, defaultHandshakeTimeoutMs, setCertificate } from './tls-server.ts'
 
@@ -39,7 +41,15 @@ export type StreamHandler = (stream: IncomingStream) => void
 export interface StreamInboundOptions
   extends Pick<
     HttpInboundOptions,
-    'clock' | 'logger' | 'counters' | 'reusePort' | 'limits' | 'graceMs' | 'tls' | 'proxyProtocol'
+    | 'clock'
+    | 'logger'
+    | 'counters'
+    | 'reusePort'
+    | 'limits'
+    | 'connectionLimit'
+    | 'graceMs'
+    | 'tls'
+    | 'proxyProtocol'
   > {
   readonly handler: StreamHandler
 }
@@ -49,6 +59,7 @@ export class StreamInbound implements Inbound {
   readonly #logger: Logger
   readonly #logThrottle: LogThrottle
   readonly #counters: ProxyCounters
+  readonly #connectionLimit: ConnectionLimit
   readonly #server: Server
   /** This server does not listen, but gets the sockets on which the node terminates TLS. */
   readonly #tlsServer: TlsServer | undefined
@@ -64,19 +75,22 @@ export class StreamInbound implements Inbound {
     this.#logger = options.logger.scope('proxy')
     this.#logThrottle = new LogThrottle(clock)
     this.#counters = new ProxyCounters(options.counters)
+    const connectionLimit = options.connectionLimit ?? new ConnectionLimit({ ...options, connectionsMax })
+    this.#connectionLimit = connectionLimit
     // A client that has ended its side may still wait for the answer.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#onAccept(socket))
-    // The limit is shared with this thread's other listeners.
-    Object.defineProperty(this.#server, 'maxConnections', {
-      get: () => connectionsMax - (this.#counters.get('active') - this.#sockets.size),
-    })
-    this.#server.on('drop', (dropped) => this.#onDrop(dropped?.remoteAddress))
     this.#tlsServer = tls && createStreamTlsServer(tls)
     this.#tlsServer?.on('secureConnection', (socket) => this.#onHandshake(socket))
     this.#tlsServer?.on('tlsClientError', (error, socket) => this.#onHandshakeError(error, socket))
     this.#proxyProtocol =
       proxyProtocol &&
-      new ProxyProtocol(this.#server, { ...proxyProtocol, clock, logger: this.#logger, timeoutMs })
+      new ProxyProtocol(this.#server, {
+        ...proxyProtocol,
+        clock,
+        logger: this.#logger,
+        timeoutMs,
+        connectionLimit,
+      })
   }
 
   async start(address: Listener): Promise<Address> {
@@ -113,45 +127,54 @@ export class StreamInbound implements Inbound {
   #onAccept(socket: Socket): void {
     // An error is followed by `close`.
     socket.on('error', () => {})
-    this.#count(socket)
+    const place = this.#connectionLimit.admit(new SocketOccupant(socket))
+    if (socket.destroyed) return
+    this.#count(socket, place)
     const { clock, tls } = this.#options
-    if (!tls) this.#serve(socket, undefined)
+    if (!tls) this.#serve(socket, place, undefined)
     else
       readServerName(socket, clock, tls.handshakeTimeoutMs ?? defaultHandshakeTimeoutMs).then(
-        (serverName) => this.#serve(socket, serverName),
+        (serverName) => this.#serve(socket, place, serverName),
         (error) => this.#onHandshakeError(error, socket),
       )
   }
 
-  #count(socket: Socket): void {
+  #count(socket: Socket, place: Place): void {
     this.#sockets.add(socket)
     for (const counter of ['accepted', 'handled', 'active', 'writing'] as const)
       this.#counters.add(counter, 1)
     socket.once('close', () => {
       this.#sockets.delete(socket)
+      place.release()
       this.#counters.add('active', -1)
       this.#counters.add('writing', -1)
     })
   }
 
-  #serve(socket: Socket, serverName: string | undefined): void {
+  #serve(socket: Socket, place: Place, serverName: string | undefined): void {
     const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = socket
     // A connection that its client has reset has no address any more.
     if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
+    // The gateway does not know the protocol, so it can't tell whether the connection is idle.
+    place.markBusy()
     this.#options.handler({
       socket,
       headerBytes: socket.bytesRead - socket.readableLength,
       source: { host: plainAddress(remoteAddress), port: remotePort },
       destination: { host: plainAddress(localAddress), port: localPort },
       serverName,
-      decrypt: this.#tlsServer && (() => this.#decrypt(socket)),
+      decrypt: this.#tlsServer && (() => this.#decrypt(socket, place)),
     })
   }
 
-  #decrypt(socket: Socket): Promise<TLSSocket | undefined> {
+  #decrypt(socket: Socket, place: Place): Promise<TLSSocket | undefined> {
     return new Promise((resolve) => {
       if (socket.destroyed) return resolve(undefined)
-      this.#handshakes.set(socket, resolve)
+      place.markOpening()
+      this.#handshakes.set(socket, (decrypted) => {
+        place.markBusy()
+        resolve(decrypted)
+      })
       socket.once('close', () => resolve(undefined))
       // Otherwise a client that gives up would hold the connection until the handshake times out.
       socket.allowHalfOpen = false
@@ -175,18 +198,5 @@ export class StreamInbound implements Inbound {
       this.#logger[level]('a TLS handshake failed', { ...fields, keptBack }),
     )
     socket.destroy()
-  }
-
-  #onDrop(peer: string | undefined): void {
-    const fields = {
-      reason: 'connections',
-      peer,
-      open: this.#counters.get('active'),
-      remedy: connectionsRemedy,
-    }
-    this.#counters.countRefusal('connections')
-    this.#logThrottle.log('refused', (keptBack) =>
-      this.#logger.warn('a client was refused', { ...fields, keptBack }),
-    )
   }
 }

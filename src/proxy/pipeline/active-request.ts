@@ -50,6 +50,7 @@ import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subje
 import type { BusiestCounts } from '../stats/traffic-counts.ts'
 import { BufferedResponse } from './buffered-response.ts'
 import type { Ending } from './ending.ts'
+import { Claim, type FairShare } from './fair-share.ts'
 import { isLooping } from './forwarding-loop.ts'
 import type { Dialect, Match, ResponseContext, Routing } from './match.ts'
 import { MutableResponse } from './mutable-response.ts'
@@ -62,6 +63,7 @@ import type { UpstreamFailureLog } from './upstream-failure-log.ts'
 
 export interface ActiveRequestDeps {
   readonly resolver: RequestResolver
+  readonly fairShare: FairShare
   readonly outbound: Outbound
   readonly routing: Routing
   /** Bounds a response body that is buffered for a plugin. */
@@ -87,6 +89,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   readonly #deps: ActiveRequestDeps
   readonly #incoming: IncomingRequest
   readonly #reply: Reply
+  readonly #claim: Claim
   #isResolved = false
   #isFinished = false
   #isClosed = false
@@ -125,13 +128,14 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     this.#deps = deps
     this.#incoming = incoming
     this.#reply = reply
+    this.#claim = new Claim(deps.fairShare)
     this.#startedAt = deps.clock.monotonic()
     reply.observer = this
   }
 
   start(): void {
     this.#deps.counters.add('open', 1)
-    const resolution = this.#deps.resolver.resolve(this.#incoming, this)
+    const resolution = this.#deps.resolver.resolve(this.#incoming, this, this.#claim)
     if (resolution instanceof Promise) void resolution.then((resolution) => this.#onResolved(resolution))
     else this.#onResolved(resolution)
   }
@@ -315,6 +319,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
       this.#runHeadersPhase(101, headers, 'service')
       const client = this.#reply.upgrade(protocol, headers)
       this.#bytesBeforeUpgrade = this.#reply.bytesSent
+      this.#claim.endWait()
       this.#status = 101
       this.#responseHeaders = headers
       return client
@@ -450,6 +455,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
       route: this.#request?.route,
       consumer: this.#request?.consumer,
       attempt: this.#exchange?.attempts.at(-1),
+      crowdedBy: this.#claim.crowdedBy,
       status,
       plugin,
       reason,
@@ -538,6 +544,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   /** @throws {RangeError} if a plugin has set a status that HTTP does not have */
   #sendHead({ status, headers }: MutableResponse, reason: string | undefined): void {
     this.#reply.writeHead(status, reason, headers)
+    this.#claim.endWait()
     this.#status = status
     this.#responseHeaders = headers
   }
@@ -583,6 +590,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   #finish(): void {
     if (this.#isFinished) return
     this.#isFinished = true
+    this.#claim.release()
     for (const observer of this.#observers) observer.onClose?.()
     const { clock, counters, onFinish } = this.#deps
     const endedAt = clock.monotonic()

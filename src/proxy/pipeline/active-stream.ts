@@ -17,6 +17,7 @@ import type { IncomingStream } from '../inbound/stream-inbound.ts'
 import type { Exchange, StreamRequest } from '../outbound/outbound.ts'
 import type { ActiveRequestDeps } from './active-request.ts'
 import type { Ending } from './ending.ts'
+import { Claim } from './fair-share.ts'
 import { tlsOf } from './log-record.ts'
 import type { OpenRequest } from './open-requests.ts'
 import type { Chain, PluginStep } from './plugin-chains.ts'
@@ -37,7 +38,7 @@ export interface StreamMatch {
 export interface ActiveStreamDeps
   extends Pick<
     ActiveRequestDeps,
-    'clock' | 'logger' | 'logThrottle' | 'upstreamFailures' | 'counters' | 'outbound'
+    'clock' | 'logger' | 'logThrottle' | 'upstreamFailures' | 'counters' | 'fairShare' | 'outbound'
   > {
   readonly sendsProxyHeader: boolean
   /** @throws {NotFresh}, and {LookupUnavailable} when the catalog can't look up the configuration */
@@ -49,6 +50,7 @@ export class ActiveStream implements OpenRequest {
   older: OpenRequest | undefined
   readonly #deps: ActiveStreamDeps
   readonly #stream: IncomingStream
+  readonly #claim: Claim
   /** The TLS socket, once TLS has ended here. */
   #client: Socket
   /** A closed socket no longer tells its version and cipher. */
@@ -63,6 +65,7 @@ export class ActiveStream implements OpenRequest {
   constructor(deps: ActiveStreamDeps, stream: IncomingStream) {
     this.#deps = deps
     this.#stream = stream
+    this.#claim = new Claim(deps.fairShare)
     this.#client = stream.socket
     this.#startedAt = deps.clock.monotonic()
     this.#acceptedAtMs = deps.clock.now()
@@ -72,6 +75,7 @@ export class ActiveStream implements OpenRequest {
   async run(): Promise<void> {
     const status = await this.#serve().catch((error) => this.#statusOfError(error))
     this.#client.destroy()
+    this.#claim.release()
     try {
       this.#runLogPhase(status)
     } catch (error) {
@@ -90,9 +94,11 @@ export class ActiveStream implements OpenRequest {
   async #serve(): Promise<number> {
     const match = this.#deps.match(this.#stream)
     this.#match = match
-    const { route, upstream, chain } = match
+    const { route, service, upstream, chain } = match
     if (!route) return this.#refuse(500, 'connections closed: no route matches them')
     if (chain.unusable) throw chain.unusable
+    if (!this.#claim.admit(service ? 'service' : 'route', service ?? route))
+      return this.#refuse(503, 'connections closed: their service is beyond its share of the worker')
     const refusal = await this.#runPrereadPhase(match)
     if (refusal !== undefined) return refusal
     if (!upstream) return this.#refuse(503, 'connections closed: their route has no service that takes them')
@@ -149,6 +155,7 @@ export class ActiveStream implements OpenRequest {
     })
     if (typeof connected === 'number') return connected
     this.#upstream = connected
+    this.#claim.endWait()
     const { readMs, sendMs } = upstream.service as ServiceConnection
     await relay(this.#client, connected, Math.max(readMs, sendMs), clock)
     return 200

@@ -11,6 +11,7 @@ import {
   changedTooOften,
   failureTexts,
   NotFresh,
+  overShare,
   PathAmbiguous,
   PositionNotReached,
   RowUnusable,
@@ -21,6 +22,7 @@ import type { Client, GatewayResponse, IncomingRequest } from '../http/request.t
 import { parseTarget, type Target } from '../http/url.ts'
 import { AccessPhase } from './access-phase.ts'
 import { Attempt, type AttemptDeps } from './attempt.ts'
+import type { Admission } from './fair-share.ts'
 import type { Match, OpenOptions, RoutedRequest } from './match.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
@@ -65,11 +67,18 @@ export class RequestResolver {
     this.#deps = deps
   }
 
-  /** Never throws nor rejects: an error becomes a response. Synchronous when the catalog has all rows in memory. */
-  resolve(incoming: IncomingRequest, client: Client): Resolution | Promise<Resolution> {
+  /**
+   * Never throws nor rejects: an error becomes a response. Synchronous when the catalog has all rows in memory.
+   * @param admission  default: the request is not shed
+   */
+  resolve(
+    incoming: IncomingRequest,
+    client: Client,
+    admission?: Admission,
+  ): Resolution | Promise<Resolution> {
     const onError = (error: unknown) => ({ ...unrouted(this.#errorResponse(error)), error })
     try {
-      const resolution = this.#resolve(incoming, client)
+      const resolution = this.#resolve(incoming, client, admission)
       return resolution instanceof Promise ? resolution.catch(onError) : resolution
     } catch (error) {
       return onError(error)
@@ -77,13 +86,17 @@ export class RequestResolver {
   }
 
   /** @throws {LookupUnavailable} when the catalog can't tell what is configured; or rejects so */
-  #resolve(incoming: IncomingRequest, client: Client): Resolution | Promise<Resolution> {
+  #resolve(
+    incoming: IncomingRequest,
+    client: Client,
+    admission: Admission | undefined,
+  ): Resolution | Promise<Resolution> {
     const target = parseTarget(incoming.target)
     if (!target) return unrouted(this.#deps.routing.dialect.targetRefused(incoming))
     const headers = headersOf(incoming, target)
     const { readConsistency } = this.#deps
     const minPosition = readConsistency.minPosition(incoming, headers)
-    const input = { incoming, target, headers, minPosition, client }
+    const input = { incoming, target, headers, minPosition, client, admission }
     const wait = readConsistency.wait(minPosition, client)
     return wait ? wait.then(() => this.#attempt(input, 1)) : this.#attempt(input, 1)
   }
@@ -95,7 +108,7 @@ export class RequestResolver {
 
     const resolution = match.isProvisional
       ? this.#rewriteAndRoute(input, match, attempt)
-      : this.#runAccessPhase(match, this.#open(input, match), attempt.view)
+      : this.#runAccessPhase(input, match, this.#open(input, match), attempt.view)
     return andThen(resolution, (resolution) => {
       if (attempt.stands(resolution.response === undefined)) return resolution
       // The result can't be used, not even a refusal: its plugin may be gone.
@@ -116,7 +129,7 @@ export class RequestResolver {
     request.headers = headers
     // A match with an answer has no limit otherwise, and `rewrite` can read the body.
     this.#limitBody(provisional, request)
-    return andThen(this.#runAccessPhase(provisional, request, view), (early) => {
+    return andThen(this.#runAccessPhase(input, provisional, request, view), (early) => {
       if (early.response !== provisional.answer) return early
       const { id, method, query } = request
       const routed = { ...input, rewritten: { id, method, query, headers: headers.appliedTo(input.headers) } }
@@ -126,7 +139,7 @@ export class RequestResolver {
       const opened = this.#open(routed, match)
       const next = match.dialect === provisional.dialect ? request.takeRouteOf(opened) : opened
       input.client.onMatch?.(next)
-      return this.#runAccessPhase(match, next, view)
+      return this.#runAccessPhase(input, match, next, view)
     })
   }
 
@@ -137,8 +150,13 @@ export class RequestResolver {
     return request
   }
 
-  #runAccessPhase(match: Match, request: ProxyRequest, view: View): Resolution | Promise<Resolution> {
-    const answer = match.answer ?? this.#limitBody(match, request)
+  #runAccessPhase(
+    { admission }: ResolverInput,
+    match: Match,
+    request: ProxyRequest,
+    view: View,
+  ): Resolution | Promise<Resolution> {
+    const answer = match.answer ?? this.#limitBody(match, request) ?? shed(admission, match, request)
     const phase = new AccessPhase(view, match, request, answer)
     const resolve = (response: GatewayResponse | undefined, error?: unknown) => ({
       match,
@@ -219,6 +237,19 @@ interface ResolverInput extends RoutedRequest {
   /** The response must not come from an older state of the log. */
   readonly minPosition: Position
   readonly client: Client
+  readonly admission: Admission | undefined
+}
+
+/** Returns the refusal for a request beyond the fair share of its service. Other requests count from here on. */
+function shed(
+  admission: Admission | undefined,
+  { dialect, subject }: Match,
+  request: ProxyRequest,
+): GatewayResponse | undefined {
+  const { service } = request
+  if (!admission || admission.admit(service ? 'service' : dialect.subject, service ?? subject))
+    return undefined
+  return dialect.refusal(overShare, request)
 }
 
 /** The result is read only, so headers that need no other host are not copied. */

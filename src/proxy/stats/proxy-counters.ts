@@ -14,7 +14,7 @@ import {
  * progress and `waiting` are idle. `accepted` and `handled` count all that were ever opened, `handshakesFailed` those
  * whose TLS handshake failed. Of all `requests`, `fast` were read in the fast lane, `http2` came over HTTP/2 and
  * `routed` matched a route or an API; `unrouted` were taken by neither and got a status from 400; `open` have no
- * complete response yet.
+ * complete response yet. `evicted` connections were closed to make room, and `shed` requests were beyond a fair share.
  *
  * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened` counts all
  * that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a connection that had carried
@@ -34,6 +34,8 @@ const counterNames = [
   'unrouted',
   'open',
   'handshakesFailed',
+  'evicted',
+  'shed',
   'upstreamOpen',
   'upstreamInUse',
   'upstreamOpened',

@@ -4,12 +4,13 @@ import { TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
-import type { RefusedRequest } from '../../reports/cluster-activity.ts'
+import { type RefusedRequest, shed } from '../../reports/cluster-activity.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import { UpstreamFailed } from '../http/errors.ts'
 import type { IncomingRequest } from '../http/request.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import { parseTarget } from '../http/url.ts'
+import { type Holder, holderName } from './holder.ts'
 
 const refusalsMax = 100
 
@@ -33,6 +34,8 @@ export interface Refused extends Cause {
   readonly status: number
   /** The last one. */
   readonly attempt: AttemptRecord | undefined
+  /** Set if the request was shed. */
+  readonly crowdedBy?: Holder | undefined
 }
 
 /** Without the request itself, which would keep its connection and body in memory. */
@@ -48,7 +51,7 @@ export class RecentRefusals {
   /** Oldest first. It is cut only now and then, which spreads the cost of that over many requests. */
   #entries: Entry[] = []
 
-  record({ incoming, id, route, consumer, status, plugin, reason, attempt }: Refused): void {
+  record({ incoming, id, route, consumer, status, plugin, reason, attempt, crowdedBy }: Refused): void {
     const { receivedAt: at, method, encrypted, target } = incoming
     const host = incoming.headers.get('host')
     const entry = {
@@ -64,6 +67,7 @@ export class RecentRefusals {
       plugin,
       reason,
       attempt,
+      crowdedBy,
     }
     if (this.#entries.push(entry) >= 3 * refusalsMax) this.#entries = keepRecent(this.#entries)
   }
@@ -113,6 +117,7 @@ function describe(entry: Entry): RefusedRequest {
     reason: reason ?? null,
     address: attempt ? formatAddress({ host: attempt.address, port: attempt.port }) : null,
     consumer: consumer ? { id: String(consumer.id), name: consumerName(consumer) } : null,
+    ...(entry.crowdedBy && { reason: shed, crowded_by: holderName(entry.crowdedBy) }),
   }
 }
 

@@ -78,21 +78,27 @@ const latencyLength = Histogram.lengthFor(boundsMs)
 // After the statuses, one number counts all others.
 const proxyAt = statuses.length + 1
 const upstreamAt = proxyAt + latencyLength
+const shedAt = upstreamAt + latencyLength
+// The gauges come last.
+const openAt = shedAt + 1
+const waitingAt = openAt + 1
 
 /** Numbers that the counters of one subject take. */
-export const subjectCountsLength = upstreamAt + latencyLength
+export const subjectCountsLength = waitingAt + 1
 
 /** The counters of one slot. */
 export class SubjectCounts {
+  readonly #numbers: Float64Array
   readonly #statuses: Float64Array
   readonly #latencies: Readonly<Record<SubjectLatency, Histogram>>
 
   /** @param numbers  `subjectCountsLength` of them, written by one thread only, so no atomics are needed */
   constructor(numbers: Float64Array = new Float64Array(subjectCountsLength)) {
+    this.#numbers = numbers
     this.#statuses = numbers.subarray(0, proxyAt)
     this.#latencies = {
       proxy: new Histogram(boundsMs, numbers.subarray(proxyAt, upstreamAt)),
-      upstream: new Histogram(boundsMs, numbers.subarray(upstreamAt, subjectCountsLength)),
+      upstream: new Histogram(boundsMs, numbers.subarray(upstreamAt, shedAt)),
     }
   }
 
@@ -105,6 +111,27 @@ export class SubjectCounts {
   get responses(): ReadonlyMap<number | 'other', number> {
     const counts = [...this.#statuses].map((count, i) => [statuses[i] ?? ('other' as const), count] as const)
     return new Map(counts.filter(([, count]) => count > 0))
+  }
+
+  countShed(): void {
+    ;(this.#numbers[shedAt] as number)++
+  }
+
+  /** Requests that were beyond the subject's fair share. */
+  get shed(): number {
+    return this.#numbers[shedAt] as number
+  }
+
+  addRequests(open: number, waiting: number): void {
+    ;(this.#numbers[openAt] as number) += open
+    ;(this.#numbers[waitingAt] as number) += waiting
+  }
+
+  /** Open requests, before and after the head of their response. */
+  get requests(): { readonly waiting: number; readonly responding: number } {
+    const waiting = this.#numbers[waitingAt] as number
+    // Another thread can read between the two writes of `addRequests`.
+    return { waiting, responding: Math.max(0, (this.#numbers[openAt] as number) - waiting) }
   }
 
   observeLatency(latency: SubjectLatency, ms: number): void {
@@ -142,6 +169,13 @@ export class SubjectCounters {
     this.#counts[slot] ??= new SubjectCounts(slotCounters(this.#numbers, slot))
     return this.#counts[slot]
   }
+}
+
+/** Sets the open requests to zero in the numbers of one or more slots, and returns these numbers. */
+export function resetSubjectGauges(numbers: Float64Array): Float64Array {
+  for (let at = 0; at < numbers.length; at += subjectCountsLength)
+    numbers.fill(0, at + openAt, at + subjectCountsLength)
+  return numbers
 }
 
 /** Returns the numbers of one slot. */

@@ -2,9 +2,11 @@
 import type { Socket } from 'node:net'
 import { duplexPair } from 'node:stream'
 import { systemClock } from '../../../src/base/clock.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { refusalPage } from '../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../src/proxy/http/headers.ts'
 import type { IncomingRequest } from '../../../src/proxy/http/request.ts'
+import { ConnectionLimit } from '../../../src/proxy/inbound/connection-limit.ts'
 import { Http2Connections } from '../../../src/proxy/inbound/http2-connections.ts'
 import type { Reply } from '../../../src/proxy/inbound/inbound.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
@@ -56,6 +58,12 @@ export class Http2Reader {
   readonly #lane = new Http2Connections({
     clock: systemClock,
     limits: defaultLimits,
+    connectionLimit: new ConnectionLimit({
+      ...defaultLimits,
+      counters: new Float64Array(counterCount),
+      clock: systemClock,
+      logger: silentLogger,
+    }),
     counters: new ProxyCounters(new Float64Array(counterCount)),
     handler: (incoming, reply) => this.#take(incoming, reply),
     product: 'troop/1.2.3',

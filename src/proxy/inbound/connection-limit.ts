@@ -1,0 +1,126 @@
+// Keeps the connections of a worker within `proxy.connections_max`, across its listeners. Node can't leave a connection in the
+// system's backlog, so a newcomer beyond the limit is accepted into a reserve, and connections without a request make room.
+// See docs/overload.md "Connections and a fair share".
+import type { Clock } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { ProxyCounters } from '../stats/proxy-counters.ts'
+import { connectionsRemedy } from './limits.ts'
+import { type Occupant, Place, PlaceQueue, type Places } from './place.ts'
+
+export interface ConnectionLimitOptions {
+  readonly connectionsMax: number
+  /** Connections that can be open beyond the limit until others have made room. Default 0. */
+  readonly reserve?: number
+  /** Memory of ProxyCounters. */
+  readonly counters: Float64Array
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/**
+ * A connection counts as idle after this time without a request. Until then its request may be on the way: TCP repeats a lost
+ * packet after a second.
+ */
+export const idleAfterMs = 2000
+
+/** Time between two sweeps while the worker is over the limit. A client has at least as long to read an early response. */
+export const evictionSweepMs = 50
+
+export class ConnectionLimit {
+  readonly #options: ConnectionLimitOptions
+  readonly #places: Places
+  readonly #counters: ProxyCounters
+  readonly #logThrottle: LogThrottle
+  #isSweepScheduled = false
+
+  constructor(options: ConnectionLimitOptions) {
+    const { clock } = options
+    this.#options = options
+    this.#places = {
+      clock,
+      taken: 0,
+      opening: new PlaceQueue(),
+      idle: new PlaceQueue(),
+      lingering: new PlaceQueue(),
+    }
+    this.#counters = new ProxyCounters(options.counters)
+    this.#logThrottle = new LogThrottle(clock)
+  }
+
+  /** Returns the place of a connection that has sent no request yet. If the reserve is used up, that connection may be closed. */
+  admit(occupant: Occupant): Place {
+    const { connectionsMax, reserve = 0, clock } = this.#options
+    const place = new Place(this.#places, occupant)
+    while (this.#places.taken > connectionsMax + reserve)
+      if (!this.#evictUnused(clock.monotonic())) this.#evictEarly(reserve)
+    this.#scheduleSweep()
+    return place
+  }
+
+  /** False if a connection has to close after its response, because no other connection can make room for it. */
+  get hasRoomToStay(): boolean {
+    const { taken, opening, idle, lingering, clock } = this.#places
+    if (taken - opening.size - lingering.size <= this.#options.connectionsMax) return true
+    return idle.oldestSince <= clock.monotonic() - idleAfterMs
+  }
+
+  /**
+   * A sweep judges by the time at which it was scheduled. The worker has read its sockets since then, so a connection does not look
+   * idle only because the worker was busy.
+   */
+  #scheduleSweep(): void {
+    const { connectionsMax, clock } = this.#options
+    if (this.#isSweepScheduled || this.#places.taken <= connectionsMax) return
+    const scheduledAt = clock.monotonic()
+    this.#isSweepScheduled = true
+    clock.after(evictionSweepMs, () => {
+      this.#isSweepScheduled = false
+      while (this.#places.taken > connectionsMax) if (!this.#evictUnused(scheduledAt)) break
+      this.#scheduleSweep()
+    })
+  }
+
+  /** Evicts a connection that only lingers, or else the longest idle one. Returns false if there is no such connection. */
+  #evictUnused(now: number): boolean {
+    const { opening, idle, lingering } = this.#places
+    const longestIdle = opening.oldestSince < idle.oldestSince ? opening : idle
+    if (lingering.oldestSince <= now) this.#evict(lingering)
+    else if (longestIdle.oldestSince <= now - idleAfterMs) this.#evict(longestIdle)
+    else return false
+    return true
+  }
+
+  /** Closes a connection whose request may be on the way. A flood of new connections displaces its own oldest ones. */
+  #evictEarly(reserve: number): void {
+    const { opening, idle } = this.#places
+    if (opening.size <= reserve / 2 && idle.size > 0) {
+      this.#evict(idle)
+      return
+    }
+    const place = opening.oldest as Place
+    this.#logRefusal(place.occupant.peer)
+    place.evict()
+  }
+
+  #evict(queue: PlaceQueue): void {
+    const place = queue.oldest as Place
+    const activity = queue === this.#places.idle ? place.occupant.activity : undefined
+    if (activity === 'sends-head') place.markOpening()
+    // The end of the response is lost if the connection closes. Its timeouts bound it from now on.
+    else if (activity === 'reads-response') place.markBusy()
+    else {
+      this.#counters.add('evicted', 1)
+      place.evict()
+    }
+  }
+
+  #logRefusal(peer: string | undefined): void {
+    const logger = this.#options.logger.scope('proxy')
+    const fields = { reason: 'connections', peer, open: this.#places.taken, remedy: connectionsRemedy }
+    this.#counters.countRefusal('connections')
+    this.#logThrottle.log('refused', (keptBack) =>
+      logger.warn('a client was refused', { ...fields, keptBack }),
+    )
+  }
+}

@@ -1,0 +1,129 @@
+// The place that a client's connection takes in a worker, and the queues of the connections that could give theirs up.
+// connection-limit.ts decides when they do.
+import type { Socket } from 'node:net'
+import type { Clock } from '../../base/clock.ts'
+
+export interface Occupant {
+  readonly peer: string | undefined
+  /** Closes the connection. */
+  close(): void
+  /** What the client of an idle connection turns out to be doing. Default: nothing. */
+  readonly activity?: 'sends-head' | 'reads-response' | undefined
+}
+
+/** All places of a worker. A connection with a request is in no queue. */
+export interface Places {
+  readonly clock: Clock
+  taken: number
+  /** Connections that have not completed their PROXY header, their TLS handshake or the head of a request. */
+  readonly opening: PlaceQueue
+  /** Connections between two requests. */
+  readonly idle: PlaceQueue
+  /** Connections whose client has its response, and may still be sending. */
+  readonly lingering: PlaceQueue
+}
+
+export class Place {
+  readonly occupant: Occupant
+  /** When the place joined its queue, on the monotonic clock. */
+  since = 0
+  /** The neighbours in that queue. */
+  older: Place | undefined = undefined
+  newer: Place | undefined = undefined
+  readonly #places: Places
+  #queue: PlaceQueue | undefined
+  #isReleased = false
+
+  constructor(places: Places, occupant: Occupant) {
+    this.occupant = occupant
+    this.#places = places
+    places.taken++
+    this.markOpening()
+  }
+
+  markOpening(): void {
+    this.#moveTo(this.#places.opening)
+  }
+
+  markBusy(): void {
+    this.#moveTo(undefined)
+  }
+
+  markIdle(): void {
+    this.#moveTo(this.#places.idle)
+  }
+
+  markLingering(): void {
+    this.#moveTo(this.#places.lingering)
+  }
+
+  evict(): void {
+    this.release()
+    this.occupant.close()
+  }
+
+  /** Later calls of any method leave the place free. */
+  release(): void {
+    if (this.#isReleased) return
+    this.#moveTo(undefined)
+    this.#isReleased = true
+    this.#places.taken--
+  }
+
+  #moveTo(queue: PlaceQueue | undefined): void {
+    if (this.#isReleased) return
+    this.#queue?.remove(this)
+    this.#queue = queue
+    if (!queue) return
+    this.since = this.#places.clock.monotonic()
+    queue.append(this)
+  }
+}
+
+/** A linked list, since each request moves its place twice and a Set would allocate for that. */
+export class PlaceQueue {
+  size = 0
+  oldest: Place | undefined = undefined
+  #newest: Place | undefined = undefined
+
+  /** Infinity if the queue is empty. */
+  get oldestSince(): number {
+    return this.oldest?.since ?? Number.POSITIVE_INFINITY
+  }
+
+  append(place: Place): void {
+    place.older = this.#newest
+    if (this.#newest) this.#newest.newer = place
+    else this.oldest = place
+    this.#newest = place
+    this.size++
+  }
+
+  remove(place: Place): void {
+    const { older, newer } = place
+    if (older) older.newer = newer
+    else this.oldest = newer
+    if (newer) newer.older = older
+    else this.#newest = older
+    place.older = undefined
+    place.newer = undefined
+    this.size--
+  }
+}
+
+/** A connection that has no state but its socket. */
+export class SocketOccupant implements Occupant {
+  readonly socket: Socket
+
+  constructor(socket: Socket) {
+    this.socket = socket
+  }
+
+  get peer(): string | undefined {
+    return this.socket.remoteAddress
+  }
+
+  close(): void {
+    this.socket.destroy()
+  }
+}

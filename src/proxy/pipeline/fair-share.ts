@@ -1,0 +1,142 @@
+// Gives each service a fair share of a worker, by the dynamic threshold that switches use for their buffers (Choudhury and Hahne,
+// 1998): the fewer places are free, the fewer requests of one service may wait. See docs/overload.md "Connections and a fair share".
+import type { Row } from '../../base/json.ts'
+import type { Holder } from '../stats/holder.ts'
+import type { ProxyCounters } from '../stats/proxy-counters.ts'
+import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
+
+/**
+ * Waiting requests that a service may have for each free place. With 3, one service can fill three quarters of a worker, and n
+ * services that hang together leave 1 / (3n + 1) of it free.
+ */
+const waitingPerFreePlace = 3
+
+/** Shares without requests are kept, so that a request allocates none. They are dropped when there are this many more. */
+const spareSharesMax = 1000
+
+interface Share extends Holder {
+  row: Row
+  /** Requests and connections of stream routes, from their match to their end. */
+  open: number
+  /** The open ones that have no response head, or no connection to the service. */
+  waiting: number
+  /** The metrics that contain these two numbers. */
+  counts: SubjectCounts
+}
+
+export interface FairShareOptions {
+  /** `proxy.connections_max`. Only requests take places here, since connections without a request make room. */
+  readonly places: number
+  readonly counters: ProxyCounters
+  readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
+}
+
+/** One for each worker. It outlives reloads, as requests do. */
+export class FairShare {
+  readonly #options: FairShareOptions
+  /** By the id of the holder. */
+  readonly #shares = new Map<string, Share>()
+  #sharesMax = spareSharesMax
+  #taken = 0
+  #largest: Share | undefined
+
+  constructor(options: FairShareOptions) {
+    this.#options = options
+  }
+
+  /** The holder with the most open requests, as of the last request of each holder. */
+  get largest(): Holder | undefined {
+    return this.#largest
+  }
+
+  /** True if a request for this row would get a place now. */
+  hasRoomFor(row: Row): boolean {
+    return this.#allows(this.#shares.get(row.id as string)?.waiting ?? 0)
+  }
+
+  /** Takes a place for a waiting request. Returns undefined if the request has to be shed. */
+  take(kind: SubjectKind, row: Row): Share | undefined {
+    const share = this.#shareOf(kind, row)
+    if (share.open >= (this.#largest?.open ?? 0)) this.#largest = share
+    if (!this.#allows(share.waiting)) {
+      this.#options.counters.add('shed', 1)
+      share.counts.countShed()
+      return undefined
+    }
+    this.change(share, 1, 1)
+    return share
+  }
+
+  change(share: Share, open: number, waiting: number): void {
+    this.#taken += open
+    share.open += open
+    share.waiting += waiting
+    share.counts.addRequests(open, waiting)
+  }
+
+  #allows(waiting: number): boolean {
+    return waiting < waitingPerFreePlace * (this.#options.places - this.#taken)
+  }
+
+  #shareOf(kind: SubjectKind, row: Row): Share {
+    const id = row.id as string
+    const counts = this.#options.subjects[kind].of(id)
+    const share = this.#shares.get(id) ?? this.#add(id, { kind, row, open: 0, waiting: 0, counts })
+    share.row = row
+    // The holder has got another series in the metrics, as after a change of its name.
+    if (share.counts !== counts) {
+      share.counts.addRequests(-share.open, -share.waiting)
+      counts.addRequests(share.open, share.waiting)
+      share.counts = counts
+    }
+    return share
+  }
+
+  #add(id: string, share: Share): Share {
+    if (this.#shares.size >= this.#sharesMax) {
+      for (const [id, { open }] of this.#shares) if (open === 0) this.#shares.delete(id)
+      this.#sharesMax = this.#shares.size + spareSharesMax
+    }
+    this.#shares.set(id, share)
+    return share
+  }
+}
+
+/** Decides whether a request that has its match may go on. */
+export interface Admission {
+  /** Returns false if the request has to be shed. It is called again if the request is resolved again. */
+  admit(kind: SubjectKind, row: Row): boolean
+}
+
+/** The claim of one request, or one connection of a stream route, to a place. */
+export class Claim implements Admission {
+  /** Set if the request was shed: the holder that had most of the worker then. */
+  crowdedBy: Holder | undefined = undefined
+  readonly #fairShare: FairShare
+  #share: Share | undefined = undefined
+  #isWaiting = false
+
+  constructor(fairShare: FairShare) {
+    this.#fairShare = fairShare
+  }
+
+  admit(kind: SubjectKind, row: Row): boolean {
+    if (this.#share && this.#share.row.id === row.id) return true
+    this.release()
+    this.#share = this.#fairShare.take(kind, row)
+    this.#isWaiting = this.#share !== undefined
+    this.crowdedBy = this.#share ? undefined : this.#fairShare.largest
+    return this.#isWaiting
+  }
+
+  /** The response has begun. The request keeps its place, but no longer counts against its service. */
+  endWait(): void {
+    if (this.#share && this.#isWaiting) this.#fairShare.change(this.#share, 0, -1)
+    this.#isWaiting = false
+  }
+
+  release(): void {
+    if (this.#share) this.#fairShare.change(this.#share, -1, this.#isWaiting ? -1 : 0)
+    this.#share = undefined
+  }
+}
