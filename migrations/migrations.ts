@@ -16,6 +16,7 @@ import * as datastoreParts from './datastore-parts.ts'
 import * as gateway from './gateway.ts'
 import * as history from './history.ts'
 import * as hostCollation from './host-collation.ts'
+import * as limitConn from './limit-conn.ts'
 import { deferringLogIndexes } from './log-indexes.ts'
 import * as luaFields from './lua-fields.ts'
 import * as mtlsCredentials from './mtls-credentials.ts'
@@ -63,4 +64,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0013_acme': acme,
   '0014_openid_fields': openidFields,
   '0015_preserved_method': preservedMethod,
+  '0016_limit_conn': limitConn,
 }

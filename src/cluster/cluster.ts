@@ -141,6 +141,7 @@ export class Cluster {
   /** From each member's last ack. */
   readonly #progress = new Map<string, Progress>()
   readonly #memberWatchers = new Set<(member: Member) => void>()
+  readonly #peerWatchers = new Set<(name: string) => void>()
   readonly #stopping = new AbortController()
   readonly #renewals = new SharedCounters(renewalReasons)
   readonly #transport: Transport
@@ -389,6 +390,17 @@ export class Cluster {
     return { end: () => this.#memberWatchers.delete(onChange) }
   }
 
+  /** Returns undefined without a connection to the node. */
+  peer(name: string): Peer | undefined {
+    return this.#membership.peer(name)
+  }
+
+  /** Reports each node whose connection has opened or closed, until `end` is called. */
+  watchPeers(onChange: (name: string) => void): { end(): void } {
+    this.#peerWatchers.add(onChange)
+    return { end: () => this.#peerWatchers.delete(onChange) }
+  }
+
   positions(options?: AskOptions): Promise<ClusterPositions> {
     return this.#query.positions(options)
   }
@@ -468,6 +480,9 @@ export class Cluster {
       onStatus: (member) => {
         for (const watcher of this.#memberWatchers) watcher(member)
         this.#options.receipts?.update()
+      },
+      onPeer: (name) => {
+        for (const watcher of this.#peerWatchers) watcher(name)
       },
       onReturned: ({ name, life }) => void this.#rejoin(name, life),
     })

@@ -30,6 +30,7 @@ const namesByRole = {
     'acme',
     'bot-detection',
     'ip-restriction',
+    'limit-conn',
     'rate-limiting',
     'request-size-limiting',
     'request-termination',
@@ -52,9 +53,11 @@ export const pluginRoles: ReadonlyMap<Json | undefined, PluginRole> = new Map(
 
 export function roleOf({ name, enabled, config }: Row): PluginRole {
   if (enabled === false) return 'harmless'
-  const { skip_consumer_lookup, consumer_claim } = (config ?? {}) as JsonObject
+  const { skip_consumer_lookup, consumer_claim, queue_timeout } = (config ?? {}) as JsonObject
   if (name === 'mtls-auth' && skip_consumer_lookup === true) return 'identifies'
   if (name === 'openid-connect' && !(consumer_claim as Json[] | null)?.length) return 'identifies'
+  // A custom plugin may have had this name before Troop shipped it.
+  if (name === 'limit-conn' && queue_timeout === undefined) return 'unknown'
   return pluginRoles.get(name) ?? 'unknown'
 }
 

@@ -57,6 +57,38 @@ export interface NodeHost extends PluginHost {
   readonly publicPorts?: ReadonlyMap<number, number>
   /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
   readonly lua?: LuaOptions
+  /** For limit-conn; undefined outside of a node. */
+  readonly places?: Places
+}
+
+/** Bounds the requests that are open at once, for each key. */
+export interface Places {
+  claim(ask: PlaceAsk): Place
+}
+
+export interface PlaceLimits {
+  /** Claims that may hold a place. */
+  readonly conn: number
+  /** Claims that may wait for one. */
+  readonly burst: number
+}
+
+export interface PlaceAsk extends PlaceLimits {
+  /** At most 64 characters. */
+  readonly key: string
+  readonly policy: 'local' | 'cluster'
+  /** Longest wait in the queue. */
+  readonly waitMs: number
+}
+
+/** `unanswered`: the node that owns the key gave no verdict in time. `withdrawn`: the claim was released before its verdict. */
+export type PlaceOutcome = 'granted' | 'full' | 'timeout' | 'unanswered' | 'withdrawn'
+
+export interface Place {
+  /** Never rejects. */
+  readonly outcome: Promise<PlaceOutcome>
+  /** Gives the place back, or leaves the queue. Further calls change nothing. */
+  readonly release: () => void
 }
 
 /** All services of the main thread. */

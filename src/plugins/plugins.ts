@@ -19,6 +19,7 @@ import { ipRestriction } from './ip-restriction/ip-restriction.ts'
 import { jwt } from './jwt/jwt.ts'
 import { keyAuth } from './key-auth/key-auth.ts'
 import { ldapAuth } from './ldap-auth/ldap-auth.ts'
+import { limitConn } from './limit-conn/limit-conn.ts'
 import { loggly } from './loggly/loggly.ts'
 import { mtlsAuth } from './mtls-auth/mtls-auth.ts'
 import { oauth2 } from './oauth2/oauth2.ts'
@@ -63,6 +64,7 @@ export const gatewayPlugins: readonly ShippedPlugin[] = [
   oidc,
   acl,
   rateLimiting,
+  limitConn,
   responseRatelimiting,
   fileLog,
   requestSizeLimiting,

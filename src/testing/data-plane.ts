@@ -6,6 +6,7 @@ import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'
 import { LocalCounters, localCountersBuffer } from '../node/counters/local-counters.ts'
 import { routePlugins } from '../node/host/plugins.ts'
+import { NodePlaces } from '../node/places/node-places.ts'
 import { SeriesTable } from '../node/workers/series-table.ts'
 import type { Counters, Writer } from '../plugin-api/host.ts'
 import { definePlugin, type Plugin } from '../plugin-api/plugin.ts'
@@ -25,6 +26,7 @@ import { RouteTables } from '../proxy/routing/plans/route-tables.ts'
 import { counterCount, ProxyCounters } from '../proxy/stats/proxy-counters.ts'
 import { forEachKind, SubjectCounters } from '../proxy/stats/subject-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
+import { loneNode, singleThreadPlaces } from './single-thread-places.ts'
 
 export interface DataPlaneOptions {
   /** All plugins, including the shipped ones. */
@@ -86,6 +88,8 @@ export class DataPlane {
   /** All subjects share slot 0. */
   readonly subjects = forEachKind(() => new SubjectCounters())
   readonly connectionLimit: ConnectionLimit
+  /** Of limit-conn. */
+  readonly places: NodePlaces
   readonly inbound: HttpInbound
   readonly tlsInbound: HttpInbound | undefined
   readonly outbound: HttpOutbound
@@ -118,6 +122,7 @@ export class DataPlane {
       clock,
       logger,
     })
+    this.places = new NodePlaces(loneNode, pluginClock)
     this.gateway = createProxy({
       subjects,
       fairShare: new FairShare({ places: connectionsMax, counters: new ProxyCounters(counters), subjects }),
@@ -133,6 +138,7 @@ export class DataPlane {
         counters: options.counting ?? countersOf(pluginClock, logger),
         writer: options.writer ?? noWriter,
         series: this.series,
+        places: singleThreadPlaces(this.places),
         caCertificate: (id) => this.routes.authority(id),
         ...options.trust,
         ...(options.lua && { lua: options.lua }),

@@ -4,7 +4,9 @@ import type { Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/database/database.ts'
 import { listMigrations, migrateUp, ownModules, resetDatabase } from '../../src/database/migrate.ts'
+import { limitConn } from '../../src/plugins/limit-conn/limit-conn.ts'
 import { storedEntities } from '../../src/plugins/plugins.ts'
+import { completeConfig } from '../../src/proxy/pipeline/stored-config.ts'
 import { PostgresStore } from '../../src/store/postgres-store.ts'
 import type { RowChange } from '../../src/store/store.ts'
 import type { Table } from '../../src/tables/define.ts'
@@ -239,6 +241,19 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.include('requires-0.4.0')
     await setConfig({ preserve_method: false })
     expect(await requirements()).to.not.include('requires-0.4.0')
+  })
+
+  it('prevent the shipped limit-conn, but not a custom plugin of that name', async () => {
+    const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
+    const message = 'nodes with a version before 0.4.0 cannot serve the plugin limit-conn: old'
+    await register('old', '0.3.0')
+    await owned.query(
+      `insert into gateway_plugins (name, config, protocols) values ('limit-conn', '{"conn": 1, "burst": 1}', '[]')`,
+    )
+    expect(await refusal(setConfig(completeConfig(limitConn, { conn: 1 })))).to.include({ message })
+    await owned.query('delete from nodes')
+    await setConfig(completeConfig(limitConn, { conn: 1 }))
+    expect(await requirements()).to.include('requires-0.4.0')
   })
 
   it('do not prevent a stream route, which 0.2.0 stores too and has no port for', async () => {

@@ -13,7 +13,7 @@ import type { StoredRows } from '../../src/declarative/planning/matching.ts'
 import type { TableEvent } from '../../src/history/change-search.ts'
 import { invert } from '../../src/history/inverse.ts'
 import { entityRules, findOpenings } from '../../src/history/openings.ts'
-import { isGuard, pluginRoles } from '../../src/history/plugin-roles.ts'
+import { isGuard, pluginRoles, roleOf } from '../../src/history/plugin-roles.ts'
 import { GatewayModel } from '../../src/model/model.ts'
 import type { Entity } from '../../src/model/schema.ts'
 import { configuredKinds } from '../../src/model/stored.ts'
@@ -92,6 +92,7 @@ function openingsOfUndo(former: StoredRows, stored: StoredRows, known = model): 
 
 describe('the openings of an undo', () => {
   it('know every shipped plugin and entity', () => {
+    expect(roleOf({ name: 'limit-conn', config: { of: 'a custom plugin' } })).equal('unknown')
     expect([...pluginRoles.keys()]).to.have.members(gatewayPlugins.map(({ name }) => name))
     expect([...entityRules.keys()]).to.have.members([...kinds])
     for (const { name, authenticates } of gatewayPlugins)

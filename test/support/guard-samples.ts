@@ -99,6 +99,7 @@ export class GuardSamples {
           ...{ ldap_host: '127.0.0.1', ldap_port, base_dn: 'dc=test', attribute: 'uid' },
         },
       ),
+      'limit-conn': { configs: [{ conn: 100 }, { conn: 100, limit_by: 'consumer' }], callers: [] },
       'mtls-auth': {
         configs: [
           mtls,

@@ -140,6 +140,7 @@ const subfolders: Readonly<Record<string, readonly string[]>> = {
   node: [
     'host',
     'counters',
+    'places',
     'agent',
     'workers',
     'problems',

@@ -36,6 +36,8 @@ export interface MembershipDeps {
   readonly onFenced: (certain: boolean) => void
   /** Another member has a new status. */
   readonly onStatus?: (member: Member) => void
+  /** The connection to a node has opened or closed. */
+  readonly onPeer?: (name: string) => void
   /** This node or another member failed and returned in the same generation. */
   readonly onReturned: (member: Pick<Member, 'name' | 'life'>) => void
 }
@@ -138,9 +140,11 @@ export class Membership {
   /** Called by the transport for each new peer. */
   onConnected(peer: Peer): void {
     this.#peers.set(peer.name, peer)
+    this.#deps.onPeer?.(peer.name)
     void peer.closed.then((end) => {
       if (this.#peers.get(peer.name) !== peer) return
       this.#peers.delete(peer.name)
+      this.#deps.onPeer?.(peer.name)
       this.#deps.logger.debug('connection to member closed', { member: peer.name, ...end })
       this.#act((members, now) => members.connectionLost(peer.name, now))
     })

@@ -28,6 +28,7 @@ export const plainFields: ReadonlyMap<string, readonly string[]> = new Map(
     jwt: [...ofAuthentication, 'uri_param_names', 'cookie_names', 'header_names', 'key_claim_name'],
     'key-auth': [...ofAuthentication, 'key_names'],
     'ldap-auth': [...ofAuthentication, 'ldap_host', 'base_dn', 'attribute', 'header_type'],
+    'limit-conn': ['header_name', 'rejected_msg'],
     loggly: ['host', 'tags'],
     'mtls-auth': ['ca_certificates', 'default_consumer', 'anonymous'],
     oauth2: [...ofAuthentication, 'scopes', 'auth_header_name'],

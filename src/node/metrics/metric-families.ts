@@ -128,6 +128,28 @@ export const familyGroups: readonly FamilyGroup[] = [
     ],
   },
   {
+    title: 'Places of limit-conn',
+    families: [
+      gauge('limit_conn_held', 'Requests of this node that hold a place.', ({ places }) => places.held),
+      gauge(
+        'limit_conn_waiting',
+        'Requests of this node that wait for a place.',
+        ({ places }) => places.waiting,
+      ),
+      counters(
+        ['reason'],
+        'limit_conn_refused_total',
+        'Requests that got no place. `full`: the queue had no room. `timeout`: `queue_timeout` passed. `unanswered`: the deciding node did not answer.',
+        ({ places }) => by('reason', places.refused),
+      ),
+      counter(
+        'limit_conn_fallbacks_total',
+        'Places that this node granted from its share, because it was cut off from the deciding node.',
+        ({ places }) => places.fallbacks,
+      ),
+    ],
+  },
+  {
     title: 'Caches',
     families: [
       ofCaches(counters, 'hits_total', 'Lookups answered from memory.', ({ hits }) => hits),

@@ -15,6 +15,7 @@ import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
 import type { Reach } from '../../reports/reach.ts'
+import type { PlaceCounts } from '../places/node-places.ts'
 import type { CertificateEnd } from '../problems/findings.ts'
 import type { SeriesTable } from '../workers/series-table.ts'
 
@@ -34,6 +35,8 @@ export interface MetricsSnapshot {
   readonly jobFailures: readonly (JobFailure & { readonly plugin: string })[]
   /** Of the access logs and of file-log. */
   readonly droppedLines: number
+  /** Of limit-conn. */
+  readonly places: PlaceCounts
   /** Counted by plugins. */
   readonly series: Pick<SeriesTable, 'read' | 'summed'>
   readonly workers: {

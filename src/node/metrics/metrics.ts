@@ -24,6 +24,7 @@ export interface MetricsDeps {
   readonly agent: Agent
   readonly database: Database
   readonly workers: WorkerPool
+  readonly places: { readonly counts: MetricsSnapshot['places'] }
   readonly logs: { readonly dropped: number }
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
@@ -91,6 +92,7 @@ export class Metrics {
       certificates: problems.certificates.slice(0, certificatesMax),
       jobFailures: this.#deps.jobFailures(),
       series: this.#series,
+      places: this.#deps.places.counts,
       droppedLines: this.#deps.logs.dropped,
       cacheBytesMax,
       workers: { ...workers.state, deaths: workers.deaths, hangs: workers.hangs },

@@ -30,6 +30,7 @@ export async function openAdmin(earlier: WithJobs): Promise<WholeNode> {
 function createMetrics(node: WithJobs): Metrics {
   const { agent, database, workers, version, upstreams, problems, logs, setup } = node
   return new Metrics({
+    places: node.places,
     agent,
     database,
     workers,

@@ -21,6 +21,8 @@ import { identify, rename } from '../host/identity.ts'
 import { createResolver } from '../host/network-options.ts'
 import { entitiesOf } from '../host/plugins.ts'
 import { activityAnswers } from '../metrics/node-activity.ts'
+import { placesMethod } from '../places/message.ts'
+import { NodePlaces } from '../places/node-places.ts'
 import type { WithDatabase } from './database.ts'
 import type { LaterParts } from './later-parts.ts'
 import { assumesNoLag, cacheBytesOf, retentionOf } from './node-setup.ts'
@@ -29,6 +31,7 @@ export interface WithAgent extends WithDatabase {
   readonly agent: Agent
   readonly upstreams: HealthMonitor
   readonly targetMarks: TargetMarks
+  readonly places: NodePlaces
   readonly lostChanges: LostChangesFiles
   readonly staleness: ClusterOptions['staleness']
 }
@@ -55,7 +58,12 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
       ...clusterSettings(node),
       rename: () => rename(config, agent.cluster.address),
       staleness,
-      answers: { ...targetMarks.answers, ...endAnswers, ...laterAnswers(later) },
+      answers: {
+        ...targetMarks.answers,
+        ...endAnswers,
+        [placesMethod]: (params) => places.receive(params),
+        ...laterAnswers(later),
+      },
       load: () => later.activity?.load(),
     },
     cacheBytes: cacheBytesOf(config).agent,
@@ -66,9 +74,10 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
     bringsConfiguration: appliedNames(config).length > 0,
     services,
   })
+  const places: NodePlaces = life.resources.use('places', new NodePlaces(agent.cluster, clock))
   const vaultOptions = { logger: logger.scope('balancing'), envPrefix: config.vault_env_prefix }
   agent.catalog.attach(new UpstreamFeed(agent.catalog, upstreams, vaultOptions))
-  return { ...node, agent, upstreams, targetMarks, lostChanges, staleness }
+  return { ...node, agent, upstreams, targetMarks, places, lostChanges, staleness }
 }
 
 function createMonitor({ setup, services: { clock, logger } }: WithDatabase): HealthMonitor {

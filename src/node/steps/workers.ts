@@ -30,6 +30,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     streamListen: config.stream_listen ?? [],
     catalog: agent.catalog,
     balancing: node.upstreams,
+    places: node.places,
     countBatch: (asks) => counters.count(asks),
     stallLimitMs: config.worker_timeout,
     apisMax: config['metrics.apis_max'],

@@ -5,12 +5,14 @@ import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/threads
 import type { Writer } from '../../plugin-api/host.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
 import { CountersAway, WriteFailed } from '../host/errors.ts'
+import type { PlaceOrder } from '../places/place-client.ts'
 import { byEntity, type RowWriter } from './row-writer.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 
 export interface AgentMethods extends RowWriter {
   readonly count: CountBatch
   readonly writeLines: WriteLines
+  orderPlaces(orders: readonly PlaceOrder[]): void
   log(line: WorkerLogLine): void
 }
 
@@ -20,6 +22,7 @@ export interface AgentClient {
   readonly sendLines: (target: LogTarget, bytes: Uint8Array) => Promise<void>
   readonly count: CountBatch
   readonly writer: Writer
+  readonly orderPlaces: (orders: readonly PlaceOrder[]) => void
   /** @throws if a field can't be cloned */
   log(line: WorkerLogLine): void
 }
@@ -30,6 +33,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
   return {
     count: (requests) => agent.call('count', requests),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
+    orderPlaces: (orders) => agent.notify('orderPlaces', orders),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),

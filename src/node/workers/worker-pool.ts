@@ -32,6 +32,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { localCountersBuffer, releaseLocks } from '../counters/local-counters.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { WorkerFailed } from '../host/errors.ts'
+import type { NodePlaces } from '../places/node-places.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import type { RowWriter } from './row-writer.ts'
 import type { SeriesTable } from './series-table.ts'
@@ -47,6 +48,7 @@ export interface WorkerPoolOptions {
   readonly streamListen?: readonly Listener[]
   readonly catalog: AgentCatalog
   readonly balancing: Pick<HealthMonitor, 'connect' | 'disconnect'>
+  readonly places: NodePlaces
   readonly countBatch: CountBatch
   readonly rowWriter: RowWriter
   /** Takes the lines of the access log and of file-log. */
@@ -322,6 +324,7 @@ export class WorkerPool {
         responseCache: this.#responseCache,
         luaMemory: this.#luaMemory,
       },
+      places: this.#options.places,
       countBatch,
       rowWriter,
       writeLines,

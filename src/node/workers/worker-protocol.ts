@@ -15,6 +15,7 @@ import type { CountsEntry } from '../../proxy/stats/traffic-counts.ts'
 import type { RefusedRequest } from '../../reports/cluster-activity.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
+import type { PlaceReply } from '../places/place-client.ts'
 import type { SeriesGrowth } from './series-table.ts'
 
 /** How a worker handles requests; `reload` replaces it. */
@@ -98,6 +99,7 @@ export interface WorkerMethods {
   /** Returns the series that plugins have counted since the last call. */
   takeSeries(): readonly SeriesGrowth[]
   takeActivity(): WorkerActivity
+  answerPlaces(replies: readonly PlaceReply[]): void
   /** Tells each client, with its next response, to use another connection. */
   endKeepAlive(): void
   /** Accepts no more requests and resolves once the open ones have finished; `cut` limits their time. */

@@ -21,6 +21,7 @@ import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { WorkerFailed } from '../host/errors.ts'
+import type { NodePlaces } from '../places/node-places.ts'
 import type { AgentMethods } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import type { RowWriter } from './row-writer.ts'
@@ -32,6 +33,7 @@ import type { ProxySetup, WorkerActivity, WorkerMethods, WorkerSetup } from './w
 export interface WorkerThreadOptions {
   readonly catalog: AgentCatalog
   readonly setup: Omit<WorkerSetup, 'catalog' | 'pluginActivity'>
+  readonly places: NodePlaces
   readonly countBatch: CountBatch
   readonly rowWriter: RowWriter
   readonly writeLines: WriteLines
@@ -70,7 +72,16 @@ export class WorkerThread implements WatchedThread {
   #isListening = false
   #mayHaveRequests = false
 
-  constructor({ catalog, setup, countBatch, rowWriter, writeLines, clock, logger }: WorkerThreadOptions) {
+  constructor({
+    catalog,
+    setup,
+    places,
+    countBatch,
+    rowWriter,
+    writeLines,
+    clock,
+    logger,
+  }: WorkerThreadOptions) {
     this.#clock = clock
     const { agent, worker } = openLink()
     const pluginActivity = new SharedArrayBuffer(pluginActivityBytes)
@@ -84,9 +95,11 @@ export class WorkerThread implements WatchedThread {
       name: 'troop worker',
     })
     const { threadId } = this.#thread
+    const ownPlaces = places.connect((replies) => this.#worker.notify('answerPlaces', replies))
     const methods: AgentMethods = {
       ...rowWriter,
       count: countBatch,
+      orderPlaces: ownPlaces.order,
       writeLines,
       log: ({ level, scope, sentence, fields }) =>
         logger.scope(scope)[level](sentence, { ...fields, thread: threadId }),
@@ -98,6 +111,8 @@ export class WorkerThread implements WatchedThread {
       ({ message, hint }) => new WorkerFailed(message, { hint }),
     )
     this.ended = this.#waitForExit()
+    // Only the end of the thread closes its upstream requests.
+    void this.ended.then(ownPlaces.close)
     this.#prepared = this.#worker.call('prepare')
     // A rejection before `prepare` is called must not end the process.
     this.#prepared.catch(() => undefined)

@@ -55,6 +55,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { LocalCounters } from '../counters/local-counters.ts'
 import { createResolver, tlsPolicyOf } from '../host/network-options.ts'
 import { routePlugins, shippedParts } from '../host/plugins.ts'
+import { PlaceClient, type PlaceReply } from '../places/place-client.ts'
 import { createAgentClient } from './agent-client.ts'
 import { lineRelay } from './line-relay.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
@@ -70,6 +71,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #fairShare: FairShare
   readonly #counting: Counters & { readonly cluster: ClusterCounters }
   readonly #writer: Writer
+  readonly #places: PlaceClient
   readonly #writeLines: WriteLines
   readonly #accessLog: AccessLog | undefined
   readonly #series = new SeriesTable(systemClock)
@@ -125,6 +127,7 @@ class ProxyWorker implements WorkerMethods {
       cluster: new ClusterCounters({ count: agent.count, ...common }),
     }
     this.#writer = agent.writer
+    this.#places = new PlaceClient(agent.orderPlaces)
     this.#writeLines = lineRelay(agent, common)
     this.#accessLog = this.#openAccessLog(config)
     const projections = { [api.name]: this.#router, ...this.#routes.projections }
@@ -213,6 +216,10 @@ class ProxyWorker implements WorkerMethods {
     }
   }
 
+  answerPlaces(replies: readonly PlaceReply[]): void {
+    this.#places.receive(replies)
+  }
+
   endKeepAlive(): void {
     for (const inbound of this.#inbounds) inbound.endKeepAlive()
   }
@@ -267,6 +274,7 @@ class ProxyWorker implements WorkerMethods {
         nodeId: () => Buffer.from(this.#setup.nodeId).toString(),
         counters: this.#counting,
         writer: this.#writer,
+        places: this.#places,
         writeLines: this.#writeLines,
         series: this.#series,
         authorities: upstreamTls.authorities,

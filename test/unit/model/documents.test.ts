@@ -23,6 +23,7 @@ const ownNames = [
   'acme_accounts',
   'acme_orders',
   'acme_challenges',
+  'limit-conn',
   'mtls-auth',
   'mtls_auth_credentials',
   'openid-connect',

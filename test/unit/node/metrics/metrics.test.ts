@@ -36,6 +36,7 @@ const snapshot: MetricsSnapshot = {
   history: { oldestAtMs: 5000, limit: null },
   jobFailures: [],
   droppedLines: 0,
+  places: { held: 0, waiting: 0, fallbacks: 0, refused: { full: 0, timeout: 0, unanswered: 0 } },
   certificates: [{ entity: 'certificates', id: 'c', name: null, field: 'cert', endsAtMs: 1000 }],
   proxy: new ProxyCounters(),
   subjects: { api: new Map([['a', apiCounts(200)]]), route: new Map(), service: new Map() },

@@ -1,0 +1,14 @@
+// Collects the items of one turn of the event loop, so that they cost one message between threads.
+import { nextTurn } from '../../base/event-loop.ts'
+
+export function batcher<Item>(send: (items: readonly Item[]) => void): (item: Item) => void {
+  let items: Item[] = []
+  const flush = () => {
+    const batch = items
+    items = []
+    send(batch)
+  }
+  return (item) => {
+    if (items.push(item) === 1) void nextTurn().then(flush)
+  }
+}

@@ -1,0 +1,115 @@
+// Limits the number of requests that are open at once. src/node/places keeps the count.
+import { hash } from 'node:crypto'
+import type { Row } from '../../base/json.ts'
+import { described, integer, record, required, text, when } from '../../model/fields.ts'
+import { type AccessTools, Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
+import {
+  abortSignalOf,
+  defineShippedPlugin,
+  type Place,
+  type PlaceAsk,
+  type Places,
+} from '../../plugin-api/shipped.ts'
+import { addressOr, type Subject } from '../../plugin-kit/limits/limit-key.ts'
+import { fieldName, forHttp } from '../../plugin-kit/schema-fields.ts'
+
+const usualMessage = 'Too many concurrent requests'
+/** More than the connections of a large cluster. */
+const requestsMax = 10_000_000
+
+export const limitConn = defineShippedPlugin({
+  name: 'limit-conn',
+  priority: 905,
+  foresees: true,
+  example: { conn: 10 },
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record({
+        conn: described(
+          integer(1, requestsMax, required),
+          'The number of requests that may be open at once.',
+        ),
+        burst: described(
+          integer(0, requestsMax, { ...required, default: 0 }),
+          'The number of further requests that may wait for a place.',
+        ),
+        queue_timeout: described(
+          integer(0, 3_600_000, { ...required, default: 1000 }),
+          'The milliseconds that a request may wait in the queue.',
+        ),
+        limit_by: described(
+          text({
+            ...required,
+            default: 'service',
+            one_of: ['consumer', 'credential', 'ip', 'service', 'header'],
+          }),
+          "What has places and a queue of its own. If a request lacks it, the client's address is used.",
+        ),
+        header_name: described(
+          text({ format: fieldName }),
+          'The header whose values are limited apart if `limit_by` is `header`.',
+        ),
+        policy: described(
+          text({ ...required, default: 'local', one_of: ['local', 'cluster'] }),
+          'With `local`, the limit holds for each node. With `cluster`, it holds for all nodes together.',
+        ),
+        rejected_code: described(integer(200, 599, { ...required, default: 503 }), 'The status of refusals.'),
+        rejected_msg: described(text({ default: usualMessage }), 'The text of refusals.'),
+      }),
+    },
+    entity_checks: [when('config.limit_by', { eq: 'header' }, 'config.header_name', required)],
+  },
+  open: ({ places }) => ({
+    access(request, config, tools) {
+      const { conn, burst, policy, queue_timeout: waitMs } = config
+      if (tools.explain) {
+        const where = policy === 'local' ? 'on this node' : 'in the cluster'
+        tools.explain(`needs one of ${conn} places for its ${config.limit_by} ${where}`, 'unknown')
+        return undefined
+      }
+      if (!places) throw new TypeError('limit-conn runs only in a node')
+      const key = keyOf(tools.plugin, subjectOf(request, config.limit_by, config.header_name))
+      const { outcome } = claimOnce(places, { key, conn, burst, policy, waitMs }, request, tools)
+      return outcome.then((outcome) => {
+        if (outcome === 'granted') return undefined
+        throw new Refusal(config.rejected_code, config.rejected_msg ?? usualMessage, { 'Retry-After': '1' })
+      })
+    },
+  }),
+})
+
+/** The prefix of a header keeps its sender from taking the places of an address. */
+function subjectOf(
+  request: PluginRequest,
+  by: Subject | 'service' | 'header',
+  header: string | null,
+): string {
+  if (by === 'service') return String(request.service?.id ?? request.clientAddress)
+  if (by !== 'header') return addressOr(request, by)
+  const value = request.headers.get(header ?? '')
+  return value === undefined ? request.clientAddress : `header ${value}`
+}
+
+/**
+ * The key has the plugin's scope instead of its id, so that places survive when a file replaces the row. It is hashed, since a
+ * header can be long or secret.
+ */
+function keyOf({ route, service, consumer }: Row, subject: string): string {
+  return hash('sha256', `${route ?? ''} ${service ?? ''} ${consumer ?? ''} ${subject}`, 'base64url')
+}
+
+/** Returns the claim of an earlier run of `access` if it was for the same key, and releases it otherwise. */
+function claimOnce(places: Places, ask: PlaceAsk, request: PluginRequest, { once }: AccessTools): Place {
+  const last = once('place', (): { key?: string; place?: Place } => ({}))
+  if (last.place && last.key === ask.key) return last.place
+  last.place?.release()
+  const place = places.claim(ask)
+  Object.assign(last, { key: ask.key, place })
+  // Unlike `request.cleanups`, the signal outlasts a new run of `access`. It aborts after the upstream request was closed.
+  const ended = abortSignalOf(request)
+  if (ended.aborted) place.release()
+  else ended.addEventListener('abort', place.release, { once: true })
+  return place
+}
