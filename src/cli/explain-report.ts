@@ -31,10 +31,15 @@ export function explanationLines(told: RequestExplanation, { paint, width, admin
   return [
     ...lines.map((line) => paint('bold', line).replace('×', paint('red', '×'))),
     ...(refusal?.reason ? wrapped(sentence(refusal.reason), width, '  ') : []),
+    ...(told.crowded_by ? wrapped(shedSentence(told.crowded_by), width, '  ') : []),
     ...(told.route || told.api ? ['', ...stepLines(stepsOf(told), paint)] : []),
     ...(admin === undefined ? [] : remedyLines(told, admin)),
     ...(close.length > 0 ? ['', 'Came close', ...closeLines(close)] : []),
   ]
+}
+
+function shedSentence(holder: string): string {
+  return `It is shed: the worker is nearly full, and the ${holder} has the most open requests.`
 }
 
 function answerOf({ outcome, status, message, url, route, api, plugins }: RequestExplanation): string {

@@ -95,7 +95,7 @@ export async function explainRequest(
   const outcome = outcomeOf(resolution, outbound)
   return {
     ...outcome,
-    ...(admission.crowdedBy && { message: shedMessage(holderName(admission.crowdedBy)) }),
+    ...(admission.crowdedBy && { crowded_by: holderName(admission.crowdedBy) }),
     // The URL of an API can have a secret in its query.
     ...(isReader && api && outcome.url && { url: String(maskUrl(outcome.url)) }),
     reason: api ? apiReason(api) : reason,
@@ -129,10 +129,6 @@ class AdmissionForecast implements Admission {
     this.crowdedBy = this.#fairShare.hasRoomFor(row) ? undefined : this.#fairShare.largest
     return this.crowdedBy === undefined
   }
-}
-
-function shedMessage(holder: string): string {
-  return `shed: the worker is nearly full, and the ${holder} has the most open requests`
 }
 
 /** What plugins would answer. */

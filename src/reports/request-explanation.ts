@@ -65,6 +65,8 @@ export const requestExplanation = z.object({
   /** Of the gateway's own response. */
   status: z.int().nullable(),
   message: z.string().nullable(),
+  /** Only if the request would be shed: the service, API or route with the most open requests, as in `service orders`. */
+  crowded_by: z.string().exactOptional(),
   /** What the request and its route or API have in common. */
   reason: z.string().nullable(),
   /** Of the log. */

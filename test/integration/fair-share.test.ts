@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import net, { type Socket } from 'node:net'
 import { expect } from 'chai'
+import { explanationLines } from '../../src/cli/explain-report.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { evictionSweepMs, idleAfterMs } from '../../src/proxy/inbound/connection-limit.ts'
 import { StreamInbound } from '../../src/proxy/inbound/stream-inbound.ts'
@@ -183,11 +184,10 @@ describe('a worker that is nearly full', () => {
       const question = { method: 'GET', headers: {}, from: '127.0.0.1', consumers: undefined }
       const explain = (path: string) =>
         gateway.gateway.explain({ ...question, url: `http://test${path}`, ports: { plain: 80, tls: 443 } })
-      const { status, message, service } = await explain('/sick')
-      expect(status).to.equal(503)
-      expect(message)
-        .to.match(/^shed: /)
-        .and.include(`service ${service?.id} has the most`)
+      const told = await explain('/sick')
+      expect(told).to.include({ status: 503, crowded_by: `service ${told.service?.id}` })
+      const lines = explanationLines(told, { paint: (_style, text) => text, width: 200, admin: undefined })
+      expect(lines[1]).to.include(`It is shed: the worker is nearly full, and the ${told.crowded_by} has`)
       expect((await explain('/well')).outcome).to.equal('served')
       expect(count('shed')).to.equal(0)
     })

@@ -97,6 +97,7 @@ function SimulatedReading({ told }: Told) {
 function sentenceOf(told: RequestExplanation): string {
   const { outcome, status, service, target } = told
   const who = stopperOf(told)?.name ?? 'Troop'
+  if (told.crowded_by) return `Troop sheds it because of the ${told.crowded_by}: ${status}`
   const sentence = {
     served: `${service ? nameIn(service) : target} gets it`,
     answered: `${who} responds with ${status}`,

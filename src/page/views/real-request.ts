@@ -1,5 +1,6 @@
 // A request that was really made, as the link of a refusal describes it. What became of it counts for more than a simulation,
 // which lacks its headers and knows nothing of connections and limits.
+import { shed } from '../../reports/cluster-activity.ts'
 import type { ExplainedPlugin, RequestExplanation } from '../../reports/request-explanation.ts'
 import type { Place } from '../state/place.ts'
 import type { RequestFailure } from '../words/request-failure.ts'
@@ -42,6 +43,7 @@ export function tookSameWay({ route, plugins }: RequestExplanation, real: RealRe
 export function endAsReal(told: RequestExplanation, real: RealRequest): RequestExplanation {
   const stopsAt = told.plugins.findIndex(({ name }) => name === real.plugin)
   const plugins = told.plugins.map((plugin, i): ExplainedPlugin => {
+    if (real.reason === shed) return { ...plugin, outcome: 'skipped', reason: null }
     if (i === stopsAt) return { ...plugin, outcome: 'refuses' }
     return plugin.outcome === 'passes' ? plugin : { ...plugin, outcome: 'passes', reason: null }
   })

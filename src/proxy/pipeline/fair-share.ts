@@ -38,15 +38,16 @@ export class FairShare {
   readonly #shares = new Map<string, Share>()
   #sharesMax = spareSharesMax
   #taken = 0
-  #largest: Share | undefined
 
   constructor(options: FairShareOptions) {
     this.#options = options
   }
 
-  /** The holder with the most open requests, as of the last request of each holder. */
+  /** The holder with the most open requests. Only a request that is shed pays for the search. */
   get largest(): Holder | undefined {
-    return this.#largest
+    let largest: Share | undefined
+    for (const share of this.#shares.values()) if (share.open > (largest?.open ?? 0)) largest = share
+    return largest
   }
 
   /** True if a request for this row would get a place now. */
@@ -57,7 +58,6 @@ export class FairShare {
   /** Takes a place for a waiting request. Returns undefined if the request has to be shed. */
   take(kind: SubjectKind, row: Row): Share | undefined {
     const share = this.#shareOf(kind, row)
-    if (share.open >= (this.#largest?.open ?? 0)) this.#largest = share
     if (!this.#allows(share.waiting)) {
       this.#options.counters.add('shed', 1)
       share.counts.countShed()

@@ -95,6 +95,21 @@ describe('the metrics of a node', () => {
     }
   })
 
+  it('show the open and the shed requests of a service', async () => {
+    const [proxy, counts] = [new ProxyCounters(), new SubjectCounts()]
+    proxy.add('shed', 1)
+    counts.countShed()
+    counts.addRequests(5, 3)
+    const metrics = await shown({
+      proxy,
+      subjects: { ...snapshot.subjects, service: new Map([['s', counts]]) },
+    })
+    expect(metrics.value('troop_shed_total')).to.equal(1)
+    expect(metrics.value('troop_service_shed_total', { service: 's' })).to.equal(1)
+    expect(metrics.value('troop_service_open_requests', { service: 's', state: 'waiting' })).to.equal(3)
+    expect(metrics.value('troop_service_open_requests', { service: 's', state: 'responding' })).to.equal(2)
+  })
+
   it('have exactly their declared labels', async () => {
     const { families: parsed } = await shown()
     for (const { name, labels } of families) {

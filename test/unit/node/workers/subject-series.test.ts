@@ -82,6 +82,17 @@ describe('metrics of single APIs', () => {
     })
   })
 
+  it('show no negative number of open requests when an API inherits the slot of one with an open request', () => {
+    counting.seed(api('a'))
+    const counts = counting.workers[0]?.of('a')
+    counts?.addRequests(1, 1)
+    counting.patch('a', null)
+    counting.patch('b', api('b'))
+    counts?.addRequests(-1, -1)
+    for (const { requests } of counting.series.read().values())
+      expect(requests).to.eql({ waiting: 0, responding: 0 })
+  })
+
   it('begin with the first request of a newer API while there is a free slot', () => {
     counting.seed()
     counting.answer(0, 'a')

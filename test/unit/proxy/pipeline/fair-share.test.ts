@@ -1,0 +1,68 @@
+import { expect } from 'chai'
+import { activityReplies } from '../../../../src/node/metrics/node-activity.ts'
+import { Headers } from '../../../../src/proxy/http/headers.ts'
+import type { IncomingRequest } from '../../../../src/proxy/http/request.ts'
+import { Claim, FairShare } from '../../../../src/proxy/pipeline/fair-share.ts'
+import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
+import { RecentRefusals } from '../../../../src/proxy/stats/recent-refusals.ts'
+import { forEachKind, SubjectCounters } from '../../../../src/proxy/stats/subject-counters.ts'
+
+describe('the fair share of 1,000 places', () => {
+  let fairShare: FairShare
+
+  beforeEach(() => {
+    const subjects = forEachKind(() => new SubjectCounters())
+    fairShare = new FairShare({ places: 1000, counters: new ProxyCounters(), subjects })
+  })
+
+  function claim(name: string): Claim {
+    const made = new Claim(fairShare)
+    made.admit('service', { id: name, name })
+    return made
+  }
+
+  /** Sends requests to the services in turn, and returns the claims that got a place. */
+  function send(rounds: number, ...names: string[]): Claim[] {
+    const claims = Array.from({ length: rounds }, () => names.map(claim)).flat()
+    return claims.filter(({ crowdedBy }) => !crowdedBy)
+  }
+
+  it('lets one service fill three quarters', () => {
+    expect(send(1000, 'a')).to.have.length(750)
+  })
+
+  it('leaves room for a healthy service while ten services hang', () => {
+    expect(send(1000, ...'abcdefghij')).to.have.length(968)
+    expect(send(20, 'healthy')).to.have.length(20)
+  })
+
+  it('counts open streams as taken places, but not against their service', () => {
+    for (const stream of send(600, 'a')) stream.endWait()
+    expect(send(1000, 'a')).to.have.length(300)
+  })
+
+  it('counts a request once if it is resolved again, and for its last service only', () => {
+    for (const again of send(750, 'a')) expect(again.admit('service', { id: 'a' })).to.equal(true)
+    for (const moved of send(10, 'b')) expect(moved.admit('service', { id: 'a' })).to.equal(false)
+    expect(send(1000, 'b')).to.have.length(188)
+  })
+
+  it('keeps the count of a service while thousands of other services come and go', () => {
+    send(750, 'a')
+    for (let i = 0; i < 3000; i++) claim(`other-${i}`).release()
+    expect(send(1, 'a')).to.have.length(0)
+  })
+
+  it('reports a shed request with the service that has the most open requests now', () => {
+    const ended = send(600, 'recovered')
+    for (const stream of send(300, 'streams')) stream.endWait()
+    for (const one of ended) one.release()
+    for (let i = 0; i < 700; i++) claim(`other-${i}`)
+    const refusals = new RecentRefusals()
+    const incoming = { receivedAt: 1, method: 'GET', target: '/', headers: new Headers() } as IncomingRequest
+    const unknown = { id: undefined, route: null, consumer: null, attempt: undefined }
+    refusals.record({ ...unknown, incoming, status: 503, crowdedBy: claim('healthy').crowdedBy })
+    const [reported] = activityReplies.refusals.parse(refusals.take())
+    expect(reported).to.include({ reason: 'shed', crowded_by: 'service streams' })
+  })
+})
