@@ -62,7 +62,7 @@ export const rateLimiting = defineShippedPlugin({
           error_message: described(text({ default: usualMessage }), 'The text of refusals.'),
           sync_rate: described(
             { type: 'number', ...required, default: -1 },
-            'Above 0, a node lets requests pass by the count that it knows, without a round trip. With `policy: redis`, the value is the seconds between its writes to Redis; with `policy: cluster`, any such value makes it write to Postgres in the background. With 0 or less, each request is counted there before it passes.',
+            'Above 0, each worker lets requests pass by the count that it knows, without a round trip. So a burst can pass up to the limit once for each worker of the cluster, as in Kong. With `policy: redis`, the value is the seconds between the writes of a worker to Redis; with `policy: cluster`, any such value makes it write to Postgres in the background. With 0 or less, each request is counted there before it passes.',
           ),
         },
         { shorthand_fields: formerRedisFields, check: (config: JsonObject) => orderFault(config, 'The') },
