@@ -48,6 +48,7 @@ export type {
   ResponseObserver,
 } from './plugin-api/request.ts'
 export type { BodyChange, PluginResponse } from './plugin-api/response.ts'
+export { abortSignalOf } from './plugin-api/shipped.ts'
 export { type CredentialColumns, createCredentialTable } from './plugin-kit/auth/credential-table.ts'
 export { identifyOwner } from './plugin-kit/auth/identity.ts'
 export { type HttpCall, HttpClient, type HttpResult } from './plugin-kit/http-client.ts'

@@ -13,6 +13,7 @@ import { fingerprintOf, foldersOf } from './fingerprint.ts'
 import { faultOfMetrics } from './metric-checks.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from './module-hooks.ts'
 import type { Plugin } from './plugin.ts'
+import { loadInScope } from './plugin-scope.ts'
 
 /** Troop's loader of Lua, and Troop's own parts: custom plugins can't take their names. */
 export interface Shipped {
@@ -64,7 +65,7 @@ export async function loadPlugins(
   for (const name of wanted) {
     const loading = isLuaFolder(name, fromDir)
       ? loadLuaFolder(shipped, name, fromDir, known[name] ?? '')
-      : importPlugin(name, fromDir, known[name])
+      : loadInScope(name, () => importPlugin(name, fromDir, known[name]))
     custom.push({ name, plugin: await loading })
   }
   return joinPlugins(shipped, custom)

@@ -7,9 +7,11 @@ import type { RecordFaults } from '../model/fault.ts'
 import type { Entity, Shape } from '../model/schema.ts'
 import type { Table, TableFields } from '../tables/define.ts'
 import type { AdminHost } from './admin.ts'
+import type { CallBudget } from './call-budget.ts'
 import type { ConfigOf } from './config-type.ts'
 import type { LuaOptions, PluginHost } from './host.ts'
 import { type ConfigOfSchema, type Definition, definePlugin, type Phases, type Plugin } from './plugin.ts'
+import type { PluginCounters } from './plugin-counters.ts'
 import type { LogRecord, PluginRequest } from './request.ts'
 
 /** Every `Plugin` is also one of these, since the added members are optional. */
@@ -43,6 +45,10 @@ export interface ShippedPlugin extends Plugin {
 export interface NodeHost extends PluginHost {
   /** The tables of the `gatewayEntities` of all plugins that run beside this one. */
   readonly tables?: readonly Table[]
+  /** Undefined outside of a node. */
+  readonly pluginCounters?: PluginCounters | undefined
+  /** Bounds the calls to other services. Default: there is no bound. */
+  readonly calls?: CallBudget | undefined
   /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */
   readonly responseCache?: SharedCache
   /** The setting `proxy.log_receiver_verify`. */
@@ -111,7 +117,7 @@ export interface NodeRequest extends NotedRequest {
   readonly abortSignal: AbortSignal
 }
 
-/** Returns `NodeRequest.abortSignal` of the request that a phase has got. */
+/** Returns a signal that aborts when the client of the request has left, or its response has ended. */
 export function abortSignalOf(request: PluginRequest): AbortSignal {
   return (request as NodeRequest).abortSignal
 }

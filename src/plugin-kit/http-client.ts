@@ -1,7 +1,9 @@
 // Sends the requests of a plugin to another service, such as an identity provider, over persistent connections.
 
 import { urlToHttpOptions } from 'node:url'
+import type { CallBudget } from '../plugin-api/call-budget.ts'
 import type { OutgoingProxyOptions, PluginHost } from '../plugin-api/host.ts'
+import type { NodeHost } from '../plugin-api/shipped.ts'
 import { HttpTransport, repeatableMethods } from './http-transport.ts'
 import { OutgoingProxy } from './outgoing-proxy.ts'
 import { trustedContext } from './trusted-context.ts'
@@ -23,6 +25,10 @@ export interface HttpCall {
    * may have read the call. Default: true for GET, HEAD and OPTIONS.
    */
   readonly isRepeatable?: boolean
+  /** False opens a connection for this call alone, which the service cannot have closed meanwhile. Default: true. */
+  readonly keepsAlive?: boolean
+  /** Ends the call, which then throws a `Refusal`. */
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface HttpResult {
@@ -41,12 +47,14 @@ const headBytesMax = 64 * 1024
 
 export class HttpClient {
   readonly #host: ClientHost
+  readonly #calls: CallBudget | undefined
   readonly #proxy: OutgoingProxy | undefined
   readonly #transport: HttpTransport
 
   /** @param proxy  default: all calls go directly to their servers */
   constructor(host: ClientHost, proxy?: OutgoingProxyOptions) {
     this.#host = host
+    this.#calls = (host as Partial<NodeHost>).calls
     this.#transport = new HttpTransport(host.clock)
     this.#proxy = proxy && new OutgoingProxy(proxy)
   }
@@ -54,8 +62,18 @@ export class HttpClient {
   /**
    * Resolves with a response of any status. It does not follow redirects.
    * @throws {Error} if the service is away or late, or if its body exceeds 1 MiB
+   * @throws {Refusal} with 503 if the worker has too many calls open to the service, or if `signal` aborts
    */
   async send(call: HttpCall): Promise<HttpResult> {
+    return this.#calls ? this.#calls.run(call.url.host, () => this.#send(call)) : this.#send(call)
+  }
+
+  /** Calls that are under way fail. */
+  close(): void {
+    this.#transport.close()
+  }
+
+  async #send(call: HttpCall): Promise<HttpResult> {
     const { url, method = 'GET', isRepeatable = repeatableMethods.has(method.toUpperCase()) } = call
     // With a text as body, Node would encode the headers as UTF-8, too.
     const bytes = typeof call.body === 'string' ? Buffer.from(call.body) : call.body
@@ -69,15 +87,12 @@ export class HttpClient {
       tls: isEncrypted ? this.#trustFor(call) : undefined,
       tunnel: isEncrypted ? proxy : undefined,
       isRepeatable,
+      keepsAlive: call.keepsAlive ?? true,
+      signal: call.signal,
       timeout: { totalMs: call.timeoutMs },
       bodyBytesMax,
     })
     return { status: head.statusCode as number, headers: head.headersDistinct, body }
-  }
-
-  /** Calls that are under way fail. */
-  close(): void {
-    this.#transport.close()
   }
 
   #trustFor({ skipsVerification }: HttpCall) {

@@ -5,7 +5,9 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { http } from '../base/http/http.ts'
+import { ClientLeft } from './client-wait.ts'
 import { type OutgoingProxy, TunnelAgent } from './outgoing-proxy.ts'
+import { sharedLookup } from './shared-lookup.ts'
 
 export interface Exchange {
   /** The address, the method, the path and the headers. */
@@ -22,8 +24,13 @@ export interface Exchange {
   readonly isRepeatable: boolean
   /** False opens a connection for this request alone. Default: true. */
   readonly keepsAlive?: boolean
-  /** One limit for the whole exchange, or limits for connecting and for each silence of the server. */
-  readonly timeout: { readonly totalMs: number } | { readonly connectMs: number; readonly silenceMs: number }
+  /** Ends the exchange and closes its connection. */
+  readonly signal?: AbortSignal | undefined
+  /** One limit for the whole exchange, one for each attempt, or limits for connecting and for each silence of the server. */
+  readonly timeout:
+    | { readonly totalMs: number }
+    | { readonly attemptMs: number }
+    | { readonly connectMs: number; readonly silenceMs: number }
   readonly bodyBytesMax: number
   /** True returns the start of a body that is too large, late or cut off. Default: such a body fails the exchange. */
   readonly acceptsPartialBody?: boolean
@@ -59,6 +66,7 @@ export class HttpTransport {
   readonly #idleMs: number
   /** By the kind of connection: one that was not verified must not serve a request that asks for verification. */
   readonly #agents = new Map<string, Agent>()
+  readonly #lookup = sharedLookup()
   #timesClosed = 0
 
   /** @param idleMs  how long an unused connection stays open; 0 closes each connection after its request */
@@ -69,24 +77,29 @@ export class HttpTransport {
 
   /**
    * Resolves with a response of any status. It does not follow redirects.
-   * @throws {ServerLate} {BodyTooLarge} and the errors of sockets
+   * @throws {ServerLate} {BodyTooLarge} {ClientLeft} and the errors of sockets
    */
   async send(exchange: Exchange): Promise<Reply> {
-    const { timeout, isRepeatable, keepsAlive = this.#idleMs > 0 } = exchange
+    const { timeout, isRepeatable, signal, keepsAlive = this.#idleMs > 0 } = exchange
+    if (signal?.aborted) throw new ClientLeft()
     const timesClosed = this.#timesClosed
     let attempt = new Attempt(exchange, this.#agentFor(exchange, keepsAlive), this.#clock)
     const timer =
       'totalMs' in timeout
         ? this.#clock.after(timeout.totalMs, () => attempt.fail(new ServerLate(timeout.totalMs)))
         : undefined
+    const abort = () => attempt.fail(new ClientLeft())
+    signal?.addEventListener('abort', abort)
     try {
       return await attempt.reply
     } catch (error) {
       if (!isRepeatable || !attempt.hasMetClosedConnection || this.#timesClosed > timesClosed) throw error
+      if (signal?.aborted) throw new ClientLeft()
       attempt = new Attempt(exchange, this.#agentFor(exchange, false), this.#clock)
       return await attempt.reply
     } finally {
       timer?.cancel()
+      signal?.removeEventListener('abort', abort)
     }
   }
 
@@ -100,7 +113,7 @@ export class HttpTransport {
     const key = tls ? `tls ${keepAlive} ${tls.rejectUnauthorized} ${tunnel !== undefined}` : `${keepAlive}`
     const known = this.#agents.get(key)
     if (known) return known
-    const options = keepAlive ? { keepAlive, timeout: this.#idleMs } : {}
+    const options = { lookup: this.#lookup, ...(keepAlive && { keepAlive, timeout: this.#idleMs }) }
     const agent = tls && tunnel ? new TunnelAgent(tunnel, options) : new (tls ? https : http).Agent(options)
     this.#agents.set(key, agent)
     return agent
@@ -140,6 +153,7 @@ class Attempt {
       .on('error', (error) => this.#head?.complete || this.fail(error))
       .on('close', () => this.#head ?? this.fail(new Error('the connection was closed without a response')))
       .end(body)
+    if ('attemptMs' in exchange.timeout) this.#failAfter(exchange.timeout.attemptMs)
     this.#restartTimer()
   }
 
@@ -180,8 +194,11 @@ class Attempt {
 
   #restartTimer(): void {
     const { timeout } = this.#exchange
-    if ('totalMs' in timeout || this.#isOver) return
-    const limitMs = this.#isConnected ? timeout.silenceMs : timeout.connectMs
+    if ('silenceMs' in timeout && !this.#isOver)
+      this.#failAfter(this.#isConnected ? timeout.silenceMs : timeout.connectMs)
+  }
+
+  #failAfter(limitMs: number): void {
     this.#timer?.cancel()
     this.#timer = this.#clock.after(limitMs, () => this.fail(new ServerLate(limitMs)))
   }

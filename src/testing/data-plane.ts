@@ -1,4 +1,5 @@
 // A data plane in this process, with real sockets and a scripted catalog.
+
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { systemRandom } from '../base/random.ts'
@@ -8,8 +9,10 @@ import { LocalCounters, localCountersBuffer } from '../node/counters/local-count
 import { routePlugins } from '../node/host/plugins.ts'
 import { NodePlaces } from '../node/places/node-places.ts'
 import { SeriesTable } from '../node/workers/series-table.ts'
+import { CallBudget } from '../plugin-api/call-budget.ts'
 import type { Counters, Writer } from '../plugin-api/host.ts'
 import { definePlugin, type Plugin } from '../plugin-api/plugin.ts'
+import { PluginCounters } from '../plugin-api/plugin-counters.ts'
 import type { LogRecord } from '../plugin-api/request.ts'
 import type { NodeHost } from '../plugin-api/shipped.ts'
 import { AccessLog, type AccessLogOptions } from '../proxy/access-log/access-log.ts'
@@ -67,6 +70,8 @@ export interface DataPlaneOptions {
   readonly lua?: NodeHost['lua'] | undefined
   /** Default: requests are not logged. */
   readonly accessLog?: Pick<AccessLogOptions, 'format' | 'lines'> | undefined
+  /** Bounds the open calls of plugins. Default: there is no bound. */
+  readonly callsMax?: number | undefined
   /** Adds a TLS listener. */
   readonly tls?: TlsOptions | undefined
 }
@@ -90,6 +95,7 @@ export class DataPlane {
   readonly connectionLimit: ConnectionLimit
   /** Of limit-conn. */
   readonly places: NodePlaces
+  readonly pluginCounters = new PluginCounters()
   readonly inbound: HttpInbound
   readonly tlsInbound: HttpInbound | undefined
   readonly outbound: HttpOutbound
@@ -139,6 +145,13 @@ export class DataPlane {
         writer: options.writer ?? noWriter,
         series: this.series,
         places: singleThreadPlaces(this.places),
+        pluginCounters: this.pluginCounters,
+        calls: new CallBudget({
+          callsMax: options.callsMax ?? Infinity,
+          counters: this.pluginCounters,
+          logger,
+          clock,
+        }),
         caCertificate: (id) => this.routes.authority(id),
         ...options.trust,
         ...(options.lua && { lua: options.lua }),

@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:http2'
 import { Agent } from 'node:https'
+import type { Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import type { ConnectionOptions } from 'node:tls'
 import { expect } from 'chai'
@@ -539,6 +540,21 @@ describe('mtls-auth', () => {
       expect([await send(listed), await send(alice)]).deep.equal([failed, failed])
       await configure()
       expect([await send(listed), await send(alice)]).deep.equal(['alice', 'alice'])
+    })
+
+    it('ends a call with its client, and does not keep that as an outage of the issuer', async () => {
+      await configure({ revocation_check_mode: 'IGNORE_CA_ERROR' })
+      const { answer } = issuer
+      const call = new Promise<Socket>((resolve) => {
+        issuer.answer = ({ socket }) => resolve(socket)
+      })
+      const left = send(asked, { agent }).catch(() => 'left')
+      const socket = await call
+      issuer.answer = answer
+      agent.destroy()
+      await new Promise((resolve) => socket.once('close', resolve))
+      reply = () => issuing.list(root, [asked])
+      expect([await left, await send(asked)]).deep.equal(['left', failed])
     })
 
     it('asks no issuer with SKIP, or for a certificate that is not trusted', async () => {

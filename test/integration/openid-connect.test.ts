@@ -73,6 +73,19 @@ describe('sign-in by OpenID Connect', () => {
     })
     const configure = (config: JsonObject = {}) => plugin.configure(configOf(config))
 
+    it('sends a code once, on a new connection, also if the issuer resets it', async () => {
+      await configure()
+      const used = new Set<unknown>()
+      const reuses: boolean[] = []
+      issuer.intercept = ({ url, socket }) => {
+        if (!url?.endsWith('/token')) return !used.add(socket)
+        reuses.push(used.has(socket))
+        socket.destroy()
+        return true
+      }
+      expect([(await callBack()).status, reuses]).deep.equal([503, [false]])
+    })
+
     it("passes a token's claims on, and removes the client's own copies of these headers", async () => {
       await configure({
         upstream_headers_claims: ['name', 'roles', 'email'],

@@ -210,6 +210,7 @@ describe('response-ratelimiting', () => {
           expect(shows(answered)).deep.equal([])
           expect(answered.headers).not.have.property('x-kong-limit')
         }
+        expect(gateway.pluginCounters.get('uncountedRequests')).equal(3)
       })
     })
 

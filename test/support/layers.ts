@@ -5,9 +5,16 @@ import type { Import } from './sources.ts'
 export type ImportRule = (from: string, imported: Import) => string | undefined
 
 /** The types that plugins are written against, without the code that loads and checks plugins. */
-const pluginInterface = ['plugin', 'request', 'response', 'host', 'admin', 'job', 'shipped'].map(
-  (name) => `plugin-api/${name}.ts`,
-)
+const pluginInterface = [
+  'plugin',
+  'request',
+  'response',
+  'host',
+  'admin',
+  'job',
+  'shipped',
+  'plugin-scope',
+].map((name) => `plugin-api/${name}.ts`)
 
 /** Each folder imports only folders above it. `x (types)` allows `import type` only; `folder/file` allows that file only. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {

@@ -23,6 +23,8 @@ const realm = '/realms/company'
 export class ScriptedIssuer {
   keys = [signingKey('first')]
   isAway = false
+  /** Returns true to take a call over. */
+  intercept: ((request: IncomingMessage) => boolean) | undefined
   /** Replaces the origin in the issuer's URLs, for a proxy before it. */
   origin: string | undefined
   /** Results of introspection, by token. */
@@ -43,6 +45,7 @@ export class ScriptedIssuer {
   async start(): Promise<this> {
     await this.#server.start()
     this.#server.answer = async (request, response) => {
+      if (this.intercept?.(request)) return
       const [status, body] = this.#answer(request, new URLSearchParams(await text(request)))
       response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
     }

@@ -15,7 +15,8 @@ const holding = `
   import { execFileSync } from 'node:child_process'
   import { definePlugin } from 'troop'
   import { isMainThread } from 'node:worker_threads'
-  if (isMainThread) process.on('SIGUSR2', () => { throw new Error('as asked') })
+  // Troop listens to this signal, so the listener runs as part of Troop's own code.
+  if (isMainThread) process.on('SIGUSR1', () => { throw new Error('as asked') })
   const wait = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
   function turnForever() {
     for (;;) {}
@@ -184,7 +185,7 @@ describe('node with a plugin that blocks or crashes it', () => {
 
   it('leaves the cluster and exits with code 70 after an unhandled error', async () => {
     const other = await group.start({ custom_plugins: [join(node.dir, 'holding.mjs')] })
-    other.signal('SIGUSR2')
+    other.signal('SIGUSR1')
     expect(await other.ended()).to.equal(70)
     expect(other.output).to.match(/"message":"as asked".*an error that nobody handles ends the node/)
     const members = (await node.ask('GET', '/cluster')).body.data as { status: string }[]

@@ -16,7 +16,7 @@ const fragile = `
     name: 'fragile',
     phases: {
       access(request) {
-        if (request.headers.has('x-die')) setTimeout(() => { throw new Error('died as asked') })
+        if (request.headers.has('x-die')) setTimeout(() => process.exit(1))
         return undefined
       },
     },

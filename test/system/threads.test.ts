@@ -20,7 +20,7 @@ const fragile = (mark: string) => `
         request.headers.set('x-mark', ${JSON.stringify(mark)})
         if (request.headers.has('x-hang')) return new Promise(() => {})
         if (request.headers.has('x-throw')) throw new Error('as asked')
-        if (request.headers.has('x-die')) setTimeout(() => { throw new Error('died as asked') })
+        if (request.headers.has('x-die')) setTimeout(() => process.exit(1))
         return undefined
       },
     },

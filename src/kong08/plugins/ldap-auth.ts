@@ -69,7 +69,7 @@ export const ldapAuth = defineShippedPlugin({
     return {
       access(request, config) {
         const found = findCredential(request, config.hide_credentials === true, (value) =>
-          directories.find(config, value),
+          directories.find(config, value, request),
         )
         if (found === undefined) throw unauthorized('Unauthorized', challengeOf(config.header_type ?? 'LDAP'))
         return andThen(found, (credential) => {

@@ -43,9 +43,9 @@ export const responseRatelimiting = defineShippedPlugin({
   },
   entities: [metrics.entity],
   migrations: { '0001_metrics': metrics.migration },
-  open: ({ counters }) =>
-    limitUsage(metrics.entity.name, {
-      countingOf: (config) => counters[policyOf(config)],
+  open: (host) =>
+    limitUsage(host, metrics.entity.name, {
+      countingOf: (config) => host.counters[policyOf(config)],
       subjectOf: (request, config) => ({
         api: String(request.api.id),
         identifier: identifierOf(request, config),

@@ -2,7 +2,7 @@ import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { LuaFault } from '../runtime/errors.ts'
 
 /** Lua also runs in the main thread and in commands, which have no more than this. */
-export type ModuleHost = Pick<NodeHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities'>
+export type ModuleHost = Pick<NodeHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities' | 'calls'>
 
 export interface CallIdentity {
   /** Everything that is sent, and its address. */
@@ -16,6 +16,8 @@ export interface ModuleContext {
   readonly host: ModuleHost
   /** False in the phases in which Kong forbids calls to the network. */
   readonly mayWait: boolean
+  /** Aborts when the client has left. Undefined after `access`, and outside of a request. */
+  readonly abortSignal?: AbortSignal | undefined
   /** If `access` runs again, a call receives the promise of the equal call in the first run. */
   once<T>(call: CallIdentity, act: () => Promise<T>): Promise<T>
 }
@@ -23,4 +25,9 @@ export interface ModuleContext {
 /** Call this before anything is sent. */
 export function checkMayWait({ mayWait }: ModuleContext): void {
   if (!mayWait) throw new LuaFault('API disabled in this phase: it cannot wait for the network')
+}
+
+/** Counts the call towards the bound of the worker. Its refusal ends the whole run of Lua, so `pcall` cannot let the request pass. */
+export function withinBound<T>({ calls }: ModuleHost, callee: string, call: () => Promise<T>): Promise<T> {
+  return calls ? calls.run(callee, call) : call()
 }

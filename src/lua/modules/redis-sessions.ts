@@ -2,7 +2,7 @@
 // could forget to close.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../base/clock.ts'
-import { openClient } from '../../plugin-kit/limits/redis-client.ts'
+import { openClient, replyInTime } from '../../plugin-kit/limits/redis-client.ts'
 import type { RedisSettings } from '../../plugin-kit/limits/redis-fields.ts'
 import type { HostValue } from '../runtime/values.ts'
 import type { ModuleHost } from './module-context.ts'
@@ -33,7 +33,8 @@ export class RedisSessions {
   async run(settings: RedisSettings, commands: readonly (readonly string[])[]): Promise<RedisOutcome> {
     try {
       const client = await this.#clientFor(settings)
-      return { replies: await Promise.all(commands.map((command) => send(client, command))) }
+      const replies = Promise.all(commands.map((command) => send(client, command)))
+      return { replies: await replyInTime(replies, client, settings, this.#host.clock) }
     } catch (error) {
       const reason = describeSocketError(error)
       return { error: reason.startsWith('Socket timeout') ? 'timeout' : reason, isReply: isReplyError(error) }

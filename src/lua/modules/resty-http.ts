@@ -5,6 +5,7 @@ import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import { memoize } from '../../base/memoize.ts'
 import { unbracketed } from '../../base/net/address.ts'
+import { ClientLeft } from '../../plugin-kit/client-wait.ts'
 import {
   BodyTooLarge,
   HttpTransport,
@@ -15,7 +16,7 @@ import { trustedContext } from '../../plugin-kit/trusted-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaTable, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
-import { checkMayWait, type ModuleContext, type ModuleHost } from './module-context.ts'
+import { checkMayWait, type ModuleContext, type ModuleHost, withinBound } from './module-context.ts'
 import { describeSocketError } from './socket-errors.ts'
 
 interface HttpCall {
@@ -232,11 +233,23 @@ end
 async function send(call: HttpCall, context: ModuleContext): Promise<HostResult> {
   const content = `resty.http ${JSON.stringify(call)}`
   const effect = repeatableMethods.has(call.method) ? undefined : `${call.method} ${call.host}:${call.port}`
-  return context.once({ content, effect }, () => exchange(call, context.host))
+  const { host } = context
+  // A call with an effect runs to its end, since Lua may have to store its result, such as a new token.
+  const signal = effect === undefined ? context.abortSignal : undefined
+  return context.once({ content, effect }, () =>
+    withinBound(host, `${call.host}:${call.port}`, () => exchange(call, host, signal)),
+  )
 }
 
-/** Never rejects: Lua gets the response, or nil and the reason of the failure. */
-async function exchange(call: HttpCall, host: ModuleHost): Promise<HostResult> {
+/**
+ * Lua gets the response, or nil and the reason of the failure.
+ * @throws {ClientLeft} which ends the run of Lua, so that it cannot take the abort for an outage and cache a verdict
+ */
+async function exchange(
+  call: HttpCall,
+  host: ModuleHost,
+  signal: AbortSignal | undefined,
+): Promise<HostResult> {
   const { port, method, target: path, headers, keepsAlive } = call
   const bodyBytesMax = host.lua?.heldBytesMax ?? defaultBodyBytesMax
   try {
@@ -246,11 +259,13 @@ async function exchange(call: HttpCall, host: ModuleHost): Promise<HostResult> {
       tls: tlsOf(call, host),
       isRepeatable: repeatableMethods.has(method),
       keepsAlive,
+      signal,
       timeout: { connectMs: call.connectTimeoutMs, silenceMs: call.readTimeoutMs },
       bodyBytesMax,
     })
     return results(head.statusCode, head.statusMessage, head.rawHeaders, body)
   } catch (error) {
+    if (error instanceof ClientLeft) throw error
     if (error instanceof BodyTooLarge)
       return results(undefined, `the response is larger than ${bodyBytesMax} bytes (proxy.held_body_max)`)
     return results(undefined, error instanceof ServerLate ? 'timeout' : describeSocketError(error))

@@ -5,7 +5,7 @@ import type { RedisSettings } from '../../plugin-kit/limits/redis-fields.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaTable, type LuaValue, toData } from '../runtime/values.ts'
 import type { ModuleHost } from './module-context.ts'
-import { checkMayWait, type ModuleContext } from './module-context.ts'
+import { checkMayWait, type ModuleContext, withinBound } from './module-context.ts'
 import { RedisSessions } from './redis-sessions.ts'
 
 const commands = `
@@ -203,6 +203,9 @@ async function run(context: ModuleContext, given: LuaValue, batch: LuaTable): Pr
   const content = `resty.redis ${JSON.stringify([settings, sent])}`
   // An empty batch only opens the connection.
   const effect = sent.length === 0 ? undefined : `${sent.map(([name]) => name)} ${host}:${port}`
-  const outcome = await context.once({ content, effect }, () => sessionsOf(context.host).run(settings, sent))
+  const send = () => sessionsOf(context.host).run(settings, sent)
+  const outcome = await context.once({ content, effect }, () =>
+    withinBound(context.host, `${host}:${port}`, send),
+  )
   return 'replies' in outcome ? outcome.replies : results(outcome.isReply ? false : undefined, outcome.error)
 }

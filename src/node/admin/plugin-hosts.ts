@@ -1,4 +1,5 @@
 // The main thread's side of plugins: what their Admin routes may use, and their questions to all nodes.
+
 import { z } from 'zod'
 import type { PluginRoute } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
@@ -7,6 +8,7 @@ import type { Answers } from '../../cluster/cluster-query.ts'
 import type { NodeAnswers } from '../../plugin-api/admin.ts'
 import { declaredRoutes } from '../../plugin-api/declared-parts.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
+import { runInScope, scopedRoute } from '../../plugin-api/plugin-scope.ts'
 import type { NodeAdminHost } from '../../plugin-api/shipped.ts'
 import { gatewayPlugins } from '../../plugins/plugins.ts'
 import { routePlugins } from '../host/plugins.ts'
@@ -48,7 +50,7 @@ export class PluginHosts {
     return routePlugins(plugins).flatMap((plugin) =>
       declaredRoutes(plugin).map((declared) => ({
         plugin: plugin.name,
-        declared,
+        declared: scopedRoute(plugin, declared),
         host: this.hostOf(plugin),
       })),
     )
@@ -59,7 +61,7 @@ export class PluginHosts {
     const host = this.hostOf(plugin)
     try {
       if (!Object.hasOwn(answers, question)) throw new TypeError(`there is no answer to ${question}`)
-      return asSent(await answers[question]?.(asSent(params) as JsonObject, host))
+      return asSent(await runInScope(plugin, () => answers[question]?.(asSent(params) as JsonObject, host)))
     } catch (error) {
       host.logger.error('a plugin failed to answer a question', { question, error })
       throw error

@@ -1,4 +1,5 @@
 // Runs the background job of each plugin for as long as it has a configuration for all routes.
+
 import { isDeepStrictEqual } from 'node:util'
 import { sql } from 'kysely'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
@@ -11,6 +12,7 @@ import type { RowChange } from '../../event-log/event.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { JobFailure, JobRows, JobTools, Transacted } from '../../plugin-api/job.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
+import { handOver, runInScope } from '../../plugin-api/plugin-scope.ts'
 import { completeConfig, fillConfig } from '../../proxy/pipeline/stored-config.ts'
 import { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import { problemsMax, type RowProblem } from '../../reports/row-problem.ts'
@@ -132,7 +134,7 @@ export class PluginJobs {
   async #run(plugin: Plugin, job: RunningJob): Promise<void> {
     const host = this.#deps.hosts.hostOf(plugin)
     try {
-      await plugin.backgroundJob?.(host, this.#toolsOf(plugin, job))
+      await runInScope(plugin, () => plugin.backgroundJob?.(host, this.#toolsOf(plugin, job)))
     } catch (error) {
       if (job.stopping.signal.aborted) return
       host.logger.error('the background job of a plugin has failed', { error })
@@ -153,11 +155,12 @@ export class PluginJobs {
       vaults,
       authorities: authorities(),
       outgoingProxy: outgoingProxy(),
-      datastoreTime: () => this.#datastoreTime(),
+      datastoreTime: () => handOver(this.#datastoreTime()),
       rows: (table) => agent.catalog.rows(table),
-      list: (table) => this.#list(table),
-      transact: (subject, work) => this.#transact(`job ${plugin.name} ${subject}`, work),
-      watch: (tables, listener) => this.#watchTables(tables, listener, stopping.signal),
+      list: (table) => handOver(this.#list(table)),
+      transact: (subject, work) => handOver(this.#transact(`job ${plugin.name} ${subject}`, work)),
+      watch: (tables, listener) =>
+        this.#watchTables(tables, this.#guarded(plugin, listener), stopping.signal),
       report(failures) {
         job.failures = failures.slice(0, problemsMax)
       },
@@ -192,6 +195,17 @@ export class PluginJobs {
     const { lagging } = await agent.publish(written, config()['cluster.ack_timeout'])
     const gone = agent.cluster.members().filter(({ status }) => status === 'failed' || status === 'left')
     return { value, lagging: lagging.filter((name) => !gone.some((member) => member.name === name)) }
+  }
+
+  /** A listener runs while the node applies a change, which its error must not interrupt. */
+  #guarded(plugin: Plugin, listener: () => void): () => void {
+    return () => {
+      try {
+        runInScope(plugin, listener)
+      } catch (error) {
+        this.#deps.hosts.hostOf(plugin).logger.error('the listener of a background job has failed', { error })
+      }
+    }
   }
 
   #watchTables(tables: readonly Table[], listener: () => void, signal: AbortSignal): void {

@@ -11,8 +11,8 @@ export interface SignalHandlers {
   reload(): void
   /** SIGUSR1, after a log rotation. */
   reopenLog(): void
-  /** An uncaught exception. The state of the node is unknown afterwards. */
-  failed(error: unknown): void
+  /** An uncaught exception or an unhandled rejection. */
+  readonly failed: NodeJS.UncaughtExceptionListener
 }
 
 /** Returns a function that removes the handlers. */

@@ -376,6 +376,41 @@ export const familyGroups: readonly FamilyGroup[] = [
     ],
   },
   {
+    title: 'Plugins',
+    families: [
+      gauge(
+        'plugin_calls_open',
+        'Calls of plugins that wait for another server, such as that of forward-auth.',
+        ({ plugins }) => plugins.callsOpen,
+      ),
+      counter(
+        'plugin_calls_refused_total',
+        'Calls of plugins that were not sent, because too many were open to their server.',
+        ({ plugins }) => plugins.callsRefused,
+      ),
+      counter(
+        'plugin_uncounted_requests_total',
+        'Requests that passed a limit without being counted, because Redis or Postgres failed.',
+        ({ plugins }) => plugins.uncountedRequests,
+      ),
+      gauge(
+        'plugin_records_queued',
+        'Log records, metrics and spans that their receiver has not accepted yet.',
+        ({ plugins }) => plugins.recordsQueued,
+      ),
+      counter(
+        'plugin_records_dropped_total',
+        'Log records, metrics and spans that were dropped because their receiver was slow, away or refused them.',
+        ({ plugins }) => plugins.recordsDropped,
+      ),
+      counter(
+        'plugin_unhandled_errors_total',
+        'Rejected promises that a custom plugin did not await, and exceptions in its timers and listeners.',
+        ({ plugins }) => plugins.unhandledErrors,
+      ),
+    ],
+  },
+  {
     title: 'Process',
     families: [
       gauges(
@@ -385,7 +420,11 @@ export const familyGroups: readonly FamilyGroup[] = [
         (snapshot) => [{ labels: { version: snapshot.version, name: snapshot.name }, value: 1 }],
       ),
       gauge('uptime_seconds', 'Time since the node started.', ({ uptimeMs }) => uptimeMs / 1000),
-      gauge('workers_running', 'Workers that serve traffic.', ({ workers }) => workers.running),
+      gauge(
+        'workers_running',
+        'Workers that listen, and have not blocked for half of `worker_timeout`.',
+        ({ workers }) => workers.running,
+      ),
       gauge('workers_wanted', 'Workers that should serve traffic.', ({ workers }) => workers.wanted),
       gauge(
         'workers_hanging',

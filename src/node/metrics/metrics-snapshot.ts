@@ -1,4 +1,5 @@
 // The state of a node at the time of a scrape, from which its metrics are made.
+
 import type { Health } from '../../balancing/monitored-upstream.ts'
 import type { Histogram } from '../../base/histogram.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -11,6 +12,7 @@ import type { PoolUse } from '../../database/connection-pool.ts'
 import type { DeliveryPath } from '../../event-log/event-log.ts'
 import type { FollowerStats } from '../../event-log/follower.ts'
 import type { JobFailure } from '../../plugin-api/job.ts'
+import type { PluginCounter } from '../../plugin-api/plugin-counters.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
@@ -37,6 +39,7 @@ export interface MetricsSnapshot {
   readonly droppedLines: number
   /** Of limit-conn. */
   readonly places: PlaceCounts
+  readonly plugins: Readonly<Record<PluginCounter, number>>
   /** Counted by plugins. */
   readonly series: Pick<SeriesTable, 'read' | 'summed'>
   readonly workers: {

@@ -1,4 +1,5 @@
 // Creates the response of `GET /metrics`. Counters are read on demand, so requests pay nothing for it.
+
 import { getHeapStatistics, type HeapInfo } from 'node:v8'
 import type { Metric } from '@prometheus-io/client'
 import type { HealthMonitor } from '../../balancing/health-monitor.ts'
@@ -10,6 +11,7 @@ import { openFiles, openFilesMax } from '../../base/os/open-files.ts'
 import type { MemberStatus } from '../../cluster/membership/member.ts'
 import type { Database } from '../../database/database.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { PluginCounters } from '../../plugin-api/plugin-counters.ts'
 import type { Agent } from '../agent/agent.ts'
 import type { ProblemMonitor } from '../problems/problem-monitor.ts'
 import { LoopDelay, loopDelayBoundsMs } from '../workers/loop-delay.ts'
@@ -30,6 +32,8 @@ export interface MetricsDeps {
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
   readonly history: HistoryReach
   readonly assumesNoLag: boolean
+  /** Of the main thread. */
+  readonly pluginCounters: PluginCounters
   readonly jobFailures: () => MetricsSnapshot['jobFailures']
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
@@ -91,6 +95,7 @@ export class Metrics {
       closedRows: problems.problems.filter(({ closes }) => closes).length,
       certificates: problems.certificates.slice(0, certificatesMax),
       jobFailures: this.#deps.jobFailures(),
+      plugins: pluginCountsOf(workers.pluginCounters(), this.#deps.pluginCounters),
       series: this.#series,
       places: this.#deps.places.counts,
       droppedLines: this.#deps.logs.dropped,
@@ -203,4 +208,9 @@ function heapUse(heaps: readonly HeapInfo[]): HeapUse {
     sizeBytes: sum((heap) => heap.total_heap_size),
     externalBytes: sum((heap) => heap.external_memory),
   }
+}
+
+/** The main thread counts nothing but unhandled errors. */
+function pluginCountsOf(workers: PluginCounters, agent: PluginCounters): MetricsSnapshot['plugins'] {
+  return { ...workers.all(), unhandledErrors: workers.get('unhandledErrors') + agent.get('unhandledErrors') }
 }

@@ -40,6 +40,7 @@ function createMetrics(node: WithJobs): Metrics {
     logs,
     history: node.historyReach,
     assumesNoLag: assumesNoLag(setup.config),
+    pluginCounters: node.pluginCounters,
     jobFailures: () => node.jobs.failures,
     plugins: () => setup.plugins,
     cacheBytesMax: cacheBytesOf(setup.config).all,

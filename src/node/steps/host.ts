@@ -5,12 +5,14 @@ import { type Address, formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { Config } from '../../config/config.ts'
+import { PluginCounters } from '../../plugin-api/plugin-counters.ts'
 import { adminAddresses } from '../admin/admin-apis.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { NodeFiles } from '../host/node-files.ts'
 import { NodeLogs } from '../host/node-logs.ts'
 import { requireFreePorts } from '../host/ports.ts'
 import { handleSignals } from '../host/signals.ts'
+import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { prepareWorkingDir, type WorkingDir, workingDirAt } from '../host/working-dir.ts'
 import type { LaterParts } from './later-parts.ts'
 import type { NodeLife } from './node-life.ts'
@@ -37,6 +39,8 @@ export interface Host {
   readonly logs: NodeLogs
   readonly services: SystemServices
   readonly listeners: Listeners
+  /** Of the plugins' code in the main thread. */
+  readonly pluginCounters: PluginCounters
 }
 
 interface Listeners {
@@ -67,6 +71,7 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
     logs,
     services: { clock: systemClock, random: systemRandom, logger: logs.logger },
     listeners: createListeners(report),
+    pluginCounters: new PluginCounters(),
   }
   life.resources.defer('signals', obeySignals(host))
   await requireFreePorts({
@@ -92,7 +97,7 @@ function createListeners(report: NodeOptions['report']): Listeners {
 }
 
 /** Returns a function that removes the handlers. */
-function obeySignals({ options, life, later, logs }: Host): () => void {
+function obeySignals({ options, life, later, logs, pluginCounters }: Host): () => void {
   const logger = logs.logger.scope('node')
   return handleSignals({
     terminate: () => life.stop((later.reloader ?? options).config.stop_on_sigterm),
@@ -103,6 +108,11 @@ function obeySignals({ options, life, later, logs }: Host): () => void {
         later.reloader?.reload().catch((error) => logger.error('reload refused', { error }))
     },
     reopenLog: () => logs.reopen(),
-    failed: (error) => life.fail(error),
+    failed: unhandledErrorListener({
+      clock: systemClock,
+      logger,
+      counters: pluginCounters,
+      fail: (error) => life.fail(error),
+    }),
   })
 }

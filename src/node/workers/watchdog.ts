@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { ThreadTimes } from '../../base/os/process.ts'
 
 export interface ThreadSample {
-  /** Grows ten times per second while the event loop runs. */
+  /** Grows ten times per second while the event loop runs, and with each request, since one turn of a busy loop can take seconds. */
   readonly beats: number
   /** Undefined if the system does not provide them. */
   readonly times: ThreadTimes | undefined
@@ -26,6 +26,11 @@ export class StallTimer {
   /** CPU time during the stall; the thread waited for the rest. */
   get ranMs(): number {
     return this.#ranMs
+  }
+
+  /** Returns the length of the stall at the last update; 0 if the thread has continued since. */
+  lengthMs({ beats }: ThreadSample): number {
+    return beats === this.#sample?.beats ? this.#ms : 0
   }
 
   /** Returns the length of the current stall in ms. */
@@ -90,6 +95,12 @@ export class Watchdog<Thread extends WatchedThread> {
 
   stop(): void {
     this.#timer?.cancel()
+  }
+
+  /** True if the thread has blocked for half of the limit, and still does. */
+  suspects(thread: Thread): boolean {
+    const ms = this.#timers.get(thread)?.lengthMs(thread.sample()) ?? 0
+    return ms > 0 && ms >= this.#limitMs / 2
   }
 
   setLimit(limitMs: number): void {

@@ -15,6 +15,7 @@ import { type CacheCounters, cacheCounterNames } from '../../cache/cache.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import { PluginCounters, pluginCounterNames } from '../../plugin-api/plugin-counters.ts'
 import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
 import { retryBudgetBuffer } from '../../proxy/outbound/retry-budget.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
@@ -185,8 +186,9 @@ export class WorkerPool {
     return new Map(nameListeners(this.listeners, ['http', 'https'])).get(scheme)?.port
   }
 
+  /** Workers that listen and make progress. */
   get running(): number {
-    return this.#slots.filter(({ thread }) => thread !== undefined).length
+    return this.#threads().filter((thread) => thread.isListening && !this.#watchdog.suspects(thread)).length
   }
 
   /** Workers that ended unexpectedly or hung. */
@@ -203,7 +205,7 @@ export class WorkerPool {
     this.#watchdog.setLimit(ms)
   }
 
-  /** Sum of all workers, including ended ones, like the next four. */
+  /** Sum of all workers, including ended ones, like the next five. */
   count(counter: Counter): number {
     return this.#slots.reduce((sum, { counters }) => sum + counters.get(counter), 0)
   }
@@ -219,6 +221,10 @@ export class WorkerPool {
 
   cacheCounters(): CacheCounters {
     return new SharedCounters(cacheCounterNames, this.#sum('cache')).all()
+  }
+
+  pluginCounters(): PluginCounters {
+    return new PluginCounters(this.#sum('plugins'))
   }
 
   loopDelay(): Histogram {
@@ -348,6 +354,7 @@ export class WorkerPool {
     slot.thread = undefined
     slot.counters.resetGauges()
     for (const memory of Object.values(slot.stats.subjects)) resetSubjectGauges(new Float64Array(memory))
+    new PluginCounters(new Float64Array(slot.stats.plugins)).resetGauges()
     releaseLocks(this.#localCounters, slot.number)
     this.#options.balancing.disconnect(slot.number)
     if (this.#closing) return
@@ -427,6 +434,7 @@ function createSlot(number: number, apisMax: number): WorkerSlot {
     proxy: sharedArray(counterCount),
     subjects: forEachKind(() => sharedArray(subjectCountersLength(apisMax))),
     cache: sharedArray(cacheCounterNames.length),
+    plugins: sharedArray(pluginCounterNames.length),
     loopDelay: sharedArray(Histogram.lengthFor(loopDelayBoundsMs)),
   }
   const counters = new ProxyCounters(new Float64Array(stats.proxy))

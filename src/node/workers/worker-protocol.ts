@@ -42,6 +42,8 @@ export interface WorkerStats {
   readonly subjects: Readonly<Record<SubjectKind, SharedArrayBuffer>>
   /** Counters of its own cache (L1), see cache/cache.ts. */
   readonly cache: SharedArrayBuffer
+  /** See plugin-api/plugin-counters.ts. */
+  readonly plugins: SharedArrayBuffer
   /** Histogram with the bounds of node/workers/loop-delay.ts. */
   readonly loopDelay: SharedArrayBuffer
 }

@@ -18,6 +18,7 @@ import {
   pluginActivityBytes,
 } from '../../proxy/pipeline/plugin-activity-tracker.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
+import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { WorkerFailed } from '../host/errors.ts'
@@ -66,6 +67,7 @@ export class WorkerThread implements WatchedThread {
   readonly #worker: ThreadRpc<WorkerMethods>
   readonly #prepared: Promise<string | undefined>
   readonly #loopDelay: Histogram
+  readonly #counters: ProxyCounters
   readonly #pluginActivity: PluginActivityTracker
   /** See base/os/process.ts. */
   #name: string | undefined
@@ -87,6 +89,7 @@ export class WorkerThread implements WatchedThread {
     const pluginActivity = new SharedArrayBuffer(pluginActivityBytes)
     this.#pluginActivity = new PluginActivityTracker(pluginActivity)
     this.#loopDelay = new Histogram(loopDelayBoundsMs, new Float64Array(setup.stats.loopDelay))
+    this.#counters = new ProxyCounters(new Float64Array(setup.stats.proxy))
     // The file is .ts in a checkout and .js in the package, like this one.
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     this.#thread = new Worker(new URL(`./worker.${extension}`, import.meta.url), {
@@ -182,8 +185,10 @@ export class WorkerThread implements WatchedThread {
   }
 
   sample(): ThreadSample {
+    const counters = this.#counters
+    const served = counters.get('accepted') + counters.get('requests') + counters.latency('request').count
     return {
-      beats: this.#loopDelay.count,
+      beats: this.#loopDelay.count + served,
       times: this.#name === undefined ? undefined : threadTimes(this.#name),
     }
   }

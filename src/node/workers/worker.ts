@@ -20,8 +20,10 @@ import { reserveForConnections, roomForConnections } from '../../config/open-fil
 import { api } from '../../kong08/entities/api.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
 import { Router } from '../../kong08/routing/router.ts'
+import { CallBudget } from '../../plugin-api/call-budget.ts'
 import type { Counters, Writer } from '../../plugin-api/host.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
+import { PluginCounters } from '../../plugin-api/plugin-counters.ts'
 import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
 import { AccessLog } from '../../proxy/access-log/access-log.ts'
@@ -55,6 +57,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { LocalCounters } from '../counters/local-counters.ts'
 import { createResolver, tlsPolicyOf } from '../host/network-options.ts'
 import { routePlugins, shippedParts } from '../host/plugins.ts'
+import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { PlaceClient, type PlaceReply } from '../places/place-client.ts'
 import { createAgentClient } from './agent-client.ts'
 import { lineRelay } from './line-relay.ts'
@@ -70,6 +73,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #subjects: Readonly<Record<SubjectKind, SubjectCounters>>
   readonly #fairShare: FairShare
   readonly #counting: Counters & { readonly cluster: ClusterCounters }
+  readonly #pluginCounters: PluginCounters
+  readonly #calls: CallBudget
   readonly #writer: Writer
   readonly #places: PlaceClient
   readonly #writeLines: WriteLines
@@ -122,9 +127,15 @@ class ProxyWorker implements WorkerMethods {
       subjects: this.#subjects,
     })
     const common = { clock: systemClock, logger: logger.scope('node') }
+    const pluginCounters = new PluginCounters(new Float64Array(stats.plugins))
+    const forPlugins = { ...common, counters: pluginCounters }
+    this.#pluginCounters = pluginCounters
+    // A call takes the descriptor that its request would use for the upstream.
+    this.#calls = new CallBudget({ ...forPlugins, callsMax: config['proxy.connections_max'] })
+    process.on('uncaughtException', unhandledErrorListener({ ...forPlugins, fail: endThread }))
     this.#counting = {
       local: new LocalCounters({ buffer: setup.localCounters, owner: setup.number, ...common }),
-      cluster: new ClusterCounters({ count: agent.count, ...common }),
+      cluster: new ClusterCounters({ count: agent.count, pluginCounters, ...common }),
     }
     this.#writer = agent.writer
     this.#places = new PlaceClient(agent.orderPlaces)
@@ -277,6 +288,8 @@ class ProxyWorker implements WorkerMethods {
         places: this.#places,
         writeLines: this.#writeLines,
         series: this.#series,
+        pluginCounters: this.#pluginCounters,
+        calls: this.#calls,
         authorities: upstreamTls.authorities,
         outgoingProxy: setup.outgoingProxy,
         caCertificate: (id) => this.#routes.authority(id),
@@ -348,6 +361,11 @@ function connectionLimit(config: PublicConfig, counters: Float64Array, logger: L
   const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
   const reserve = reserveForConnections(room, connectionsMax)
   return new ConnectionLimit({ connectionsMax, reserve, counters, logger, clock: systemClock })
+}
+
+/** An exception in the listener of `uncaughtException` ends the thread, and reaches the main thread. */
+function endThread(error: unknown): never {
+  throw error
 }
 
 function clientLimits(config: PublicConfig): ClientLimits {

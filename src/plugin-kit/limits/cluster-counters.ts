@@ -6,6 +6,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Ask, Counting, Tally } from '../../plugin-api/host.ts'
+import type { PluginCounters } from '../../plugin-api/plugin-counters.ts'
 import type { CountBatch, CountRequest, CountResult } from './batch.ts'
 import { CachedCounts } from './cached-counts.ts'
 
@@ -27,6 +28,7 @@ export interface ClusterCountersOptions {
   readonly count: CountBatch
   readonly clock: Clock
   readonly logger: Logger
+  readonly pluginCounters?: PluginCounters | undefined
   /**
    * Time to collect calls that passed before they were counted. Longer means fewer batches and later notice at other
    * workers. Default: 100.
@@ -38,6 +40,7 @@ export class ClusterCounters implements Counting {
   readonly #count: CountBatch
   readonly #clock: Clock
   readonly #logger: Logger
+  readonly #pluginCounters: PluginCounters | undefined
   readonly #logThrottle: LogThrottle
   readonly #collectMs: number
   readonly #cachedMs: number
@@ -49,10 +52,11 @@ export class ClusterCounters implements Counting {
   #sending: Promise<void> | undefined
   #timer: Timer | undefined
 
-  constructor({ count, clock, logger, collectMs = usualCollectMs }: ClusterCountersOptions) {
+  constructor({ count, clock, logger, pluginCounters, collectMs = usualCollectMs }: ClusterCountersOptions) {
     this.#count = count
     this.#clock = clock
     this.#logger = logger
+    this.#pluginCounters = pluginCounters
     this.#logThrottle = new LogThrottle(clock)
     this.#collectMs = collectMs
     // The next batch has to arrive before the last result is too old.
@@ -68,7 +72,7 @@ export class ClusterCounters implements Counting {
       if (cached.isLimitReached(limits, now)) return { counted: false, used: cached.used(now) }
       if (ask.ahead && cached.covers(limits, now)) {
         cached.add()
-        this.#collect(key, ask, limits).forced++
+        this.#force(key, ask, limits, 1)
         this.#sendLater()
         return { counted: true, used: cached.used(now) }
       }
@@ -94,7 +98,7 @@ export class ClusterCounters implements Counting {
     const limits = limitsOf(ask)
     const key = keyOf(ask, limits)
     this.#cached.get(key)?.add(times)
-    this.#collect(key, ask, limits).forced += times
+    this.#force(key, ask, limits, times)
     queueMicrotask(() => this.#send())
   }
 
@@ -104,6 +108,12 @@ export class ClusterCounters implements Counting {
       this.#send()
       await this.#sending
     }
+  }
+
+  #force(key: string, ask: Ask, limits: CountRequest['limits'], times: number): void {
+    const pending = this.#collect(key, ask, limits)
+    pending.forced += times
+    pending.passed++
   }
 
   #collect(key: string, { table, api, identifier }: Ask, limits: CountRequest['limits']): PendingRequest {
@@ -116,6 +126,7 @@ export class ClusterCounters implements Counting {
       waiters: [],
       readers: [],
       forced: 0,
+      passed: 0,
     }
     this.#pending.set(key, pending)
     return pending
@@ -147,16 +158,28 @@ export class ClusterCounters implements Counting {
 
   async #sendBatch(batch: readonly PendingRequest[]): Promise<void> {
     const requestedAtMs = this.#clock.monotonic()
+    const hasBacklog = this.#pending.size > 0
     try {
       const results = await this.#count(batch.map(toCountRequest))
       for (const [i, pending] of batch.entries())
         this.#resolve(pending, results[i] as CountResult, requestedAtMs)
     } catch (error) {
-      for (const { waiters, readers } of batch)
-        for (const { reject } of [...waiters, ...readers]) reject(error)
+      for (const pending of batch) {
+        rejectCalls(pending, error)
+        this.#pluginCounters?.add('uncountedRequests', pending.passed)
+      }
+      if (hasBacklog) this.#rejectBacklog(error)
       this.#logThrottle.log('failed', (keptBack) =>
         this.#logger.warn('requests could not be counted', { error, keptBack }),
       )
+    }
+  }
+
+  /** Calls beyond a full batch would otherwise wait for one time limit after the other. */
+  #rejectBacklog(error: unknown): void {
+    for (const pending of this.#pending.values()) {
+      this.#waiting -= rejectCalls(pending, error)
+      if (pending.forced === 0) this.#pending.delete(pending.key)
     }
   }
 
@@ -183,6 +206,15 @@ interface PendingRequest {
   readonly readers: { resolve(used: PerPeriod<number>): void; reject(error: unknown): void }[]
   /** Calls that have passed before they were counted. */
   forced: number
+  /** The requests behind `forced`. A response can use up more than one call. */
+  passed: number
+}
+
+/** Rejects the calls that wait, and returns their number. */
+function rejectCalls({ waiters, readers }: PendingRequest, error: unknown): number {
+  const calls = [...waiters.splice(0), ...readers.splice(0)]
+  for (const { reject } of calls) reject(error)
+  return calls.length
 }
 
 /** By period, shortest first. */

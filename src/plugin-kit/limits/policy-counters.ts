@@ -1,7 +1,8 @@
 // Chooses the counters that a configuration for a route names: of this node, in Postgres or in Redis.
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { Counting, PluginHost } from '../../plugin-api/host.ts'
+import type { Counting } from '../../plugin-api/host.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { ClusterCounters } from './cluster-counters.ts'
 import { countInRedis, type RedisKey } from './redis-batch.ts'
 import { RedisConnection } from './redis-connection.ts'
@@ -22,11 +23,11 @@ const everywhere = '00000000-0000-0000-0000-000000000000'
 const redisPlace = memoize(({ route, service }: Row) => `${route ?? everywhere}:${service ?? everywhere}`)
 
 export class PolicyCounters {
-  readonly #host: PluginHost
+  readonly #host: NodeHost
   readonly #redisKey: RedisKey
   readonly #servers = new Map<string, RedisServer>()
 
-  constructor(host: PluginHost, redisKey: RedisKey) {
+  constructor(host: NodeHost, redisKey: RedisKey) {
     this.#host = host
     this.#redisKey = redisKey
   }
@@ -60,11 +61,12 @@ export class PolicyCounters {
   })
 
   #open(redis: RedisSettings, syncSeconds: number): RedisServer {
-    const { clock, logger } = this.#host
+    const { clock, logger, pluginCounters } = this.#host
     const connection = new RedisConnection(redis, this.#host)
     const counters = new ClusterCounters({
       clock,
       logger,
+      pluginCounters,
       count: countInRedis(connection, this.#redisKey, clock),
       ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),
     })

@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis'
 import type { Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
-import { openClient } from './redis-client.ts'
+import { openClient, replyInTime } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
 /** Time between attempts to reach a server that is away. No request waits for them. */
@@ -45,7 +45,8 @@ export class RedisConnection {
       const opened = this.#client
       const client = await opened
       try {
-        return (await client.eval(script, keys.length, ...keys, ...values)) as number[]
+        const reply = client.eval(script, keys.length, ...keys, ...values)
+        return (await replyInTime(reply, client, this.#settings, this.#host.clock)) as number[]
       } catch (error) {
         if (!ofReplica.test(describeError(error)))
           throw client.status === 'ready' ? error : this.#unusable(this.#cause ?? error)

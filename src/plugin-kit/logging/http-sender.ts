@@ -115,7 +115,7 @@ export class HttpSender implements RecordSender {
       tls: protocol === 'https:' ? { ...this.#tls(), servername: isIP(host) === 0 ? host : '' } : undefined,
       // A record that arrives twice does less harm than one that is lost.
       isRepeatable: true,
-      timeout: { totalMs: timeoutMs },
+      timeout: { attemptMs: timeoutMs },
       bodyBytesMax: this.#check ? checkedBytesMax : 0,
       acceptsPartialBody: true,
       wrapUnsent: (cause) => new NotSent(cause),

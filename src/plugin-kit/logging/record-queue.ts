@@ -4,7 +4,7 @@ import type { Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { LogFields } from '../../base/logs/logger.ts'
 import { Throttle } from '../../base/throttle.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { FailureLog } from '../failure-log.ts'
 
 /** Queued text while a receiver is slow or unreachable: some 10,000 records. Further records are dropped. */
@@ -106,7 +106,7 @@ export class PartlyRejected extends RejectedForGood {
 
 export class RecordQueue {
   readonly #sender: RecordSender
-  readonly #host: PluginHost
+  readonly #host: NodeHost
   readonly #dropped: FailureLog
   readonly #charsKept: number
   readonly #policy: QueuePolicy | undefined
@@ -129,7 +129,7 @@ export class RecordQueue {
   #usedAt = 0
   #closing: PromiseWithResolvers<void> | undefined
 
-  constructor(sender: RecordSender, host: PluginHost) {
+  constructor(sender: RecordSender, host: NodeHost) {
     const { receiver, charsKept = charsKeptByDefault, policy } = sender
     this.#charsKept = charsKept
     this.#policy = policy
@@ -173,11 +173,13 @@ export class RecordQueue {
   #enqueue(record: string): void {
     if (this.#policy) this.#makeRoom(record, this.#policy)
     if (this.#closing || this.#chars + record.length > this.#charsKept) {
+      this.#host.pluginCounters?.add('recordsDropped')
       this.#dropped.add(1, this.#policy && !this.#closing ? fullBytes : undefined)
       return
     }
     this.#queued.push(record)
     this.#chars += record.length
+    this.#host.pluginCounters?.add('recordsQueued')
   }
 
   #makeRoom({ length }: string, { recordsMax }: QueuePolicy): void {
@@ -287,10 +289,12 @@ export class RecordQueue {
   #drop(records: readonly string[], error: unknown): void {
     this.#release(records)
     const count = error instanceof PartlyRejected ? Math.min(error.count, records.length) : records.length
+    this.#host.pluginCounters?.add('recordsDropped', count)
     this.#dropped.add(count, error)
   }
 
   #release(records: readonly string[]): void {
     for (const { length } of records) this.#chars -= length
+    this.#host.pluginCounters?.add('recordsQueued', -records.length)
   }
 }

@@ -14,7 +14,7 @@ import {
 import type { Format } from '../../model/schema.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
+import { abortSignalOf, defineShippedPlugin } from '../../plugin-api/shipped.ts'
 import { removeOwnCopies } from '../../plugin-kit/auth/identity.ts'
 import { clientUrl, hasHiddenParent } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
@@ -81,6 +81,7 @@ export const forwardAuth = defineShippedPlugin({
         if (result.status >= 200 && result.status < 500) return result
         throw new Error(`status ${result.status}`)
       } catch (cause) {
+        if (cause instanceof Refusal) throw cause
         // The path can contain a token, which must not be logged.
         failures.add(1, new Error(`${call.url.origin}: ${(cause as Error).message}`, { cause }))
         throw new Refusal(503, 'The authorization service is unavailable')
@@ -91,7 +92,13 @@ export const forwardAuth = defineShippedPlugin({
       async access(request, config, { once }) {
         const headers = questionOf(request, config.request_headers)
         const method = config.preserve_method ? request.method : 'GET'
-        const call = { url: new URL(config.uri), method, headers, timeoutMs: config.timeout }
+        const call = {
+          url: new URL(config.uri),
+          method,
+          headers,
+          timeoutMs: config.timeout,
+          signal: abortSignalOf(request),
+        }
         const decision = await once(JSON.stringify([call.url, method, headers]), () => ask(call))
         const isApproved = decision.status < 300
         const forClient = isApproved ? ['Set-Cookie'] : [...alwaysForClient, ...config.client_headers]

@@ -44,6 +44,8 @@ export class Directory {
   /** The connection used last is taken first, so that the others expire. */
   #idle: Idle[] = []
   readonly #busy = new Set<DirectoryConnection>()
+  /** Binds that the server has answered. */
+  #answers = 0
   #stopped = false
 
   constructor(options: DirectoryOptions) {
@@ -66,11 +68,17 @@ export class Directory {
    * login (RFC 4513, 5.1.2).
    *
    * @param onInvalidName  called if the directory cannot read `dn`
+   * @param signal         ends the wait for a connection. A bind that has begun goes on, which saves its connection.
    * @throws {TroopError} `directory-away` if the server gives no clear answer
    */
-  async isRight(dn: string, password: string, onInvalidName?: () => void): Promise<boolean> {
+  async isRight(
+    dn: string,
+    password: string,
+    onInvalidName?: () => void,
+    signal?: AbortSignal,
+  ): Promise<boolean> {
     try {
-      const { code, diagnostic } = await this.#limiter.run(() => this.#bind(dn, password))
+      const { code, diagnostic } = await this.#inTurn(() => this.#bind(dn, password), signal)
       if (code === 0) return true
       if (code === 34) onInvalidName?.()
       if (refusals.has(code)) return false
@@ -88,6 +96,28 @@ export class Directory {
       connection.close()
     }
     for (const connection of this.#busy) connection.close()
+  }
+
+  /** A call waits for its turn as long as the server answers other calls, and fails after `timeoutMs` without any answer. */
+  async #inTurn(bind: () => Promise<Answer>, signal: AbortSignal | undefined): Promise<Answer> {
+    const { clock, timeoutMs } = this.#options
+    const late = new AbortController()
+    const watch = (answers: number): Timer =>
+      clock.after(timeoutMs, () => {
+        if (this.#answers > answers) timer = watch(this.#answers)
+        else late.abort(new Error(`no free connection within ${timeoutMs} ms`))
+      })
+    let timer = watch(this.#answers)
+    try {
+      const answer = await this.#limiter.run(
+        bind,
+        signal ? AbortSignal.any([signal, late.signal]) : late.signal,
+      )
+      this.#answers++
+      return answer
+    } finally {
+      timer.cancel()
+    }
   }
 
   async #bind(dn: string, password: string): Promise<Answer> {

@@ -4,10 +4,13 @@ import QuickLRU from 'quick-lru'
 import { ageMs, type ClockReading, readClocks } from '../../base/clock.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
+import { formatAddress } from '../../base/net/address.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
+import { abortSignalOf, type NodeHost } from '../../plugin-api/shipped.ts'
 import { decodePair, type Pair } from '../../plugin-kit/auth/credentials.ts'
 import { KeyedDigest } from '../../plugin-kit/auth/keyed-digest.ts'
+import { ClientLeft, SharedCall } from '../../plugin-kit/client-wait.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { boundedMs, connectionTimes } from '../../plugin-kit/logging/record-queues.ts'
 import { trustedContext } from '../../plugin-kit/trusted-context.ts'
@@ -24,7 +27,7 @@ interface Verified {
 }
 
 export class LdapAuthenticator {
-  readonly #host: PluginHost
+  readonly #host: NodeHost
   readonly #directories = new Map<string, Directory>()
   /** By keyed digests of settings and header value, so that memory holds no password. */
   readonly #verified = new QuickLRU<string, Verified>({ maxSize: cachedMax })
@@ -33,13 +36,13 @@ export class LdapAuthenticator {
     const { base_dn, attribute, header_type } = config
     return this.#digest.of(JSON.stringify([endpointOf(config), base_dn, attribute, header_type ?? null]))
   })
-  readonly #pending = new Map<string, Promise<Row | null>>()
+  readonly #pending = new Map<string, SharedCall<Row | null>>()
   /** Configurations with a logged naming problem. */
   readonly #reported = new WeakSet<JsonObject>()
   readonly #digest: KeyedDigest
   readonly #failures: FailureLog
 
-  constructor(host: PluginHost) {
+  constructor(host: NodeHost) {
     this.#host = host
     this.#digest = new KeyedDigest(host.random)
     const sentence = 'requests refused: directory cannot check credentials'
@@ -50,14 +53,17 @@ export class LdapAuthenticator {
    * Returns the credential that the header proves, or null. Only accepted ones are cached, for `cache_ttl`.
    * @throws {Refusal} 503 if the directory gives no clear answer, or if too many requests wait
    */
-  find(config: JsonObject, header: string): Row | null | Promise<Row | null> {
+  find(config: JsonObject, header: string, request: PluginRequest): Row | null | Promise<Row | null> {
     const question = this.#digest.of(`${this.#scopeOf(config)}${header}`)
     const known = this.#verified.get(question)
     if (known && ageMs(this.#host.clock, known.since) < Number(config.cache_ttl) * 1000) {
       return known.credential
     }
     const pair = parsePair(header, config)
-    return pair ? (this.#pending.get(question) ?? this.#ask(question, config, pair)) : null
+    if (!pair) return null
+    const open = this.#pending.get(question)
+    const call = open && !open.isAbandoned ? open : this.#start(question, config, pair)
+    return call.join(abortSignalOf(request))
   }
 
   stop(): void {
@@ -65,28 +71,41 @@ export class LdapAuthenticator {
     this.#failures.log()
   }
 
-  #ask(question: string, config: JsonObject, { username, password }: Pair): Promise<Row | null> {
+  #start(question: string, config: JsonObject, pair: Pair): SharedCall<Row | null> {
+    const call: SharedCall<Row | null> = new SharedCall((signal) =>
+      this.#ask(question, config, pair, signal).finally(() => {
+        if (this.#pending.get(question) === call) this.#pending.delete(question)
+      }),
+    )
+    this.#pending.set(question, call)
+    return call
+  }
+
+  async #ask(
+    question: string,
+    config: JsonObject,
+    { username, password }: Pair,
+    signal: AbortSignal,
+  ): Promise<Row | null> {
+    const { clock, calls } = this.#host
     const endpoint = endpointOf(config)
     const dn = buildDn(String(config.base_dn), String(config.attribute), username)
     const directory = this.#directoryAt(endpoint, config)
     if (directory.isCrowded) throw unavailable('Too many passwords are being checked')
     // Read before the request, so that the entry never outlives `cache_ttl`.
-    const since = readClocks(this.#host.clock)
-    const pending = directory
-      .isRight(dn, password, () => this.#reportInvalidName(config))
-      .then((isRight) => {
-        if (!isRight) return null
-        const credential = { id: idOf(endpoint, dn), username }
-        if (Number(config.cache_ttl) > 0) this.#verified.set(question, { since, credential })
-        return credential
-      })
-      .catch((error) => {
-        this.#failures.add(1, error)
-        throw unavailable('Credentials cannot be checked, because the directory does not answer')
-      })
-      .finally(() => this.#pending.delete(question))
-    this.#pending.set(question, pending)
-    return pending
+    const since = readClocks(clock)
+    const check = () =>
+      directory
+        .isRight(dn, password, () => this.#reportInvalidName(config), signal)
+        .catch((error: Error) => {
+          if (signal.aborted && error.cause === signal.reason) throw new ClientLeft()
+          this.#failures.add(1, error)
+          throw unavailable('Credentials cannot be checked, because the directory does not answer')
+        })
+    if (!(await (calls?.run(formatAddress(endpoint), check) ?? check()))) return null
+    const credential = { id: idOf(endpoint, dn), username }
+    if (Number(config.cache_ttl) > 0) this.#verified.set(question, { since, credential })
+    return credential
   }
 
   #directoryAt(endpoint: LdapEndpoint, config: JsonObject): Directory {

@@ -57,7 +57,7 @@ export class CertificateAuthenticator {
     }
     // The authorities come from the present tables, which must fit the configuration that the request was matched with.
     catalog.noteLookup?.()
-    return andThen(this.#verify(presented, config), (client) =>
+    return andThen(this.#verify(presented, config, request), (client) =>
       typeof client === 'string'
         ? this.#refuse(attempt, own, client, 'TLS certificate failed verification')
         : this.#identify(attempt, client),
@@ -72,12 +72,13 @@ export class CertificateAuthenticator {
   #verify(
     presented: readonly X509Certificate[],
     config: MtlsConfig,
+    request: PluginRequest,
   ): Client | string | Promise<Client | string> {
     const client = this.#verifierOf(config).verify(presented, this.#host.clock.now())
     const mode = config.revocation_check_mode
     if (typeof client === 'string' || mode === 'SKIP') return client
     this.#revocations ??= new Revocations(this.#host)
-    return andThen(this.#revocations.statusOf(client, config), (status) => {
+    return andThen(this.#revocations.statusOf(client, config, request), (status) => {
       if (status === 'revoked') return 'its issuer has revoked it'
       return status === 'unknown' && mode === 'STRICT'
         ? 'its issuer does not say whether it is revoked'

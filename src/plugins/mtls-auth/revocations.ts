@@ -5,6 +5,10 @@ import { describeError } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
 import { partAt, readElement } from '../../base/net/der.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { PluginRequest } from '../../plugin-api/request.ts'
+import { abortSignalOf } from '../../plugin-api/shipped.ts'
+import { SharedCall } from '../../plugin-kit/client-wait.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { type HttpCall, HttpClient } from '../../plugin-kit/http-client.ts'
 import type { Chain } from './chain.ts'
@@ -22,7 +26,7 @@ export interface RevocationConfig {
 
 interface Cached<T> {
   readonly value: T
-  /** On the monotonic clock; infinite while the value is fetched, so that requests share the call. */
+  /** On the monotonic clock. */
   readonly atMs: number
 }
 
@@ -35,7 +39,8 @@ export class Revocations {
   readonly #host: PluginHost
   readonly #http: HttpClient
   readonly #failures: FailureLog
-  readonly #statuses = new QuickLRU<string, Cached<Status | Promise<Status>>>({ maxSize: statusesMax })
+  readonly #statuses = new QuickLRU<string, Cached<Status>>({ maxSize: statusesMax })
+  readonly #calls = new Map<string, SharedCall<Status>>()
   readonly #lists = new QuickLRU<string, Cached<Promise<RevocationList>>>({ maxSize: listsMax })
 
   constructor(host: PluginHost) {
@@ -45,37 +50,49 @@ export class Revocations {
     this.#failures = new FailureLog(host, sentence, (calls) => ({ calls }))
   }
 
-  statusOf({ chain }: Client, config: RevocationConfig): Status | Promise<Status> {
+  /** @throws {Refusal} if the call cannot be sent or the client has left. Such a status is not kept, since `unknown` can pass. */
+  statusOf({ chain }: Client, config: RevocationConfig, request: PluginRequest): Status | Promise<Status> {
     const key = keyOf(chain)
     const known = this.#statuses.get(key)
     if (known && this.#isFresh(known, config)) return known.value
-    const asked = this.#ask(chain, config).then((status) => {
-      // An outage of the issuer must not bring a revoked certificate back.
-      const value = status === 'unknown' && known?.value === 'revoked' ? 'revoked' : status
-      this.#statuses.set(key, { value, atMs: this.#host.clock.monotonic() })
-      return value
-    })
-    this.#statuses.set(key, { value: asked, atMs: Number.POSITIVE_INFINITY })
-    return asked
+    const open = this.#calls.get(key)
+    const call = open && !open.isAbandoned ? open : this.#start(key, chain, config)
+    return call.join(abortSignalOf(request))
   }
 
   close(): void {
     this.#http.close()
   }
 
+  #start(key: string, chain: Chain, config: RevocationConfig): SharedCall<Status> {
+    const wasRevoked = this.#statuses.get(key)?.value === 'revoked'
+    const call: SharedCall<Status> = new SharedCall(async (signal) => {
+      const status = await this.#ask(chain, config, signal).finally(() => {
+        if (this.#calls.get(key) === call) this.#calls.delete(key)
+      })
+      // An outage of the issuer must not bring a revoked certificate back.
+      const value = status === 'unknown' && wasRevoked ? 'revoked' : status
+      this.#statuses.set(key, { value, atMs: this.#host.clock.monotonic() })
+      return value
+    })
+    this.#calls.set(key, call)
+    return call
+  }
+
   #isFresh({ atMs }: Cached<unknown>, config: RevocationConfig): boolean {
     return this.#host.clock.monotonic() - atMs < config.cert_cache_ttl
   }
 
-  async #ask(chain: Chain, config: RevocationConfig): Promise<Status> {
+  async #ask(chain: Chain, config: RevocationConfig, signal: AbortSignal): Promise<Status> {
     try {
       const responders = responderUrlsOf(chain[0]).filter(isHttp)
       const lists = listUrlsOf(chain[0]).filter(isHttp)
       const isRevoked =
-        (await this.#firstAnswer(responders, (url) => this.#askResponder(url, chain, config))) ??
+        (await this.#firstAnswer(responders, (url) => this.#askResponder(url, chain, config, signal))) ??
         (await this.#firstAnswer(lists, (url) => this.#searchList(url, chain, config)))
       if (isRevoked !== undefined) return isRevoked ? 'revoked' : 'good'
     } catch (error) {
+      if (error instanceof Refusal) throw error
       this.#failures.add(1, error)
     }
     return 'unknown'
@@ -89,18 +106,30 @@ export class Revocations {
       try {
         return await ask(url)
       } catch (error) {
+        if (error instanceof Refusal) throw error
         this.#failures.add(1, `${url}: ${describeError(error)}`)
       }
     }
     return undefined
   }
 
-  async #askResponder(url: string, chain: Chain, config: RevocationConfig): Promise<boolean> {
+  async #askResponder(
+    url: string,
+    chain: Chain,
+    config: RevocationConfig,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const headers = { 'content-type': 'application/ocsp-request' }
-    const response = await this.#fetch(url, config, { method: 'POST', headers, body: ocspRequest(chain) })
+    const response = await this.#fetch(url, config, {
+      method: 'POST',
+      headers,
+      body: ocspRequest(chain),
+      signal,
+    })
     return saysRevoked(response, chain, this.#host.clock.now())
   }
 
+  /** A list serves all certificates of its issuer, so its download outlasts the client. */
   async #searchList(url: string, [own, issuer]: Chain, config: RevocationConfig): Promise<boolean> {
     const { clock } = this.#host
     const key = `${issuer.fingerprint256} ${url}`
@@ -109,6 +138,7 @@ export class Revocations {
       const value = this.#fetch(url, config).then((bytes) => readRevocationList(bytes, url, issuer))
       list = { value, atMs: clock.monotonic() }
       this.#lists.set(key, list)
+      value.catch((error) => error instanceof Refusal && this.#lists.delete(key))
     }
     return isListed(await list.value, own, clock.now())
   }

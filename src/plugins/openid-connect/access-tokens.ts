@@ -7,9 +7,11 @@ import type { JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { abortSignalOf } from '../../plugin-api/shipped.ts'
 import { bearerTokens } from '../../plugin-kit/auth/bearer.ts'
 import type { Token } from '../../plugin-kit/auth/token.ts'
 import { isTime } from '../../plugin-kit/auth/token-times.ts'
+import { SharedCall } from '../../plugin-kit/client-wait.ts'
 import { queryValues, withoutParameter } from '../../plugin-kit/query.ts'
 import { GrantRefused } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
@@ -36,7 +38,7 @@ export class AccessTokens {
   readonly #issuers: Issuers
   readonly #clock: Clock
   readonly #resultsOf = memoize(
-    (_: Settings) => new QuickLRU<string, Introspected | Promise<Introspected>>({ maxSize: resultsMax }),
+    (_: Settings) => new QuickLRU<string, Introspected | SharedCall<Introspected>>({ maxSize: resultsMax }),
   )
   readonly #callers = new WeakMap<JsonObject, Caller>()
 
@@ -51,12 +53,12 @@ export class AccessTokens {
     return typeof screened === 'string' ? screened : undefined
   }
 
-  /** @throws {IssuerAway} */
-  verify(text: string, settings: Settings): Verdict | Promise<Verdict> {
+  /** @throws {IssuerAway} {Refusal} */
+  verify(text: string, settings: Settings, request: PluginRequest): Verdict | Promise<Verdict> {
     const screened = this.#screen(text, settings)
     if (typeof screened === 'string') return screened
     if (screened) return this.#verifySigned(screened, settings)
-    return andThen(this.#introspected(text, settings), ({ verdict }) =>
+    return andThen(this.#introspected(text, settings, request), ({ verdict }) =>
       typeof verdict === 'string'
         ? verdict
         : (faultOfTimes(verdict.claims, settings, this.#clock.now()) ?? verdict),
@@ -87,42 +89,48 @@ export class AccessTokens {
     })
   }
 
-  #introspected(text: string, settings: Settings): Introspected | Promise<Introspected> {
-    if (!settings.cache_introspection) return this.#introspect(text, settings)
+  #introspected(
+    text: string,
+    settings: Settings,
+    request: PluginRequest,
+  ): Introspected | Promise<Introspected> {
+    if (!settings.cache_introspection) return this.#introspect(text, settings, abortSignalOf(request))
     const results = this.#resultsOf(settings)
     // Strangers choose the length of their tokens, so the cache keeps digests.
     const key = hash('sha256', text, 'base64')
     const known = results.get(key)
-    if (known instanceof Promise || (known && known.until > this.#clock.monotonic())) return known
-    const flight = this.#introspect(detachText(text), settings)
-    results.set(key, flight)
-    flight.then(
+    if (known instanceof SharedCall) {
+      if (!known.isAbandoned) return known.join(abortSignalOf(request))
+    } else if (known && known.until > this.#clock.monotonic()) return known
+    const call = new SharedCall((signal) => this.#introspect(detachText(text), settings, signal))
+    results.set(key, call)
+    call.result.then(
       (result) => results.set(key, result),
-      () => results.delete(key),
+      () => results.peek(key) === call && results.delete(key),
     )
-    return flight
+    return call.join(abortSignalOf(request))
   }
 
-  async #introspect(accessToken: string, settings: Settings): Promise<Introspected> {
-    const verdict = await this.#judge(accessToken, settings)
+  async #introspect(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Introspected> {
+    const verdict = await this.#judge(accessToken, settings, signal)
     const keptMs = Math.min(settings.cache_ttl * 1000, typeof verdict === 'string' ? inactiveMs : Infinity)
     return { until: this.#clock.monotonic() + keptMs, verdict }
   }
 
-  async #judge(accessToken: string, settings: Settings): Promise<Verdict> {
+  async #judge(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Verdict> {
     const metadata = await this.#issuers.metadata(settings)
     if (!(settings.introspection_endpoint ?? metadata.introspection_endpoint))
       return 'it needs introspection, and the issuer has no endpoint for that'
-    const claims = await this.#ask(accessToken, settings)
+    const claims = await this.#ask(accessToken, settings, signal)
     if (claims.active !== true) return 'the issuer calls it inactive'
     if (claims.iss !== undefined && !isAllowedIssuer(settings, metadata, claims.iss))
       return 'it is of another issuer'
     return faultOfIntrospected(claims) ?? { claims, accessToken }
   }
 
-  async #ask(token: string, settings: Settings): Promise<JsonObject> {
+  async #ask(token: string, settings: Settings, signal: AbortSignal): Promise<JsonObject> {
     try {
-      return await new IssuerClient(this.#issuers, settings).introspect(token)
+      return await new IssuerClient(this.#issuers, settings, signal).introspect(token)
     } catch (error) {
       // An issuer calls a bad token inactive, so an error is about the gateway's own credentials.
       throw error instanceof GrantRefused

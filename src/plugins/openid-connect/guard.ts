@@ -194,7 +194,7 @@ export class Guard {
         if (reason) return this.#refuseToken(access, reason)
         return void tools.explain(`the token is verified with ${settings.issuer}`, 'unknown')
       }
-      return andThen(this.#tokens.verify(token, settings), (verdict) =>
+      return andThen(this.#tokens.verify(token, settings, access.request), (verdict) =>
         typeof verdict === 'string' ? this.#refuseToken(access, verdict) : this.#acceptToken(access, verdict),
       )
     })

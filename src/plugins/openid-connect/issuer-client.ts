@@ -1,6 +1,8 @@
 // The gateway as a client of an issuer. The library openid-client speaks the protocol, and is loaded at its first use.
 import type * as Library from 'openid-client'
 import type { JsonObject } from '../../base/json.ts'
+import { Refusal } from '../../plugin-api/plugin.ts'
+import type { HttpCall } from '../../plugin-kit/http-client.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import type { Issuers } from './issuers.ts'
 import { type Caller, clientIdOf, endpointsOf, type Settings } from './settings.ts'
@@ -25,12 +27,18 @@ type Call<Result> = (library: typeof Library, client: Library.Configuration) => 
 /** Without any leeway, every sign-in would fail if the issuer's clock were a second ahead. */
 const leewayMinSeconds = 30
 
-/** All methods throw {IssuerAway} or {GrantRefused}. */
+/** A code or a refresh token is valid once. An issuer that gets it twice may end the session, so the call must not be repeated. */
+const sentOnce = { isRepeatable: false, keepsAlive: false }
+
+/** All methods throw {IssuerAway} or {GrantRefused}, and with a signal also {Refusal}. */
 export class IssuerClient {
   readonly #issuers: Issuers
   readonly #settings: Settings
+  readonly #signal: AbortSignal | undefined
 
-  constructor(issuers: Issuers, settings: Settings) {
+  /** @param signal  ends the calls. Default: they run to their end, since their result must not be lost. */
+  constructor(issuers: Issuers, settings: Settings, signal?: AbortSignal) {
+    this.#signal = signal
     this.#issuers = issuers
     this.#settings = settings
   }
@@ -97,7 +105,7 @@ export class IssuerClient {
     const fetchingOnce: Call<Tokens> = (library, client) => {
       client[library.customFetch] = async (url, options) => {
         for (const [name, value] of Object.entries(fields)) (options.body as URLSearchParams).set(name, value)
-        response ??= await this.#fetch(url, options)
+        response ??= await this.#fetch(url, options, sentOnce)
         text ??= await response.text()
         return new Response(text || null, response)
       }
@@ -206,8 +214,12 @@ export class IssuerClient {
   }
 
   /** Node's own `fetch` knows neither the node's certificate authorities nor its clock. */
-  async #fetch(url: string, { method, headers, body }: Library.CustomFetchOptions): Promise<Response> {
-    const call = { url: new URL(url), method, headers, body: body?.toString() }
+  async #fetch(
+    url: string,
+    { method, headers, body }: Library.CustomFetchOptions,
+    how: Partial<HttpCall> = {},
+  ): Promise<Response> {
+    const call = { url: new URL(url), method, headers, body: body?.toString(), signal: this.#signal, ...how }
     const result = await this.#issuers.send(this.#settings, call)
     const fields = Object.entries(result.headers).map(([name, values = []]): [string, string] => [
       name,
@@ -250,7 +262,7 @@ type LibraryError = Error & {
 /** The library's errors carry tokens and claims, so only their texts are kept. */
 function ownError(failure: LibraryError): Error {
   const { cause, message, error, error_description, status } = failure
-  const away = [failure, cause].find((one) => one instanceof IssuerAway)
+  const away = [failure, cause].find((one) => one instanceof IssuerAway || one instanceof Refusal)
   const parts = [cause instanceof Error ? cause.message : message, status, error, error_description]
   return away ?? new GrantRefused(parts.filter(Boolean).join(': '))
 }

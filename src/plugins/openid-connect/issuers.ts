@@ -3,7 +3,7 @@ import QuickLRU from 'quick-lru'
 import { isObject, type JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { PluginHost } from '../../plugin-api/host.ts'
-import { andThen } from '../../plugin-api/plugin.ts'
+import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import { BadToken, type Token } from '../../plugin-kit/auth/token.ts'
 import { algorithmNames, publicKeyKind } from '../../plugin-kit/auth/token-algorithms.ts'
 import { TokenCache } from '../../plugin-kit/auth/token-cache.ts'
@@ -32,7 +32,9 @@ const algorithms = algorithmNames.filter((name) => publicKeyKind(name) !== undef
 
 export class Issuers {
   readonly #host: PluginHost
-  readonly #http: HttpClient
+  readonly #forClients: HttpClient
+  /** Has no bound on its calls. Otherwise strangers could keep a session from its refresh, and so from its end, with made-up tokens. */
+  readonly #forGateway: HttpClient
   readonly #failures: FailureLog
   readonly #tokens = new TokenCache({ algorithms, isAnyType: true })
   /** Configurations of one issuer share its documents, so a changed configuration works while the issuer is away. */
@@ -40,7 +42,9 @@ export class Issuers {
 
   constructor(host: PluginHost) {
     this.#host = host
-    this.#http = new HttpClient(host, host.outgoingProxy)
+    const { clock, authorities, outgoingProxy } = host
+    this.#forClients = new HttpClient(host, outgoingProxy)
+    this.#forGateway = new HttpClient({ clock, authorities }, outgoingProxy)
     this.#failures = new FailureLog(host, 'calls to an OpenID issuer failed', (calls) => ({ calls }))
   }
 
@@ -88,17 +92,21 @@ export class Issuers {
     })
   }
 
-  /** @throws {IssuerAway} also for a status by which the issuer says that it cannot answer now */
+  /**
+   * A call with a `signal` serves one client, and counts towards the bound of the worker.
+   * @throws {IssuerAway} also for a status by which the issuer says that it cannot answer now
+   * @throws {Refusal} at the bound, and if the client has left
+   */
   async send(settings: Settings, call: Omit<HttpCall, 'timeoutMs'>): Promise<HttpResult> {
-    const result = await this.#http
+    const result = await (call.signal ? this.#forClients : this.#forGateway)
       .send({
+        isRepeatable: true,
         ...call,
         timeoutMs: settings.timeout,
         skipsVerification: !settings.ssl_verify,
-        isRepeatable: true,
       })
       .catch((error: Error) => {
-        throw this.away(call.url, error.message)
+        throw error instanceof Refusal ? error : this.away(call.url, error.message)
       })
     if (result.status >= 500 || result.status === 429) throw this.away(call.url, `status ${result.status}`)
     return result
@@ -113,7 +121,8 @@ export class Issuers {
   }
 
   stop(): void {
-    this.#http.close()
+    this.#forClients.close()
+    this.#forGateway.close()
   }
 
   readonly #documentsOf = memoize((settings: Settings): Documents => {

@@ -1,9 +1,11 @@
 // The authorization code flow with PKCE. Until the issuer has answered, an attempt exists only in a cookie of the browser,
 // so anonymous requests write nothing.
+
 import { hash } from 'node:crypto'
 import type { PluginHost } from '../../plugin-api/host.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
+import { abortSignalOf } from '../../plugin-api/shipped.ts'
 import { clientUrl } from '../../plugin-kit/client-url.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { isGrpcCall } from '../../plugin-kit/grpc-call.ts'
@@ -84,11 +86,11 @@ export class SignIn {
     const spent = new AttemptCookies(request, settings, attempt.state).remove()
     const redirectUri = redirectUriOf(request, settings)
     try {
-      const grant = await new IssuerClient(this.#issuers, { ...settings, search_user_info }).redeem(
-        attempt,
-        redirectUri,
-        clientUrl(request).search,
-      )
+      const grant = await new IssuerClient(
+        this.#issuers,
+        { ...settings, search_user_info },
+        abortSignalOf(request),
+      ).redeem(attempt, redirectUri, clientUrl(request).search)
       const kept = earlier
         .filter(({ session }) => this.#issuers.isSameUser(session.grant.idToken, grant.idToken))
         .filter(({ session }) => !isOutgrown(session, origin))

@@ -1,8 +1,9 @@
 // Counts requests and refuses those beyond a limit, for both models.
 import { type Period, type PerPeriod, periods, perPeriod } from '../../base/calendar.ts'
-import type { Ask, Counting, Limits, PluginHost, Tally } from '../../plugin-api/host.ts'
+import type { Ask, Counting, Limits, Tally } from '../../plugin-api/host.ts'
 import type { AccessTools, Phases, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { takeOnce } from './request-tallies.ts'
 
@@ -26,7 +27,10 @@ export interface Decision {
   readonly at: number
 }
 
-export function limitRequests<Config>({ clock }: PluginHost, rules: LimitRules<Config>): Phases<Config> {
+export function limitRequests<Config>(
+  { clock, pluginCounters }: NodeHost,
+  rules: LimitRules<Config>,
+): Phases<Config> {
   const decisions = new PerRequest<Decision>()
   return {
     access(request, config, tools) {
@@ -37,8 +41,11 @@ export function limitRequests<Config>({ clock }: PluginHost, rules: LimitRules<C
         decisions.set(request, { limits, tally, isRefused, at: clock.now() })
         if (isRefused) throw rules.refusal(config)
       }
-      const fail = (error: unknown): undefined => void rules.onFailure(error, config)
       const { explain } = tools
+      const fail = (error: unknown): undefined => {
+        rules.onFailure(error, config)
+        if (!explain) pluginCounters?.add('uncountedRequests')
+      }
       if (explain) {
         const used = rules.countingOf(config).read(ask)
         const foresee = (used: PerPeriod<number>): undefined => {

@@ -68,7 +68,7 @@ export const responseRatelimiting = defineShippedPlugin({
       const [name, who] = identifier.split(' ')
       return `response-ratelimit:${api}:${who}:${startsAt}:${name}:${period}`
     })
-    return limitUsage(metrics.entity.name, {
+    return limitUsage(host, metrics.entity.name, {
       countingOf: (config) => counters.of(config),
       subjectOf: (request, config, { plugin }) => ({
         api: counters.placeOf(plugin, config),

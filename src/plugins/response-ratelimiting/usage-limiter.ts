@@ -6,6 +6,7 @@ import type { Ask, Counting, Limits } from '../../plugin-api/host.ts'
 import type { AccessTools, Phases } from '../../plugin-api/plugin.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginHeaders, PluginRequest } from '../../plugin-api/request.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import { limitsOf } from '../../plugin-kit/limits/limits.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 
@@ -32,6 +33,7 @@ export interface UsageRules<Config> {
 }
 
 export function limitUsage<Config extends UsageConfig>(
+  { pluginCounters }: NodeHost,
   table: string,
   rules: UsageRules<Config>,
 ): Phases<Config> {
@@ -50,12 +52,16 @@ export function limitUsage<Config extends UsageConfig>(
         tools.explain?.(quotas.map(({ name, leastLeft }) => `${leastLeft} of ${name} left`).join(', '))
         admit(request, config, quotas)
       }
+      const fail = (error: unknown): undefined => {
+        rules.onFailure(error, config)
+        if (!tools.explain) pluginCounters?.add('uncountedRequests')
+      }
       const counting = rules.countingOf(config)
       const reads = asks.map(({ ask }) => counting.read(ask))
       const isReady = (read: (typeof reads)[number]) => !(read instanceof Promise)
       return reads.every(isReady)
         ? decide(reads as PerPeriod<number>[])
-        : Promise.all(reads).then(decide, (error) => void rules.onFailure(error, config))
+        : Promise.all(reads).then(decide, fail)
     },
     headers(response, config, request) {
       const header = config.header_name ?? ''

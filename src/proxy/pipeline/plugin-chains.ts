@@ -5,6 +5,7 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import { tableOf } from '../../model/stored.ts'
 import type { VaultValues } from '../../plugin-api/host.ts'
 import type { Phases } from '../../plugin-api/plugin.ts'
+import { openInScope } from '../../plugin-api/plugin-scope.ts'
 import type { NodeHost, ShippedPlugin } from '../../plugin-api/shipped.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
@@ -63,7 +64,9 @@ export class PluginChains {
       try {
         const phases =
           shared?.phasesOf(plugin) ??
-          pluginActivity.track(plugin.name, () => plugin.open({ ...host, logger, tables }))
+          pluginActivity.track(plugin.name, () =>
+            openInScope(plugin, () => plugin.open({ ...host, logger, tables })),
+          )
         installed.set(plugin.name, { plugin, order, phases, configs: new WeakMap() })
       } catch (error) {
         void this.stop().catch(() => undefined)

@@ -1,5 +1,5 @@
 // Asks another service for the client's region, and names it to the upstream and to the client.
-import { definePlugin, HttpClient, PerRequest, Refusal } from 'troop'
+import { abortSignalOf, definePlugin, HttpClient, PerRequest, Refusal } from 'troop'
 
 const regions = new PerRequest<string>()
 
@@ -12,9 +12,12 @@ export default definePlugin({
       async access(request, config) {
         const url = new URL(config.url)
         url.searchParams.set('address', request.clientAddress)
-        const result = await client.send({ url, timeoutMs: 2000 }).catch((error) => {
-          host.logger.warn('the service of regions gives no answer', { reason: String(error) })
-        })
+        const result = await client
+          .send({ url, timeoutMs: 2000, signal: abortSignalOf(request) })
+          .catch((error) => {
+            if (error instanceof Refusal) throw error
+            host.logger.warn('the service of regions gives no answer', { reason: String(error) })
+          })
         if (result?.status !== 200) throw new Refusal(503, 'your region is unknown')
         const region = result.body.toString().trim()
         request.headers.set('X-Region', region)

@@ -75,7 +75,7 @@ const ofProcesses: readonly Fault[] = [
         import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
         export const plugin = definePlugin({
           name: 'fragile',
-          phases: { access() { setTimeout(() => { throw new Error('died as asked') }) } },
+          phases: { access() { setTimeout(() => process.exit(1)) } },
         })`,
     },
     async inflict(trial) {

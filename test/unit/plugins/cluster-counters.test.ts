@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { periods } from '../../../src/base/calendar.ts'
 import type { LogFields } from '../../../src/base/logs/logger.ts'
 import type { Tally } from '../../../src/plugin-api/host.ts'
+import { PluginCounters } from '../../../src/plugin-api/plugin-counters.ts'
 import type { CountRequest, CountResult } from '../../../src/plugin-kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugin-kit/limits/cluster-counters.ts'
 import { askFor } from '../../support/counting-suite.ts'
@@ -48,13 +49,15 @@ describe('cluster counters', () => {
   let clock: ManualClock
   let datastore: Datastore
   let counters: ClusterCounters
+  let pluginCounters: PluginCounters
   let lines: { sentence: string; fields: LogFields }[]
 
   beforeEach(() => {
     clock = new ManualClock()
     datastore = new Datastore()
     lines = []
-    counters = new ClusterCounters({ count: datastore.count, clock, logger: collect(lines) })
+    pluginCounters = new PluginCounters()
+    counters = new ClusterCounters({ count: datastore.count, clock, pluginCounters, logger: collect(lines) })
   })
 
   const take = (minute: number, more = {}) => counters.take(askFor({ minute }, more))
@@ -79,6 +82,25 @@ describe('cluster counters', () => {
     for (let i = 0; i < 500; i++) void take(30, { identifier: `caller-${i}` })
     for (let i = 0; i < 4; i++) await datastore.answer()
     expect(datastore.batches.map((asks) => asks.length)).deep.equal([1, 200, 200, 99])
+  })
+
+  it('fail the calls that wait behind a full batch together with it', async () => {
+    const taken = Array.from({ length: 1000 }, async (_, i) => take(30, { identifier: `caller-${i}` }))
+    const outcomes = Promise.allSettled(taken)
+    await datastore.fail()
+    await datastore.fail()
+    expect(datastore.batches.map((asks) => asks.length)).deep.equal([1, 200])
+    expect((await outcomes).filter(({ status }) => status === 'rejected')).length(1000)
+  })
+
+  it('count the requests that passed ahead of a batch that fails', async () => {
+    void ahead(30)
+    await datastore.answer()
+    void ahead(30)
+    void ahead(30)
+    clock.advance(100)
+    await datastore.fail()
+    expect(pluginCounters.get('uncountedRequests')).equal(2)
   })
 
   it('send a separate request for other limits', async () => {

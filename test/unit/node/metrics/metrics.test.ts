@@ -6,6 +6,7 @@ import { familyGroups } from '../../../../src/node/metrics/metric-families.ts'
 import { exposition } from '../../../../src/node/metrics/metrics.ts'
 import type { MetricsSnapshot } from '../../../../src/node/metrics/metrics-snapshot.ts'
 import { SeriesTable } from '../../../../src/node/workers/series-table.ts'
+import { PluginCounters } from '../../../../src/plugin-api/plugin-counters.ts'
 import { latencies } from '../../../../src/plugins/prometheus/metrics.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { SubjectCounts } from '../../../../src/proxy/stats/subject-counters.ts'
@@ -37,6 +38,7 @@ const snapshot: MetricsSnapshot = {
   jobFailures: [],
   droppedLines: 0,
   places: { held: 0, waiting: 0, fallbacks: 0, refused: { full: 0, timeout: 0, unanswered: 0 } },
+  plugins: new PluginCounters().all(),
   certificates: [{ entity: 'certificates', id: 'c', name: null, field: 'cert', endsAtMs: 1000 }],
   proxy: new ProxyCounters(),
   subjects: { api: new Map([['a', apiCounts(200)]]), route: new Map(), service: new Map() },

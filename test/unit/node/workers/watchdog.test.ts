@@ -42,6 +42,24 @@ describe('the watchdog of the workers', () => {
     pass(1000)
   })
 
+  it('suspects a thread from half of the limit on, until it continues', () => {
+    thread.loops = false
+    pass(2000)
+    expect(watchdog.suspects(thread)).equal(false)
+    pass(1000)
+    expect(watchdog.suspects(thread)).equal(true)
+    thread.loops = true
+    thread.pass(100)
+    expect(watchdog.suspects(thread)).equal(false)
+  })
+
+  it('does not suspect a thread that waits for the CPU', () => {
+    thread.loops = false
+    thread.doing = 'queues'
+    pass(4000)
+    expect(watchdog.suspects(thread)).equal(false)
+  })
+
   function pass(ms: number): void {
     for (let passed = 0; passed < ms; passed += 100) {
       thread.pass(100)

@@ -55,3 +55,26 @@ describe('a receiver that asks for a pause', () => {
       }
     })
 })
+
+describe('a receiver that resets a reused connection', () => {
+  it('has the whole time limit for the repetition', async () => {
+    const receiver = await new Upstream().start()
+    const clock = new ManualClock()
+    const options = { endpoint: receiver.url, method: 'POST', headers: ['Host', 'test'], clock }
+    const sender = new HttpSender({ ...options, timeoutMs: 1000, keepaliveMs: 60_000 }, () => ({}))
+    try {
+      await sender.send(['a'])
+      let attempts = 0
+      receiver.answer = ({ socket }, response) => {
+        clock.advance(900)
+        if (++attempts === 1) socket.destroy()
+        else response.end()
+      }
+      await sender.send(['b'])
+      expect(attempts).equal(2)
+    } finally {
+      sender.close()
+      await receiver.stop()
+    }
+  })
+})

@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
+import { PluginCounters } from '../../../../src/plugin-api/plugin-counters.ts'
 import {
   NotSent,
   type QueuePolicy,
@@ -79,6 +80,7 @@ describe('RecordQueue', () => {
   let lines: { sentence: string; fields: LogFields }[]
   let carrier: ScriptedCarrier
   let queue: RecordQueue
+  let pluginCounters: PluginCounters
 
   beforeEach(() => start())
 
@@ -86,9 +88,11 @@ describe('RecordQueue', () => {
     clock = new ManualClock()
     lines = []
     carrier = new ScriptedCarrier(options)
+    pluginCounters = new PluginCounters()
     queue = new RecordQueue(carrier, {
       ...{ clock, logger: collect(lines), random: systemRandom, counters: testCounters() },
       writer: noWriter,
+      pluginCounters,
     })
   }
 
@@ -110,6 +114,17 @@ describe('RecordQueue', () => {
     await carrier.settle()
     expect(carrier.carried).deep.equal([['a'], ['b'], ['c']])
     expect(lines).deep.equal([])
+  })
+
+  it('counts the records that wait, and those that are dropped or end with their worker', async () => {
+    start({ charsKept: 3 })
+    append('a', 'b', 'c', 'd')
+    expect(pluginCounters.all()).include({ recordsQueued: 3, recordsDropped: 1 })
+    await carrier.settle()
+    await carrier.settle(new Rejected('refused'))
+    expect(pluginCounters.all()).include({ recordsQueued: 1, recordsDropped: 2 })
+    pluginCounters.resetGauges()
+    expect(pluginCounters.all()).include({ recordsQueued: 0, recordsDropped: 3 })
   })
 
   it('sends concurrently only while the receiver accepts records', async () => {
