@@ -17,6 +17,8 @@ export interface ProbeContext {
   readonly clock: Clock
   /** False if only probes and operators bring an address back. */
   readonly hasTrials: boolean
+  /** A probe or a request has failed. */
+  onFailure(address: MonitoredAddress, outcome: Outcome): void
   /** A probe has changed the verdict. */
   onVerdict(address: MonitoredAddress, outcome: Outcome): void
   /** A probe has got a status that is in neither list, and that differs from the last such status. */
@@ -85,6 +87,7 @@ export class MonitoredAddress {
     if (outcome.report === 'success') return
     const at = this.#context().clock.now()
     this.lastFailure = { at, by, failure: outcome.report, reason: outcome.reason }
+    this.#context().onFailure(this, outcome)
   }
 
   /** Begins or ends an outage, as the verdict says. */

@@ -131,6 +131,7 @@ export class MonitoredUpstream {
       hasTrials,
       limiter: new ConcurrencyLimiter(probe.concurrency),
       tls: () => tlsFor(balancer.clientCertificate),
+      onFailure: ({ state }, outcome) => this.#deps.resolver.onFailure(state.host, outcome),
       onVerdict: (address, outcome) => this.onVerdict(address, 'probe', outcome),
       onUnlisted: (address, status) =>
         this.#deps.logger.warn('a probe got a status that is in neither list of http_statuses', {

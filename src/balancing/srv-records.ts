@@ -1,5 +1,6 @@
 // Turns the SRV records of a name (RFC 2782) into addresses.
 import type { LookupAddress, SrvRecord } from 'node:dns'
+import { preferredAddresses } from '../base/net/preferred-addresses.ts'
 
 /** Caches as long as records live. */
 export interface NameResolver {
@@ -7,6 +8,8 @@ export interface NameResolver {
   resolve(host: string): Promise<readonly LookupAddress[]>
   /** Returns the SRV records with the lowest priority, or none. */
   resolveServices(host: string): Promise<readonly SrvRecord[]>
+  /** Lets the records of `host` expire. Returns false if it did so a moment ago. */
+  askAgain?(host: string): boolean
 }
 
 export interface ResolvedAddress {
@@ -24,15 +27,9 @@ export async function resolveRecords(
     const service = { name, port, weight: Math.max(1, weight) }
     // The name in a record is complete, and the dot keeps search domains away.
     const addresses = await resolver.resolve(`${name}.`).catch(() => [])
-    return preferred(addresses).map(({ address }) => ({ address, service }))
+    return preferredAddresses(addresses).map(({ address }) => ({ address, service }))
   })
   return (await Promise.all(found)).flat()
-}
-
-/** Both families usually lead to the same servers, and IPv6 often nowhere. */
-export function preferred(addresses: readonly LookupAddress[]): readonly LookupAddress[] {
-  const ipv4 = addresses.filter(({ family }) => family === 4)
-  return ipv4.length > 0 ? ipv4 : addresses
 }
 
 /**

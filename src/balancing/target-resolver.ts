@@ -2,7 +2,9 @@
 import { isIP } from 'node:net'
 import type { Clock, Timer } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import { type NameResolver, preferred, type ResolvedAddress, resolveRecords } from './srv-records.ts'
+import { preferredAddresses } from '../base/net/preferred-addresses.ts'
+import type { Outcome } from './health.ts'
+import { type NameResolver, type ResolvedAddress, resolveRecords } from './srv-records.ts'
 
 interface FollowedName {
   addresses: readonly ResolvedAddress[] | undefined
@@ -57,6 +59,15 @@ export class TargetResolver {
     }
   }
 
+  /** Looks up a name again after a connection to it has failed, since its server may have moved. The resolver limits how often. */
+  onFailure(host: string, { report }: Outcome): void {
+    if (report !== 'tcp' && report !== 'timeout') return
+    const name = this.#names.get(host)
+    // With `use_srv_name`, the host is the name in an SRV record, and the next refresh finds its addresses.
+    if (!name) this.#resolver.askAgain?.(`${host}.`)
+    else if (this.#resolver.askAgain?.(host)) void this.#refresh(host, name)
+  }
+
   stop(): void {
     this.#timer?.cancel()
     this.#names.clear()
@@ -97,7 +108,7 @@ export class TargetResolver {
     // The name may have plain addresses, too, where nothing listens on the target's own port.
     if (services.status === 'rejected' && before?.[0]?.service) throw services.reason
     if (addresses.status === 'rejected') throw addresses.reason
-    return preferred(addresses.value).map(({ address }) => ({ address, service: undefined }))
+    return preferredAddresses(addresses.value).map(({ address }) => ({ address, service: undefined }))
   }
 }
 

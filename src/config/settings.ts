@@ -502,6 +502,18 @@ export const settings = {
     default: true,
     help: 'Lets a [trial request](overload.md#retries-and-faulty-targets) bring back a target that failed requests have taken out, if no probe would. With `off`, the target stays out until you mark it as healthy.',
   },
+  'proxy.upstream_connections_max': {
+    type: 'number',
+    defaultText: '`proxy.connections_max`, at least 4096',
+    minimum: 1,
+    help: 'Connections of a worker to one service or target, WebSockets and event streams included. Further requests wait for one until their `connect_timeout`.',
+  },
+  'proxy.upstream_requests_max': {
+    type: 'number',
+    default: 10_000,
+    minimum: 0,
+    help: 'Requests after which a connection to a service is replaced; 0 means no limit. Lower spreads requests sooner over servers behind one address, and takes more handshakes.',
+  },
   'proxy.fast_lane': {
     type: 'boolean',
     default: true,
@@ -775,6 +787,30 @@ export const settings = {
     type: 'file',
     defaultText: '`/etc/hosts`',
     help: 'File in which the names of upstreams are looked up first.',
+  },
+  'dns.valid_ttl': {
+    type: 'duration',
+    minimum: '0ms',
+    defaultText: 'the time to live of each record',
+    help: "Time for which an answer of the name servers is used. Shorter finds a replaced container sooner, and takes more queries; Docker's name server gives 600 s.",
+  },
+  'dns.stale_ttl': {
+    type: 'duration',
+    minimum: '0ms',
+    defaultText: 'no limit',
+    help: 'Time after their expiry for which the addresses of a service stay in use while the name servers fail.',
+  },
+  'dns.not_found_ttl': {
+    type: 'duration',
+    default: '5s',
+    minimum: '0ms',
+    help: 'Time before a name that does not exist is looked up again.',
+  },
+  'dns.error_ttl': {
+    type: 'duration',
+    default: '0ms',
+    minimum: '0ms',
+    help: 'Time before a lookup is repeated that the name servers have failed or not answered. For a name with known addresses, it is at least 1 s.',
   },
   'log.keep_days': {
     type: 'number',

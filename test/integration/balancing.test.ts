@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { constants, createServer as createHttp2Server, type ServerHttp2Session } from 'node:http2'
 import https from 'node:https'
-import type { AddressInfo, LookupFunction } from 'node:net'
+import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import type { Balancer } from '../../src/balancing/balancer.ts'
 import { Balancing } from '../../src/balancing/balancing.ts'
@@ -375,6 +375,24 @@ describe('balancing', () => {
     await until(() => addressesOfFirst() === 2)
   })
 
+  /** Gives the upstream a target whose name has moved from a dead address to the first server, long before its expiry. */
+  async function moveTarget(row: Parameters<typeof upstreamRow>[1] = {}): Promise<void> {
+    dns.names.set('a.test', { addresses: ['127.0.0.9'], ttlSeconds: 600 })
+    update(targetRows({ [`a.test:${targets[0]?.port}`]: 1 }), row)
+    await until(() => [...monitor.upstreams][0]?.targets[0]?.addresses.length === 1)
+    dns.names.set('a.test', { addresses: ['127.0.0.1'], ttlSeconds: 600 })
+  }
+
+  it('retries at the new address of a target that has refused the connection', async () => {
+    await moveTarget()
+    expect((await send()).status).to.equal(200)
+  })
+
+  it('finds the new address of a target whose probes fail', async () => {
+    await moveTarget({ healthchecks: { active: { healthy: { interval: 0.02 } } } })
+    await until(() => targets[0]?.probes.length !== 0)
+  })
+
   /** Gives `web.test` a record for each target, and no address unless one is given. */
   function addRecords(addresses: readonly string[] = []): void {
     const services = targets.map(({ port }) => ({ name: 'node.test', priority: 1, weight: 1, port }))
@@ -418,11 +436,12 @@ describe('balancing', () => {
   function refuseAllNames(): readonly string[] {
     const refused: string[] = []
     const refusal = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' })
-    const lookup: LookupFunction = (host, _options, done) => {
+    const resolve = resolver.resolve.bind(resolver)
+    resolver.resolve = async (host) => {
+      if (host !== 'web.test') return resolve(host)
       refused.push(host)
-      setImmediate(done, refusal, '')
+      throw refusal
     }
-    Object.assign(resolver, { lookup })
     return refused
   }
 

@@ -11,7 +11,11 @@ import { resolveRecords } from '../../src/balancing/srv-records.ts'
 import type { Clock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { canConnect } from '../../src/proxy/outbound/can-connect.ts'
-import { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
+import {
+  briefWaitMs,
+  HostResolver,
+  type HostResolverOptions,
+} from '../../src/proxy/outbound/host-resolver.ts'
 import { DnsServer } from '../support/dns-server.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway } from '../support/gateway.ts'
@@ -36,9 +40,9 @@ describe('host resolver', () => {
     await rm(dir, { recursive: true })
   })
 
-  function namesOn(clock: Clock, timeoutMs = 5000): HostResolver {
+  function namesOn(clock: Clock, timeoutMs = 5000, options: Partial<HostResolverOptions> = {}): HostResolver {
     const files = { hostsFile: join(dir, 'hosts'), resolvFile: join(dir, 'resolv.conf') }
-    return new HostResolver({ clock, servers: [dns.address], timeoutMs, ...files })
+    return new HostResolver({ clock, servers: [dns.address], timeoutMs, ...files, ...options })
   }
 
   /** Each goes with one about IPv6. */
@@ -208,6 +212,48 @@ describe('host resolver', () => {
     })
   }
 
+  it('waits briefly once for an expired name, however many search domains are silent', async () => {
+    const all = ['svc.a.test', 'svc.b.test', 'svc.c.test', 'svc']
+    await writeFile(join(dir, 'resolv.conf'), 'search a.test b.test c.test')
+    dns.names.set('svc.c.test', { addresses: ['10.0.0.1'], ttlSeconds: 1 })
+    await addresses('svc')
+    for (const name of all) dns.names.set(name, 'silence')
+    dns.asked.length = 0
+    clock.advance(1000)
+    const first = addresses('svc')
+    await until(() => questions().length > 0)
+    clock.advance(briefWaitMs)
+    expect([await first, await addresses('svc')]).deep.equal([['10.0.0.1'], ['10.0.0.1']])
+    await until(() => new Set(questions()).size === all.length)
+    expect(names.counters.get('dnsStale')).equal(2)
+  })
+
+  it('takes the times to live from its options', async () => {
+    names = namesOn(clock, 5000, { validMs: 2000, staleMs: 3000, errorMs: 4000, notFoundMs: 30_000 })
+    const later = async (ms: number, answer?: string) => {
+      if (answer) dns.names.set('a.test', { addresses: [answer], ttlSeconds: 600 })
+      clock.advance(ms)
+      return addresses('a.test').then(String, (error) => error.code)
+    }
+    expect([await later(0), await later(29_999, '10.0.0.1')]).deep.equal(['ENOTFOUND', 'ENOTFOUND'])
+    expect([await later(1), await later(1999, '10.0.0.2')]).deep.equal(['10.0.0.1', '10.0.0.1'])
+    expect(await later(1)).equal('10.0.0.2')
+    dns.names.set('a.test', 'server failure')
+    expect([await later(4999), await later(1)]).deep.equal(['10.0.0.2', 'ESERVFAIL'])
+    expect([await later(3999, '10.0.0.3'), await later(1)]).deep.equal(['ESERVFAIL', '10.0.0.3'])
+    expect([names.counters.get('dnsFailed'), names.counters.get('dnsStale')]).deep.equal([2, 1])
+  })
+
+  it('asks again after `expireAll`, and keeps the known address if the name server fails', async () => {
+    for (const address of ['10.0.0.1', '10.0.0.2']) {
+      dns.names.set('a.test', { addresses: [address], ttlSeconds: 600 })
+      expect(await addresses('a.test')).deep.equal([address])
+      names.expireAll()
+    }
+    dns.names.set('a.test', 'server failure')
+    expect(await addresses('a.test')).deep.equal(['10.0.0.2'])
+  })
+
   it('rejects an unknown name while the DNS server is unavailable, and queries it again each time', async () => {
     dns.names.set('a.test', 'server failure')
     expect(await codeFor('a.test')).equal('ESERVFAIL')
@@ -301,8 +347,8 @@ describe('host resolver', () => {
       dns.names.set('up.test', { addresses: ['127.0.0.3', '127.0.0.1', '127.0.0.2'], ttlSeconds: 60 })
       const answers: unknown[] = []
       for (let i = 0; i < 6; i++) answers.push(await answer())
-      expect(answers.filter((one) => one === '127.0.0.1')).length(4)
-      expect(answers.filter((one) => one === '127.0.0.2')).length(2)
+      expect(answers.filter((one) => one === '127.0.0.1')).length(3)
+      expect(answers.filter((one) => one === '127.0.0.2')).length(3)
     })
 
     it('responds with 502 and a reason if the DNS server never responds @slow', async () => {

@@ -1,12 +1,13 @@
 // Which kept connection a request gets that can't be sent again, on real sockets and a clock that stands still.
 import { once } from 'node:events'
 import http from 'node:http'
-import net, { type AddressInfo, type LookupFunction, type Socket } from 'node:net'
+import net, { type AddressInfo, type Socket } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
 import { parseUpstreamUrl } from '../../src/kong08/entities/upstream-url.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import type { UpstreamUrl } from '../../src/proxy/http/upstream.ts'
-import type { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
+import { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../src/proxy/outbound/http-outbound.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { until } from '../support/log.ts'
@@ -126,8 +127,9 @@ describe('kept upstream connections', () => {
   for (const state of ['idle', 'in use']) {
     it(`closes a kept connection ${state} when the upstream's name has other addresses`, async () => {
       let address = '127.0.0.1'
-      const lookup: LookupFunction = (_host, _options, done) => done(null, [{ address, family: 4 }])
-      outbound = new HttpOutbound({ clock, resolver: { lookup } as HostResolver })
+      const resolver = new HostResolver({ clock })
+      resolver.resolve = async () => [{ address, family: 4 }]
+      outbound = new HttpOutbound({ clock, resolver })
       const { port } = server.address() as AddressInfo
       upstream = parseUpstreamUrl(`http://moves.test:${port}`) as UpstreamUrl
       expect(await send('GET')).equal(1)
@@ -140,7 +142,9 @@ describe('kept upstream connections', () => {
       const last = send('GET')
       if (state === 'idle') await last
       address = '127.0.0.2'
-      clock.advance(10_000)
+      clock.advance(5000)
+      await setImmediate()
+      clock.advance(1000)
       resolve()
       expect(await last).equal(1)
       await until(() => sockets[0]?.destroyed === true)

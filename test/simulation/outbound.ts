@@ -73,6 +73,7 @@ export class SimulatedOutbound implements Outbound {
         ...{ upstreams: new TargetUpstreams(), clock, random },
       },
       tlsFault: () => undefined,
+      isAskingAgain: () => false,
       createAttempt: (owner) => new HttpExchange(http, this.#poolFor(owner.request), owner),
     }
   }
@@ -125,7 +126,7 @@ export class SimulatedOutbound implements Outbound {
       },
     }
     const pool = {
-      ...{ openRequests: 0, traits: { isHttp10: false }, cancel: () => undefined },
+      ...{ openRequests: 0, traits: { isHttp10: false }, cancel: () => undefined, onFailure() {} },
       acquire: (waiter: ConnectionWaiter) => waiter.onConnection(connection as unknown as UpstreamConnection),
     }
     return pool as unknown as Pool

@@ -78,6 +78,7 @@ export class TimedService {
       const balancing = new Balancing({ end: this.monitor.connect(i + 1), worker: i + 1, random, clock })
       return {
         ...{ timeouts: defaultTimeouts, counters, tlsFault: () => undefined },
+        isAskingAgain: () => false,
         retryBudget: hasBudget ? new RetryBudget(budget, clock) : undefined,
         balancing: {
           find: ({ host }) => balancing.find(host),

@@ -136,6 +136,15 @@ describe("a node with Kong's variables", () => {
     expect(await outcomes()).to.deep.equal([true, false, true, false])
   })
 
+  it('asks the name server again after a reload', async () => {
+    expect((await node.call('/by-dns')).status).to.equal(200)
+    dns.names.delete('by-dns.test')
+    const from = node.output.length
+    node.signal('SIGHUP')
+    await node.logged(/"msg":"reloaded"/, from)
+    expect((await node.call('/by-dns')).status).to.equal(503)
+  })
+
   it('shows in troop check which variable gave a setting', async () => {
     const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
     const output = await runProgram(

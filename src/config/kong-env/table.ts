@@ -3,6 +3,7 @@
 import { isAbsolute, join } from 'node:path'
 import { splitList } from '../../base/list.ts'
 import type { SettingName } from '../settings.ts'
+import { dnsRows } from './dns-rows.ts'
 import { luaRows } from './lua-rows.ts'
 import { directiveRow, tuning } from './nginx-rows.ts'
 import { pageRows } from './page-rows.ts'
@@ -48,8 +49,8 @@ const listenerRows: Record<string, Row> = {
   PORT_MAPS: setting('port_maps'),
   HEADERS: { ...setting('headers', 'An empty value means `off`.'), readsEmpty: true },
   HEADERS_UPSTREAM: { ...setting('headers_upstream'), readsEmpty: true },
-  ...each('DNS_RESOLVER RESOLVER_ADDRESS', setting('dns.servers')),
-  ...each('DNS_HOSTSFILE RESOLVER_HOSTS_FILE', setting('dns.hosts_file')),
+  ...dnsRows,
+  UPSTREAM_KEEPALIVE_MAX_REQUESTS: setting('proxy.upstream_requests_max'),
 }
 
 const logRows: Record<string, Row> = {
@@ -100,13 +101,7 @@ const nodeRows: Record<string, Row> = {
   ANONYMOUS_REPORTS: unlessOff(unneeded('Troop sends no reports')),
   ...each('KIC NODE_ID HOST_PORTS', unneeded('it only concerns the bookkeeping of Kong')),
   ...each(
-    `DNS_ORDER DNS_VALID_TTL DNS_STALE_TTL DNS_CACHE_SIZE DNS_NOT_FOUND_TTL DNS_ERROR_TTL DNS_NO_SYNC NEW_DNS_CLIENT
-     RESOLVER_FAMILY RESOLVER_VALID_TTL RESOLVER_STALE_TTL RESOLVER_LRU_CACHE_SIZE RESOLVER_MEM_CACHE_SIZE
-     RESOLVER_ERROR_TTL`,
-    unneeded('Troop keeps an address for its time to live, and longer while the name servers fail'),
-  ),
-  ...each(
-    `CLIENT_BODY_BUFFER_SIZE UPSTREAM_KEEPALIVE_POOL_SIZE UPSTREAM_KEEPALIVE_MAX_REQUESTS
+    `CLIENT_BODY_BUFFER_SIZE UPSTREAM_KEEPALIVE_POOL_SIZE
      UPSTREAM_KEEPALIVE_IDLE_TIMEOUT LUA_SOCKET_POOL_SIZE LUA_MAX_REQ_HEADERS LUA_MAX_RESP_HEADERS LUA_MAX_URI_ARGS
      LUA_MAX_POST_ARGS LMDB_ENVIRONMENT_PATH LMDB_MAP_SIZE WORKER_EVENTS_MAX_PAYLOAD DEDICATED_CONFIG_PROCESSING
      OPENRESTY_PATH`,

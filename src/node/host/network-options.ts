@@ -1,14 +1,30 @@
-// The settings for name resolution and for the TLS of listeners, as the options of the parts that use them.
+// The settings for name resolution, for connections to services and for the TLS of listeners, as the options of the parts that use them.
 import type { Clock } from '../../base/clock.ts'
-import type { Config } from '../../config/config.ts'
+import type { Config, PublicConfig } from '../../config/config.ts'
 import type { TlsPolicy } from '../../proxy/inbound/tls-server.ts'
 import { HostResolver } from '../../proxy/outbound/host-resolver.ts'
+import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 
-export function createResolver(
-  { 'dns.servers': servers, 'dns.hosts_file': hostsFile }: Pick<Config, 'dns.servers' | 'dns.hosts_file'>,
-  clock: Clock,
-): HostResolver {
-  return new HostResolver({ clock, ...(servers.length > 0 && { servers }), ...(hostsFile && { hostsFile }) })
+export function createResolver(config: PublicConfig, clock: Clock, counters?: ProxyCounters): HostResolver {
+  const { 'dns.servers': servers, 'dns.hosts_file': hostsFile } = config
+  return new HostResolver({
+    clock,
+    ...(servers.length > 0 && { servers }),
+    ...(hostsFile && { hostsFile }),
+    ...(counters && { counters }),
+    validMs: config['dns.valid_ttl'],
+    staleMs: config['dns.stale_ttl'],
+    notFoundMs: config['dns.not_found_ttl'],
+    errorMs: config['dns.error_ttl'],
+  })
+}
+
+/** Without a setting, each client may have a connection to the same service. */
+export function poolLimitsOf(config: PublicConfig): { socketsMax: number; requestsMax: number } {
+  return {
+    socketsMax: config['proxy.upstream_connections_max'] ?? Math.max(4096, config['proxy.connections_max']),
+    requestsMax: config['proxy.upstream_requests_max'] || Number.POSITIVE_INFINITY,
+  }
 }
 
 export function tlsPolicyOf(config: Pick<Config, 'ssl_min_version' | 'ssl_ciphers'>): TlsPolicy {

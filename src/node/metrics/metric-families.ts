@@ -91,6 +91,16 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Requests that used an already open connection.',
         ({ proxy }) => proxy.get('upstreamReused'),
       ),
+      counter(
+        'dns_lookups_failed_total',
+        'Lookups of the addresses of services and targets that the name servers failed or did not answer.',
+        ({ proxy, targetLookups }) => proxy.get('dnsFailed') + targetLookups.get('dnsFailed'),
+      ),
+      counter(
+        'dns_stale_answers_total',
+        'Times that expired addresses were used, because the name servers failed or were late.',
+        ({ proxy, targetLookups }) => proxy.get('dnsStale') + targetLookups.get('dnsStale'),
+      ),
       counters(
         ['reason'],
         'refused_total',

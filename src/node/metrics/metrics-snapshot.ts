@@ -29,6 +29,8 @@ export interface MetricsSnapshot {
   readonly proxy: ProxyCounters
   /** By name, see subject-series.ts. */
   readonly subjects: Readonly<Record<SubjectKind, ReadonlyMap<string, SubjectCounts>>>
+  /** The counters of the main thread's resolver, which follows the names of targets. */
+  readonly targetLookups: ProxyCounters
   /** Of all targets of upstreams. */
   readonly targets: readonly TargetState[]
   /** Stored rows that this node can't run. */

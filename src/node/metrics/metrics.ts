@@ -29,6 +29,7 @@ export interface MetricsDeps {
   readonly places: { readonly counts: MetricsSnapshot['places'] }
   readonly logs: { readonly dropped: number }
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
+  readonly targetLookups: MetricsSnapshot['targetLookups']
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
   readonly history: HistoryReach
   readonly assumesNoLag: boolean
@@ -91,6 +92,7 @@ export class Metrics {
       uptimeMs: clock.monotonic() - startedAtMs,
       proxy: workers.counters(),
       subjects: workers.subjectCounts(),
+      targetLookups: this.#deps.targetLookups,
       targets: [...upstreams.upstreams].flatMap(statesOf),
       closedRows: problems.problems.filter(({ closes }) => closes).length,
       certificates: problems.certificates.slice(0, certificatesMax),

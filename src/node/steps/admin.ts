@@ -36,6 +36,7 @@ function createMetrics(node: WithJobs): Metrics {
     workers,
     version,
     upstreams,
+    targetLookups: node.resolver.counters,
     problems,
     logs,
     history: node.historyReach,

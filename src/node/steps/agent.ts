@@ -7,6 +7,7 @@ import type { ClusterOptions } from '../../cluster/cluster.ts'
 import { parseKeys } from '../../cluster/transport/keys.ts'
 import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { appliedNames, type Config } from '../../config/config.ts'
+import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { LostChangesFiles } from '../admin/lost-changes-files.ts'
 import { pluginAnswers } from '../admin/plugin-hosts.ts'
 import { endRequestsAnswers } from '../admin/request-ender.ts'
@@ -30,6 +31,8 @@ import { assumesNoLag, cacheBytesOf, retentionOf } from './node-setup.ts'
 export interface WithAgent extends WithDatabase {
   readonly agent: Agent
   readonly upstreams: HealthMonitor
+  /** Resolves the names of targets. Each worker has a resolver of its own for services. */
+  readonly resolver: HostResolver
   readonly targetMarks: TargetMarks
   readonly places: NodePlaces
   readonly lostChanges: LostChangesFiles
@@ -41,7 +44,8 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
   const { clock, logger } = services
   const { config } = setup
   const folder = await openCopyFolder(config, node.nodeFiles, services, life.resources)
-  const upstreams = life.resources.use('upstreams', createMonitor(node))
+  const resolver = createResolver(node.setup.config, node.services.clock)
+  const upstreams = life.resources.use('upstreams', createMonitor(node, resolver))
   const targetMarks = new TargetMarks(upstreams)
   const lostChanges = new LostChangesFiles(node.dir, () => setup.plugins)
   const staleness = stalenessOf(config)
@@ -77,12 +81,15 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
   const places: NodePlaces = life.resources.use('places', new NodePlaces(agent.cluster, clock))
   const vaultOptions = { logger: logger.scope('balancing'), envPrefix: config.vault_env_prefix }
   agent.catalog.attach(new UpstreamFeed(agent.catalog, upstreams, vaultOptions))
-  return { ...node, agent, upstreams, targetMarks, places, lostChanges, staleness }
+  return { ...node, agent, upstreams, resolver, targetMarks, places, lostChanges, staleness }
 }
 
-function createMonitor({ setup, services: { clock, logger } }: WithDatabase): HealthMonitor {
+function createMonitor(
+  { setup, services: { clock, logger } }: WithDatabase,
+  resolver: HostResolver,
+): HealthMonitor {
   return new HealthMonitor({
-    resolver: createResolver(setup.config, clock),
+    resolver,
     tlsFor: probeTls(() => setup.proxy.upstreamTls),
     workers: setup.config.workers,
     hasTrials: setup.config['proxy.target_trials'],

@@ -87,6 +87,7 @@ export class Reloader implements Reloading {
     node.database.changePasswords(passwordsOf(config))
     void node.problems.reload(sourcesOf(node.setup))
     node.jobs.reload()
+    node.resolver.expireAll()
     node.agent.keep(retentionOf(config))
     node.workers.setStallLimit(config.worker_timeout)
     node.admins.reload(adminOptionsOf(node))

@@ -55,7 +55,7 @@ import { BusiestCounts } from '../../proxy/stats/traffic-counts.ts'
 import { type EndedCounts, type RequestOwner, sumEnded } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { LocalCounters } from '../counters/local-counters.ts'
-import { createResolver, tlsPolicyOf } from '../host/network-options.ts'
+import { createResolver, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'
 import { routePlugins, shippedParts } from '../host/plugins.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { PlaceClient, type PlaceReply } from '../places/place-client.ts'
@@ -104,7 +104,7 @@ class ProxyWorker implements WorkerMethods {
     const agent = createAgentClient(port, this)
     const logger = workerLogger((line) => agent.log(line), config.log_level)
     this.#logger = logger
-    this.#hosts = createResolver(config, systemClock)
+    this.#hosts = createResolver(config, systemClock, new ProxyCounters(new Float64Array(stats.proxy)))
     this.#routes = new RouteTables({ logger: logger.scope('proxy'), envPrefix: config.vault_env_prefix })
     this.#counters = new Float64Array(stats.proxy)
     this.#balancing = new Balancing({
@@ -195,6 +195,7 @@ class ProxyWorker implements WorkerMethods {
     const before = this.#gateway
     for (const inbound of this.#inbounds) inbound.present(setup.pair)
     this.#pair = setup.pair
+    this.#hosts.expireAll()
     this.#gateway = await this.#makeGateway(setup)
     if (before) void this.#retire(before)
   }
@@ -319,6 +320,7 @@ class ProxyWorker implements WorkerMethods {
         },
         counters: this.#counters,
         resolver: this.#hosts,
+        ...poolLimitsOf(config),
         balancing: this.#balancing,
         retryBudget: config['proxy.retry_budget']
           ? new RetryBudget(this.#setup.retryBudget, systemClock)

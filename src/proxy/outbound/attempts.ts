@@ -24,6 +24,8 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
   readonly retryBudget?: RetryBudget | undefined
   readonly counters: ProxyCounters
   createAttempt(owner: AttemptOwner<Receiver>): Attempt
+  /** True if a failed connection has just caused a lookup of the upstream's name. */
+  isAskingAgain(upstream: Upstream): boolean
   /** Returns why the client certificate of a service cannot be presented. */
   tlsFault(service: ServiceConnection): UpstreamFailed | undefined
 }
@@ -157,10 +159,16 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     this.failed ??= []
     this.failed.push({ ...this.#current, failure: { error, at: this.#context.balancing.clock.monotonic() } })
     const records = this.#lookUpRecords(failure)
+    const addresses = this.#waitForAddresses(failure)
     if (records) {
       // A retry at the same address could take another `connect_timeout`, so it waits for the records.
       const isReady = records.then(() => this.#beginWithRecords() || this.#prepareRetry(failure))
       this.#sendLater(isReady, error)
+    } else if (addresses) {
+      this.#sendLater(
+        addresses.then(() => !this.#hasFailed && this.#prepareRetry(failure)),
+        error,
+      )
     } else if (this.#prepareRetry(failure)) {
       this.#send()
     } else {
@@ -216,6 +224,12 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#context.balancing.lookUpRecords(upstream, reason !== 'unresolved')
   }
 
+  /** Returns undefined unless a retry may find that the name of an unreachable target has other addresses. */
+  #waitForAddresses({ error: { reason }, repeatable }: AttemptFailure): Promise<void> | undefined {
+    const mayRetry = repeatable === 'all' && this.#retries < (this.request.upstream.service?.retries ?? 0)
+    return mayRetry && unreached.has(reason) ? this.#balanced?.waitForAddresses() : undefined
+  }
+
   /** Returns false if the service has no records. Otherwise their servers get all its retries. */
   #beginWithRecords(): boolean {
     this.#balanced = this.#balance()
@@ -264,6 +278,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (!repeatable || own.has(error.reason) || this.body?.canBeSent === false) return false
     if (repeatable === 'idempotent' && !isIdempotent(method)) return false
     if (isHarmless && this.#harmless++ < harmlessMax) return true
+    // An API has no `retries`, but follows a server that has moved.
+    if (!upstream.service && error.reason === 'refused' && this.failed?.length === 1)
+      return this.#context.isAskingAgain(upstream)
     const retries = upstream.service?.retries ?? 0
     // A trial is the gateway's own risk, so it uses up no retry.
     if (this.#balanced?.isTrial) return repeatable === 'all' || retries > 0

@@ -1,4 +1,5 @@
 // A request to an upstream with several targets: chooses the target of each attempt, and reports the outcome to its health.
+import { isIP } from 'node:net'
 import type { Balancer } from '../../balancing/balancer.ts'
 import { hashValue } from '../../balancing/hash-value.ts'
 import type { Failure } from '../../balancing/health.ts'
@@ -33,6 +34,9 @@ const reports: Partial<Record<UpstreamFailureReason, Failure['report']>> = {
   'send-timeout': 'timeout',
   'read-timeout': 'timeout',
 }
+
+/** Time that the main thread gets to look up the name of a target again, once it has heard of a failure. */
+const lookupMs = 250
 
 const none: readonly TargetAddress[] = []
 
@@ -171,6 +175,19 @@ export class BalancedRequest {
       if (this.chooseTarget(false)) return true
     }
     return false
+  }
+
+  /**
+   * Resolves when the main thread has new addresses for the failed target's name, or had the time to find them. Undefined if another
+   * target can take the request, or no lookup is under way.
+   */
+  waitForAddresses(): Promise<void> | undefined {
+    const { clock } = this.#context
+    const target = this.#target
+    // The main thread does not follow the servers of a service's SRV records, whose ids are negative.
+    if (!target || target.id < 0 || isIP(target.host) !== 0 || this.hasOtherTarget) return undefined
+    const leftMs = target.toldAt + lookupMs - clock.monotonic()
+    return leftMs > 0 ? waitAtMost(clock, leftMs, this.#balancer.nextChange()) : undefined
   }
 
   onStatus(status: number): void {

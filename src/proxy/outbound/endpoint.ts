@@ -1,9 +1,11 @@
 // An upstream as connections see it, over any protocol: its address, and the server name that its certificate must
 // match.
 import type { LookupAddress } from 'node:dns'
-import { isIP, type LookupFunction, type TcpNetConnectOpts } from 'node:net'
+import { isIP, type LookupFunction, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { type ConnectionOptions, checkServerIdentity, type DetailedPeerCertificate } from 'node:tls'
 import type { AttemptRecord, Upstream } from '../http/upstream.ts'
+import type { AddressRotation } from './address-rotation.ts'
+import { lookupBy } from './host-resolver.ts'
 import type { OutboundRequest } from './outbound.ts'
 import type { UpstreamTlsContext } from './upstream-tls-context.ts'
 
@@ -12,6 +14,8 @@ export interface Endpoint {
   /** See `siteOf`. */
   readonly site: string | undefined
   readonly lookup: LookupFunction
+  /** Undefined if connections go to a fixed address. */
+  readonly rotation: AddressRotation | undefined
   readonly tlsContext: UpstreamTlsContext
 }
 
@@ -36,6 +40,30 @@ export function avoidAddresses(endpoint: Endpoint, failed: readonly AttemptRecor
       done(error, sorted || found, family)
     })
   return { ...endpoint, lookup }
+}
+
+/** Returns an endpoint whose connections go to one address of its name. */
+export function atAddress<E extends Endpoint>(endpoint: E, address: string): E {
+  return { ...endpoint, lookup: lookupBy(async () => [{ address, family: isIP(address) }]) }
+}
+
+/** Tells `onAttempt` each address of a name that a new socket tries, and tells the rotation which of them fail. */
+export function followAttempts(
+  socket: Socket,
+  { rotation }: Endpoint,
+  onAttempt: (address: string) => void,
+): void {
+  if (!rotation) return
+  socket.on('connectionAttempt', onAttempt)
+  socket.on('connectionAttemptFailed', rotation.onUnreachable)
+  socket.on('connectionAttemptTimeout', rotation.onUnreachable)
+  // Node reports no failed attempt if the only address fails at once, as one without a route does.
+  socket.prependOnceListener(
+    'error',
+    ({ syscall, address }: NodeJS.ErrnoException & { address?: string }) => {
+      if (syscall === 'connect' && address) rotation.onUnreachable(address)
+    },
+  )
 }
 
 export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoint): TcpNetConnectOpts {

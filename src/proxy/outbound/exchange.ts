@@ -406,6 +406,7 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
     const error = new UpstreamFailed(reason, message, cause)
     // The upstream can close an idle connection just when a request is sent on it.
     const isHarmless = connection?.isReused === true && error.kind === 'invalid'
+    if (connection) this.#pool.onFailure(connection, reason)
     connection?.destroy()
     this.#owner.onFailure({ error, repeatable, isHarmless })
   }

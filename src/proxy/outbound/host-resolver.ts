@@ -5,9 +5,10 @@ import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import type { LookupFunction } from 'node:net'
 import QuickLRU from 'quick-lru'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { isOutOfFiles } from '../../base/os/open-files.ts'
+import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { type Hosts, parseHosts, parseSearch, type Search, searchCandidates } from './resolver-files.ts'
 
 export interface HostResolverOptions {
@@ -19,12 +20,31 @@ export interface HostResolverOptions {
   readonly resolvFile?: string
   /** Timeout of a query, which is sent twice. Default 2,000. */
   readonly timeoutMs?: number
+  /** Replaces the time to live of all records. */
+  readonly validMs?: number | undefined
+  /** Time after their expiry for which addresses stay in use while the name servers fail. Default: no limit. */
+  readonly staleMs?: number | undefined
+  /** Time before a name that does not exist is looked up again. Default 5,000. */
+  readonly notFoundMs?: number
+  /** Time before a failed lookup is repeated. Default 0. */
+  readonly errorMs?: number
+  /** Default: counters of this resolver's own. */
+  readonly counters?: ProxyCounters
 }
+
+/**
+ * Time that callers wait for the lookup of a name whose addresses have expired, before they get these addresses. A working name
+ * server answers sooner, also through several search domains.
+ */
+export const briefWaitMs = 500
 
 /** Cached names; each takes some hundred bytes. */
 const namesMax = 10_000
-/** Time before a name that does not exist, or could not be resolved, is looked up again. */
-const retryMs = 5000
+const notFoundMsDefault = 5000
+/** Least time between two lookups that failed connections cause, and between two failed lookups of a name with known addresses. */
+const askAgainMs = 1000
+/** Time after a lookup without an answer in which no caller waits for the next one. Later, the name servers may well be back. */
+const outageMs = 60_000
 /** Time that an IPv4 result waits for IPv6 (RFC 8305, 3). */
 const otherFamilyMs = 50
 /** Time for which SRV records are kept, since node:dns does not tell theirs; and that of names that exist without any. */
@@ -43,12 +63,22 @@ interface ResolvedHost {
   readonly name?: string
   /** IPv4 first, since many names have unreachable IPv6 addresses. Empty if the name does not exist. */
   addresses: readonly LookupAddress[]
-  /** Expiry, on the monotonic clock. */
-  readonly until: number
-  /** True if the last lookup failed, and these addresses are from an earlier one. */
-  readonly isStale: boolean
-  /** Number of lookups so far, which rotates the addresses. */
+  /** When the name is looked up again, on the monotonic clock. */
+  until: number
+  /** When the addresses expire. After a failed lookup, `until` is later. */
+  readonly expiresAt: number
+  /** Number of calls so far, which rotates the addresses. */
   uses: number
+  /** When a later lookup last failed, or was late. */
+  failedAt?: number
+  /** The error of a lookup that had no addresses to fall back on. */
+  readonly error?: unknown
+}
+
+interface Lookup {
+  readonly result: Promise<ResolvedHost>
+  /** Resolves with the result, at the latest `briefWaitMs` after the first caller began to wait. */
+  brief?: Promise<ResolvedHost>
 }
 
 interface ResolvedServices {
@@ -69,28 +99,25 @@ interface Files {
 }
 
 export class HostResolver {
+  readonly counters: ProxyCounters
   readonly #options: HostResolverOptions
   readonly #cache = new QuickLRU<string, ResolvedHost>({ maxSize: namesMax })
   readonly #services = new QuickLRU<string, ResolvedServices>({ maxSize: namesMax })
   /** Lookups in progress, by name; concurrent callers share one. */
-  readonly #lookups = new Map<string, Promise<ResolvedHost>>()
+  readonly #lookups = new Map<string, Lookup>()
+  /** When failed connections last caused a lookup, by name. */
+  readonly #askedAgainAt = new QuickLRU<string, number>({ maxSize: namesMax })
   #files: Files | undefined
   #resolver: Resolver
 
   constructor(options: HostResolverOptions) {
     this.#options = options
+    this.counters = options.counters ?? new ProxyCounters()
     this.#resolver = this.#newResolver()
   }
 
   /** For `net.connect`, which tries the addresses in turn. */
-  readonly lookup: LookupFunction = (host, { all }, done) => {
-    const onResolved = (addresses: readonly LookupAddress[]) => {
-      const [first] = addresses as [LookupAddress]
-      if (all) done(null, [...addresses])
-      else done(null, first.address, first.family)
-    }
-    this.resolve(host).then(onResolved, (error) => done(error, ''))
-  }
+  readonly lookup: LookupFunction = lookupBy((host) => this.resolve(host))
 
   /**
    * Returns one or more addresses in the order to try them. Each call starts with another address of a family.
@@ -104,12 +131,42 @@ export class HostResolver {
     const cached = await this.#find(name, search)
     const { addresses } = cached
     if (addresses.length === 0) throw notFound(host)
+    if (cached.failedAt !== undefined) this.counters.add('dnsStale', 1)
     const use = cached.uses++
     return [4, 6].flatMap((family) => {
       const all = addresses.filter((address) => address.family === family)
       const first = use % all.length
       return [...all.slice(first), ...all.slice(0, first)]
     })
+  }
+
+  /** Returns when the addresses that `resolve` has just given are looked up again. Those of the hosts file do not expire. */
+  expiryOf(host: string): number {
+    return this.#cache.get(host.toLowerCase())?.until ?? Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * Lets the records of `host` expire, since one of its addresses has accepted no connection. Returns false if they did so a moment
+   * ago, or are not from DNS.
+   */
+  askAgain(host: string): boolean {
+    const name = host.toLowerCase()
+    const now = this.#options.clock.monotonic()
+    const cached = this.#cache.get(name)
+    if (!cached || now < (this.#askedAgainAt.get(name) ?? now - askAgainMs) + askAgainMs) return false
+    this.#askedAgainAt.set(name, now)
+    const records = this.#services.get(name)?.records ?? []
+    if (records.length > 0) this.#services.delete(name)
+    for (const record of records) this.askAgain(`${record.name}.`)
+    if (cached.addresses.length > 0) cached.until = now
+    return true
+  }
+
+  /** Lets all records expire. Known addresses remain only for the case that the name servers fail. */
+  expireAll(): void {
+    for (const cached of this.#cache.values()) cached.until = Number.NEGATIVE_INFINITY
+    this.#services.clear()
+    this.#files &&= { ...this.#files, readAt: Number.NEGATIVE_INFINITY }
   }
 
   /**
@@ -141,7 +198,7 @@ export class HostResolver {
 
   /** A name that does not exist is asked again as soon as its address is, since both may appear together. */
   async #lookUpServices(names: readonly string[]): Promise<ResolvedServices> {
-    const { clock } = this.#options
+    const { clock, validMs, notFoundMs = notFoundMsDefault } = this.#options
     let exists = false
     for (const name of names) {
       const all = await this.#resolver.resolveSrv(name).catch((error) => {
@@ -149,52 +206,102 @@ export class HostResolver {
         return noneIfAbsent(error)
       })
       const records = usableServices(all)
-      if (records.length > 0) return { records, until: clock.monotonic() + servicesMs }
+      if (records.length > 0) return { records, until: clock.monotonic() + (validMs ?? servicesMs) }
     }
-    return { records: [], until: clock.monotonic() + (exists ? noServicesMs : retryMs) }
+    return { records: [], until: clock.monotonic() + (exists ? noServicesMs : notFoundMs) }
   }
 
   #find(name: string, search: Search): ResolvedHost | Promise<ResolvedHost> {
+    const now = this.#options.clock.monotonic()
     const cached = this.#cache.get(name)
-    if (cached && this.#options.clock.monotonic() < cached.until) return cached
+    if (cached && now < cached.until) return cached.error ? Promise.reject(cached.error) : cached
     const lookup = this.#lookups.get(name) ?? this.#startLookup(name, search)
-    // While the name servers are unreachable, the old addresses are used without waiting.
-    return cached?.isStale ? cached : lookup
+    if (!cached || now >= this.#usableUntil(cached)) return lookup.result
+    if (cached.failedAt !== undefined && now - cached.failedAt < outageMs) return cached
+    lookup.brief ??= this.#waitBriefly(lookup.result, cached)
+    return lookup.brief
   }
 
-  #startLookup(name: string, search: Search): Promise<ResolvedHost> {
-    const lookup = this.#lookUp(name, search).finally(() => this.#lookups.delete(name))
-    lookup.catch(() => undefined)
+  /** Returns the time from which the addresses are too old to fall back on. */
+  #usableUntil({ addresses, expiresAt }: ResolvedHost): number {
+    const { staleMs = Number.POSITIVE_INFINITY } = this.#options
+    return addresses.length > 0 ? expiresAt + staleMs : Number.NEGATIVE_INFINITY
+  }
+
+  async #waitBriefly(result: Promise<ResolvedHost>, known: ResolvedHost): Promise<ResolvedHost> {
+    const { clock } = this.#options
+    let found: ResolvedHost | undefined
+    const answered = result.then((host) => {
+      found = host
+    })
+    await waitAtMost(clock, briefWaitMs, answered)
+    if (!found) known.failedAt = clock.monotonic()
+    return found ?? known
+  }
+
+  #startLookup(name: string, search: Search): Lookup {
+    const lookup = { result: this.#lookUp(name, search).finally(() => this.#lookups.delete(name)) }
+    lookup.result.catch(() => undefined)
     this.#lookups.set(name, lookup)
     return lookup
   }
 
   async #lookUp(name: string, search: Search): Promise<ResolvedHost> {
-    const cached = await this.#lookUpFirst(searchCandidates(name, search)).catch((error) => {
-      const before = this.#cache.get(name)
-      if (!before || before.addresses.length === 0) throw error
-      return { ...before, until: this.#options.clock.monotonic() + retryMs, isStale: true }
-    })
-    this.#cache.set(name, cached)
-    return cached
+    const before = this.#cache.get(name)
+    // A name server that drops queries for IPv6 must not delay requests after each expiry.
+    const expectsIpv6 = !before?.name || before.addresses.some(({ family }) => family === 6)
+    const found = await this.#lookUpFirst(searchCandidates(name, search), expectsIpv6).catch((error) =>
+      this.#afterFailure(before, error),
+    )
+    found.uses = before?.uses ?? 0
+    this.#cache.set(name, found)
+    if (found.error) throw found.error
+    return found
+  }
+
+  #afterFailure(before: ResolvedHost | undefined, error: unknown): ResolvedHost {
+    const { clock, errorMs = 0 } = this.#options
+    const now = clock.monotonic()
+    this.counters.add('dnsFailed', 1)
+    if (!before || now >= this.#usableUntil(before)) return { ...this.#noHost(errorMs), error }
+    const until = Math.min(now + Math.max(errorMs, askAgainMs), this.#usableUntil(before))
+    return { ...before, until, failedAt: now }
   }
 
   /**
    * Returns the first of `names` with addresses. As in glibc, the failing server of one domain does not hide the names
-   * after it.
+   * after it. Once an answer is late, all remaining names are asked at once, so that their time-outs do not add up.
    */
-  async #lookUpFirst(names: readonly string[]): Promise<ResolvedHost> {
+  async #lookUpFirst(names: readonly string[], expectsIpv6: boolean): Promise<ResolvedHost> {
+    const { clock, notFoundMs = notFoundMsDefault } = this.#options
     const failures: unknown[] = []
-    for (const name of names) {
-      const cached = await this.#records(name).catch((error) => void failures.push(error))
-      if (cached) return cached
+    const asked = new Map<string, Promise<ResolvedHost | undefined>>()
+    const ask = (name: string) => {
+      const answer =
+        asked.get(name) ?? this.#records(name, expectsIpv6).catch((error) => void failures.push(error))
+      asked.set(name, answer)
+      return answer
+    }
+    const timer = names.length > 1 ? clock.after(briefWaitMs, () => names.forEach(ask)) : undefined
+    try {
+      for (const name of names) {
+        const found = await ask(name)
+        if (found) return found
+      }
+    } finally {
+      timer?.cancel()
     }
     if (failures.length > 0) throw failures[0]
-    return { addresses: [], until: this.#options.clock.monotonic() + retryMs, isStale: false, uses: 0 }
+    return this.#noHost(notFoundMs)
+  }
+
+  #noHost(keptMs: number): ResolvedHost {
+    const until = this.#options.clock.monotonic() + keptMs
+    return { addresses: [], until, expiresAt: until, uses: 0 }
   }
 
   /** Returns undefined if the name does not exist or has no address. */
-  async #records(name: string): Promise<ResolvedHost | undefined> {
+  async #records(name: string, expectsIpv6: boolean): Promise<ResolvedHost | undefined> {
     const ipv6 = this.#recordsOf(name, 6)
     ipv6.catch(() => undefined)
     let failure: unknown
@@ -210,7 +317,7 @@ export class HostResolver {
         },
         () => undefined,
       )
-      await Promise.race([added, this.#options.clock.sleep(otherFamilyMs)])
+      if (expectsIpv6) await Promise.race([added, this.#options.clock.sleep(otherFamilyMs)])
       return cached
     }
     const records = await ipv6
@@ -220,9 +327,9 @@ export class HostResolver {
   }
 
   #hostOf(name: string, records: readonly DnsRecord[]): ResolvedHost {
-    const ttlSeconds = Math.min(...records.map(({ ttl }) => ttl))
-    const until = this.#options.clock.monotonic() + ttlSeconds * 1000
-    return { name, addresses: records.map(toAddress), until, isStale: false, uses: 0 }
+    const { clock, validMs = Math.min(...records.map(({ ttl }) => ttl)) * 1000 } = this.#options
+    const until = clock.monotonic() + validMs
+    return { name, addresses: records.map(toAddress), until, expiresAt: until, uses: 0 }
   }
 
   async #recordsOf(name: string, family: 4 | 6): Promise<DnsRecord[]> {
@@ -253,6 +360,18 @@ export class HostResolver {
     const resolver = new Resolver({ timeout: timeoutMs, tries: 2 })
     if (servers) resolver.setServers(servers)
     return resolver
+  }
+}
+
+/** Adapts a function that finds one or more addresses to the option `lookup` of `net.connect`. */
+export function lookupBy(resolve: (host: string) => Promise<readonly LookupAddress[]>): LookupFunction {
+  return (host, { all }, done) => {
+    const onResolved = (addresses: readonly LookupAddress[]) => {
+      const [first] = addresses as [LookupAddress]
+      if (all) done(null, [...addresses])
+      else done(null, first.address, first.family)
+    }
+    resolve(host).then(onResolved, (error) => done(error, ''))
   }
 }
 

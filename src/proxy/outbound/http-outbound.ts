@@ -1,5 +1,7 @@
 // Sends requests over HTTP/1.1, and over HTTP/2 to gRPC servers, with a pool of connections for each upstream. It also opens the
 // connections of stream routes, which share the resolver, the balancers and the retries with requests.
+import { isIP } from 'node:net'
+import QuickLRU from 'quick-lru'
 import type { Balancing } from '../../balancing/balancing.ts'
 import { type HashedRequest, hashValue } from '../../balancing/hash-value.ts'
 import { SrvHosts } from '../../balancing/srv-hosts.ts'
@@ -12,10 +14,11 @@ import { heldBytesMaxDefault } from '../http/buffered-body.ts'
 import { Headers } from '../http/headers.ts'
 import type { Upstream } from '../http/upstream.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
+import { AddressRotation } from './address-rotation.ts'
 import type { Attempt, AttemptOwner } from './attempt.ts'
 import { Attempts, type AttemptsContext } from './attempts.ts'
 import { canConnect } from './can-connect.ts'
-import { avoidAddresses, siteOf } from './endpoint.ts'
+import { avoidAddresses, type Endpoint, siteOf } from './endpoint.ts'
 import { type ExchangeContext, HttpExchange } from './exchange.ts'
 import { HostResolver } from './host-resolver.ts'
 import { Http2Exchange, type Http2ExchangeContext } from './http2-exchange.ts'
@@ -58,6 +61,8 @@ export interface HttpOutboundOptions {
    * 4096: further requests wait, and get 503 after the connect timeout.
    */
   readonly socketsMax?: number
+  /** Requests after which a connection is replaced, so that they reach all servers behind one address. Default 10,000. */
+  readonly requestsMax?: number
   /**
    * With more open connections in this thread, none is kept idle, since each takes a file descriptor of the process.
    * Default 8,192.
@@ -71,8 +76,8 @@ export interface HttpOutboundOptions {
   /** Maximum idle time. Longer saves handshakes, and finds more connections closed by the upstream. Default 30,000. */
   readonly idleMs?: number
   /**
-   * Age at which a connection to a gRPC server is replaced, so that requests follow DNS and reach all addresses of a
-   * name in turn. Lower follows sooner, and takes more handshakes. Default 60,000.
+   * Age at which a connection to a gRPC server is replaced, so that few calls also reach all servers behind one address. Lower
+   * takes more handshakes. Default 60,000.
    */
   readonly ageMs?: number
   /**
@@ -95,6 +100,9 @@ interface PoolEntry {
   sweepAt: number
 }
 
+/** Names and ports whose turns and failed addresses are remembered; each takes some hundred bytes. */
+const rotationsMax = 10_000
+
 export class HttpOutbound implements Outbound {
   readonly #options: HttpOutboundOptions
   readonly #resolver: HostResolver
@@ -106,6 +114,8 @@ export class HttpOutbound implements Outbound {
   /** Pools by upstream, which saves building the key for each request. */
   #poolByUpstream = new WeakMap<Upstream, Pool | Http2Pool>()
   readonly #traits = new WeakMap<Upstream, UpstreamTraits>()
+  /** By host and port. A rotation outlives its pools, which end whenever they have no connection. */
+  readonly #rotations = new QuickLRU<string, AddressRotation>({ maxSize: rotationsMax })
   /** Number of pools with a site. */
   #sites = 0
   #isStopped = false
@@ -151,6 +161,7 @@ export class HttpOutbound implements Outbound {
         random: systemRandom,
       },
       createAttempt: (owner) => this.#createExchange(owner),
+      isAskingAgain: (upstream) => this.#rotations.get(formatAddress(upstream))?.isAskingAgain === true,
       tlsFault: (service) => this.#tlsContext.forService(service).fault,
     }
   }
@@ -206,8 +217,21 @@ export class HttpOutbound implements Outbound {
   #createStreamAttempt(owner: AttemptOwner<StreamReceiver>, proxyHeader: string | undefined): Attempt {
     const { upstream } = owner.request
     const tlsContext = upstream.encrypted ? this.#tlsContext.forService(upstream.service) : this.#tlsContext
-    const endpoint = { upstream, site: siteOf(owner.request), lookup: this.#resolver.lookup, tlsContext }
+    const endpoint = this.#endpointOf(upstream, siteOf(owner.request), tlsContext)
     return new StreamAttempt(this.#context.http, avoidAddresses(endpoint, owner.failed), owner, proxyHeader)
+  }
+
+  #endpointOf(upstream: Upstream, site: string | undefined, tlsContext: UpstreamTlsContext): Endpoint {
+    const rotation = upstream.target || isIP(upstream.host) !== 0 ? undefined : this.#rotationOf(upstream)
+    return { upstream, site, tlsContext, rotation, lookup: (rotation ?? this.#resolver).lookup }
+  }
+
+  #rotationOf(upstream: Upstream): AddressRotation {
+    const key = formatAddress(upstream)
+    const rotation =
+      this.#rotations.get(key) ?? new AddressRotation(upstream.host, this.#resolver, this.#options.clock)
+    this.#rotations.set(key, rotation)
+    return rotation
   }
 
   #choosePool(request: OutboundRequest): Pool | Http2Pool {
@@ -241,15 +265,15 @@ export class HttpOutbound implements Outbound {
     tlsContext: UpstreamTlsContext,
   ): Pool | Http2Pool {
     const { clock, socketsMax = 4096, keptMax = 8192, sitesMax = 1000 } = this.#options
-    const { idleMs = 30_000, ageMs = 60_000 } = this.#options
+    const { idleMs = 30_000, ageMs = 60_000, requestsMax = 10_000 } = this.#options
     const { timeouts, http, http2 } = this.#context
     const { counters } = http
     if (site !== undefined) this.#sites++
     const common = {
-      upstream,
-      site,
-      lookup: this.#resolver.lookup,
-      tlsContext,
+      ...this.#endpointOf(upstream, site, tlsContext),
+      socketsMax,
+      requestsMax,
+      now: () => this.#now,
       counters,
       idleMs,
       mayKeep: () =>
@@ -264,7 +288,7 @@ export class HttpOutbound implements Outbound {
     }
     const traits = this.#traits.get(upstream) ?? new UpstreamTraits()
     this.#traits.set(upstream, traits)
-    return new Pool({ ...common, traits, socketsMax, now: () => this.#now })
+    return new Pool({ ...common, traits })
   }
 
   /** One timer for all requests and connections costs less than a timer for each. */

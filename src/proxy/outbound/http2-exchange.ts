@@ -16,6 +16,8 @@ import type { BodySink, RequestBody } from './request-body.ts'
 export interface Http2ConnectionSource {
   /** Calls `onConnection`, now or when a connection has room, or `onConnectError`. */
   acquire(exchange: Http2Exchange): void
+  /** True while exchanges wait for the lookup of an expired name, which is brief and does not count as connecting. */
+  readonly awaitsLookup: boolean
   /** Ends the wait for a connection. */
   cancel(exchange: Http2Exchange): void
 }
@@ -120,7 +122,7 @@ export class Http2Exchange implements Attempt, BodySink {
   checkTimeouts(now: number): void {
     const { connectMs, readMs } = this.#owner.timeouts
     const connection = this.#connection
-    if (this.#isDraining) this.#since = undefined
+    if (this.#isDraining || (!connection && this.#connections.awaitsLookup)) this.#since = undefined
     if (this.#since === undefined) {
       this.#since = now
       this.#bytesBefore = connection?.bytesRead ?? 0

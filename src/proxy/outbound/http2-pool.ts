@@ -2,6 +2,10 @@
 //
 // The server's SETTINGS, its first frame, limit the calls on a connection. Calls wait for them, as in gRPC's own
 // libraries: a server resets calls beyond the limit, and need not say that it did not process them.
+//
+// The addresses of a name take turns, with spare connections as in pool.ts.
+import type { AddressRotation } from './address-rotation.ts'
+import { atAddress } from './endpoint.ts'
 import type { Http2ConnectionSource, Http2Exchange } from './http2-exchange.ts'
 import {
   Http2UpstreamConnection,
@@ -14,16 +18,25 @@ export interface Http2PoolDeps extends Http2UpstreamDeps {
   readonly idleMs: number
   /** See `HttpOutboundOptions`. */
   readonly ageMs: number
+  readonly socketsMax: number
+  readonly requestsMax: number
+  /** Returns the time of the last sweep. */
+  readonly now: () => number
   /** Returns false if an idle connection should close. */
   readonly mayKeep: () => boolean
 }
 
 export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
+  awaitsLookup = false
   readonly #deps: Http2PoolDeps
   readonly #connections = new Set<Http2UpstreamConnection>()
   /** Old connections by the new ones that will replace them. */
   readonly #replaced = new Map<Http2UpstreamConnection, Http2UpstreamConnection>()
   readonly #waiters = new Set<Http2Exchange>()
+  /** Connections that no call waits for, until they are open. */
+  readonly #spares = new Set<Http2UpstreamConnection>()
+  /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
+  #answerCount = 0
   /** Calls per connection, as the server's last SETTINGS say; 100 is usual. */
   #callsMax = 100
 
@@ -50,22 +63,25 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
 
   /** Applies all timeouts. */
   sweep(now: number): void {
-    const { connectMs, idleMs, ageMs, upstream } = this.#deps
+    const { connectMs, idleMs, upstream, rotation } = this.#deps
+    rotation?.sweep(now)
     if (upstream.target?.memory.isGone) this.closeIdle()
     for (const connection of this.#connections) {
       connection.adjustWindow()
       if (connection.isOpening && now - connection.since >= connectMs) connection.destroy()
       else if (connection.isIdle && now - connection.idleSince >= idleMs) connection.retire()
-      else if (connection.takesRequests && now - connection.since >= ageMs) this.#replace(connection, now)
+      else if (connection.takesRequests && this.#isSpent(connection, now)) this.#replace(connection, now)
     }
     this.#serveWaiting()
   }
 
   closeIdle(): void {
     for (const connection of this.#connections) if (connection.isIdle) connection.retire()
+    for (const spare of this.#spares) spare.destroy()
   }
 
   onOpen(connection: Http2UpstreamConnection): void {
+    this.#spares.delete(connection)
     this.#replaced.get(connection)?.retire()
     this.#replaced.delete(connection)
     this.#callsMax = connection.requestsMax
@@ -81,19 +97,80 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   onClose(connection: Http2UpstreamConnection): void {
     this.#connections.delete(connection)
     this.#replaced.delete(connection)
-    if (this.#connections.values().some(({ isOpening }) => isOpening)) return
+    const wasSpare = this.#spares.delete(connection)
+    if (connection.hasFailed) this.#reportUnreachable(connection)
+    if (wasSpare || !connection.hasFailed) this.#serveWaiting()
     // A call can wait again at once.
-    for (const call of [...this.#waiters]) call.onConnectError(connection)
+    else if (this.#opening.length === 0)
+      for (const call of [...this.#waiters]) call.onConnectError(connection)
+  }
+
+  /** The connections that calls wait for. */
+  get #opening(): Http2UpstreamConnection[] {
+    return [...this.#connections].filter((one) => one.isOpening && !this.#spares.has(one))
+  }
+
+  #reportUnreachable({ dialled }: Http2UpstreamConnection): void {
+    if (dialled !== undefined) this.#deps.rotation?.onUnreachable(dialled)
   }
 
   #serveWaiting(): void {
+    const { rotation, now } = this.#deps
+    if (this.awaitsLookup) return
+    if (this.#waiters.size > 0 && rotation?.hasExpired(now())) void this.#serveAfterLookup(rotation)
+    else this.#serveNow()
+  }
+
+  async #serveAfterLookup(rotation: AddressRotation): Promise<void> {
+    this.awaitsLookup = true
+    await rotation.refresh()
+    this.awaitsLookup = false
+    this.#serveNow()
+  }
+
+  #serveNow(): void {
+    this.#retireMoved()
     for (const call of this.#waiters) {
-      const connection = this.#connections.values().find(({ hasRoom }) => hasRoom)
+      const connection = this.#chooseConnection()
       if (!connection) break
       this.#waiters.delete(call)
       call.onConnection(connection)
     }
     if (this.#waiters.size > 0) this.#connectForWaiting()
+  }
+
+  /** Lets connections to addresses that the upstream's name no longer has end with their calls. */
+  #retireMoved(): void {
+    const { rotation } = this.#deps
+    if (!rotation || rotation.answerCount === this.#answerCount) return
+    this.#answerCount = rotation.answerCount
+    for (const connection of this.#connections)
+      if (connection.isOpen && !rotation.has(connection.dialled as string)) connection.retire()
+  }
+
+  #chooseConnection(): Http2UpstreamConnection | undefined {
+    const any = this.#connections.values().find(({ hasRoom }) => hasRoom)
+    const address = any && this.#deps.rotation?.next()
+    if (address === undefined) return any
+    for (const one of this.#connections) if (one.dialled === address && one.hasRoom) return one
+    this.#openSpare(address)
+    return any
+  }
+
+  #openSpare(address: string): void {
+    const isOpening = this.#connections.values().some((one) => one.isOpening && one.dialled === address)
+    if (isOpening || !this.#mayConnect || !this.#deps.mayKeep()) return
+    const spare = this.#connect(atAddress(this.#deps, address))
+    spare.dialled = address
+    this.#spares.add(spare)
+  }
+
+  get #mayConnect(): boolean {
+    return this.#connections.size < this.#deps.socketsMax
+  }
+
+  #isSpent({ since, requestCount, requestCountBefore }: Http2UpstreamConnection, now: number): boolean {
+    return now - since >= this.#deps.ageMs || requestCount - requestCountBefore >= this.#deps.requestsMax
   }
 
   /**
@@ -103,9 +180,12 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   #connectForWaiting(): void {
     const { connectMs, exactNow } = this.#deps
     const soon = exactNow() - connectMs / 10
-    const promising = [...this.#connections].filter(({ isOpening, since }) => isOpening && since > soon)
-    let room = promising.length * this.#callsMax
-    for (; room < this.#waiters.size; room += this.#callsMax) this.#connect()
+    let room = 0
+    for (const connection of this.#opening) {
+      if (connection.since > soon) room += this.#callsMax
+      else this.#reportUnreachable(connection)
+    }
+    for (; room < this.#waiters.size && this.#mayConnect; room += this.#callsMax) this.#connect()
   }
 
   /**
@@ -114,11 +194,12 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
    */
   #replace(old: Http2UpstreamConnection, now: number): void {
     old.since = now
+    old.requestCountBefore = old.requestCount
     this.#replaced.set(this.#connect(), old)
   }
 
-  #connect(): Http2UpstreamConnection {
-    const connection = new Http2UpstreamConnection(this, this.#deps)
+  #connect(deps = this.#deps): Http2UpstreamConnection {
+    const connection = new Http2UpstreamConnection(this, deps)
     this.#connections.add(connection)
     return connection
   }

@@ -5,7 +5,7 @@ import net, { type Socket } from 'node:net'
 import tls from 'node:tls'
 import { FlowWindow, streamWindow } from '../http/flow-window.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { type Endpoint, tcpOptions, tlsOptions } from './endpoint.ts'
+import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
 
 export interface Http2UpstreamDeps extends Endpoint {
   readonly counters: ProxyCounters
@@ -35,11 +35,16 @@ export class Http2UpstreamConnection {
   #state: 'connecting' | 'connected' | 'open' | 'not opened' | 'closed' = 'connecting'
   #error: Error | undefined
   #requests = 0
-  #isUsed = false
   /** True while the connection gets no requests until the upstream responds. */
   #isUnconfirmed = false
   /** Requests with a higher id were not processed. */
   #lastStreamId = Number.POSITIVE_INFINITY
+  /** The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a name. */
+  dialled: string | undefined
+  /** Requests so far. */
+  requestCount = 0
+  /** `requestCount` when the last replacement started. */
+  requestCountBefore = 0
   /** When the connection was created, or its last replacement started. */
   since: number
   /** When the last request ended. */
@@ -54,6 +59,9 @@ export class Http2UpstreamConnection {
     this.#socket = encrypted
       ? tls.connect({ ...tlsOptions(deps), ALPNProtocols: ['h2'] })
       : net.connect(tcpOptions(deps))
+    followAttempts(this.#socket, deps, (address) => {
+      this.dialled = address
+    })
     const initialWindowSize = streamWindow(deps.requests.size)
     this.#session = http2.connect(`${encrypted ? 'https' : 'http'}://${authority}`, {
       createConnection: () => this.#socket,
@@ -78,6 +86,11 @@ export class Http2UpstreamConnection {
 
   get isOpening(): boolean {
     return this.#state === 'connecting' || this.#state === 'connected'
+  }
+
+  /** True if the connection has closed before the upstream's SETTINGS arrived. */
+  get hasFailed(): boolean {
+    return this.#state === 'not opened'
   }
 
   /** True once the handshakes succeeded, even after a close. */
@@ -128,8 +141,7 @@ export class Http2UpstreamConnection {
     const stream = this.#session.request(raw, { endStream: !hasBody, waitForTrailers: hasBody })
     const { counters } = this.#deps
     if (this.#requests++ === 0) counters.add('upstreamInUse', 1)
-    if (this.#isUsed) counters.add('upstreamReused', 1)
-    this.#isUsed = true
+    if (this.requestCount++ > 0) counters.add('upstreamReused', 1)
     this.adjustWindow()
     return stream
   }

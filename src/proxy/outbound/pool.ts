@@ -2,11 +2,15 @@
 // `socketsMax` are open. A released connection goes to the request that has waited longest.
 //
 // A connection carries one request at a time, so it is never idle and in use at once.
-import { BlockList, isIP } from 'node:net'
+//
+// The addresses of a name take turns. If the address in turn has no idle connection and another has one, the request takes that, and
+// a spare connection is opened for later turns. So no request waits for a dead address while a connection is idle.
+import type { UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
+import type { AddressRotation } from './address-rotation.ts'
 import type { LoginOwner } from './connection-login.ts'
-import { avoidAddresses, type Endpoint } from './endpoint.ts'
+import { atAddress, avoidAddresses, type Endpoint } from './endpoint.ts'
 import { sweepMsMax } from './timeouts.ts'
 import { type ConnectionOwner, UpstreamConnection } from './upstream-connection.ts'
 import type { UpstreamTraits } from './upstream-traits.ts'
@@ -30,6 +34,8 @@ export interface PoolOptions extends Endpoint {
   readonly traits: UpstreamTraits
   readonly counters: ProxyCounters
   readonly socketsMax: number
+  /** See `HttpOutboundOptions`. */
+  readonly requestsMax: number
   /** The upstream's `Keep-Alive: timeout` can shorten this. */
   readonly idleMs: number
   /** Returns false while all pools together hold too many connections to keep another idle one. */
@@ -41,8 +47,11 @@ export interface PoolOptions extends Endpoint {
 
 const idleSocketsMax = 256
 
-/** Interval at which connections are compared with the addresses of the upstream's name. The resolver caches these. */
-const addressCheckMs = 10_000
+/** Time for a spare connection to open. */
+const spareConnectMs = 5000
+
+/** After these, an address that has accepted a connection is at fault. */
+const faults: ReadonlySet<UpstreamFailureReason> = new Set(['tls', 'broken', 'protocol', 'read-timeout'])
 
 export class Pool implements ConnectionOwner {
   tlsSession: Buffer | undefined
@@ -56,14 +65,18 @@ export class Pool implements ConnectionOwner {
   readonly #reserved: UpstreamConnection[] = []
   /** The first has waited longest. */
   readonly #waiters = new Set<ConnectionWaiter>()
+  /** Requests that wait for the lookup of an expired name. */
+  readonly #awaitingLookup = new Set<ConnectionWaiter>()
+  /** Connections that are opened for no request, until they are open; by address. */
+  readonly #spares = new Map<string, UpstreamConnection>()
   /** True once a request has come that can't be repeated. */
   #needsSafety = false
   #sweptAt = 0
-  #addressesCheckedAt: number
+  /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
+  #answerCount = 0
 
   constructor(options: PoolOptions) {
     this.#options = options
-    this.#addressesCheckedAt = options.now()
   }
 
   get site(): string | undefined {
@@ -78,8 +91,23 @@ export class Pool implements ConnectionOwner {
     return this.#connections.size === 0 && this.openRequests === 0
   }
 
-  /** Calls `waiter.onConnection`, at once unless `socketsMax` are open. A repeated request gets a new connection. */
+  /**
+   * Calls `waiter.onConnection`, at once unless `socketsMax` are open or the upstream's addresses have expired. A repeated request gets
+   * a new connection.
+   */
   acquire(waiter: ConnectionWaiter): void {
+    const { rotation, now } = this.#options
+    if (rotation?.hasExpired(now())) this.#acquireAfterLookup(waiter, rotation)
+    else this.#acquireNow(waiter)
+  }
+
+  #acquireAfterLookup(waiter: ConnectionWaiter, rotation: AddressRotation): void {
+    this.#awaitingLookup.add(waiter)
+    void rotation.refresh().then(() => this.#awaitingLookup.delete(waiter) && this.#acquireNow(waiter))
+  }
+
+  #acquireNow(waiter: ConnectionWaiter): void {
+    this.#closeMoved()
     if (waiter.failed) {
       this.#acquireNew(waiter)
       return
@@ -99,6 +127,15 @@ export class Pool implements ConnectionOwner {
   /** Ends the wait of a request that no longer needs a connection. */
   cancel(waiter: ConnectionWaiter): void {
     this.#waiters.delete(waiter)
+    this.#awaitingLookup.delete(waiter)
+  }
+
+  /** Learns from a failed request which address to avoid. */
+  onFailure({ dialled, requestCount }: UpstreamConnection, reason: UpstreamFailureReason): void {
+    const { rotation } = this.#options
+    if (dialled === undefined) return
+    if (reason === 'connect-timeout') rotation?.onUnreachable(dialled)
+    else if (requestCount === 1 && faults.has(reason)) rotation?.onFaulty(dialled)
   }
 
   /** Applies all timeouts. One timer for all pools calls it: a timer for each request would cost more. */
@@ -107,7 +144,9 @@ export class Pool implements ConnectionOwner {
     for (const waiter of this.#waiters) waiter.checkTimeouts(now)
     this.#learnIdleTime(now)
     if (this.#options.upstream.target?.memory.isGone) this.closeIdle()
-    if (now - this.#addressesCheckedAt >= addressCheckMs) this.#checkAddresses(now)
+    this.#options.rotation?.sweep(now)
+    this.#closeMoved()
+    for (const spare of this.#spares.values()) if (now - spare.idleSince >= spareConnectMs) spare.destroy()
     for (const connection of this.#unused) {
       const idleMs = Math.min(connection.parser.idleMs, this.#options.idleMs)
       if (now - connection.idleSince >= idleMs) connection.destroy()
@@ -115,16 +154,19 @@ export class Pool implements ConnectionOwner {
   }
 
   closeIdle(): void {
-    for (const connection of this.#unused) connection.destroy()
+    for (const connection of [...this.#unused, ...this.#spares.values()]) connection.destroy()
   }
 
-  onOpen(): void {
+  onOpen(connection: UpstreamConnection): void {
     this.#options.counters.add('upstreamOpened', 1)
     this.#options.counters.add('upstreamOpen', 1)
+    if (this.#endSpare(connection) !== undefined) this.onRelease(connection)
   }
 
   onRelease(connection: UpstreamConnection): void {
-    if (connection.isMoved) {
+    // A login would be lost with its connection.
+    const isSpent = connection.requestCount >= this.#options.requestsMax && !connection.loginOwner
+    if (connection.isMoved || isSpent) {
       connection.destroy()
       return
     }
@@ -147,8 +189,12 @@ export class Pool implements ConnectionOwner {
   }
 
   onUpstreamClose(connection: UpstreamConnection): void {
-    if (this.#idle.includes(connection))
-      this.traits.onClosedIdle(this.#options.exactNow() - connection.idleSince)
+    if (!this.#idle.includes(connection)) return
+    const { rotation, exactNow } = this.#options
+    const idleMs = exactNow() - connection.idleSince
+    if (connection.requestCount > 0) this.traits.onClosedIdle(idleMs)
+    // A port forwarder without a server behind it accepts a spare connection, and closes it at once.
+    else if (idleMs < 2 * sweepMsMax) rotation?.onUnreachable(connection.dialled as string)
   }
 
   onClose(connection: UpstreamConnection, wasOpen: boolean): void {
@@ -156,6 +202,8 @@ export class Pool implements ConnectionOwner {
     if (wasOpen) counters.add('upstreamOpen', -1)
     else counters.add('upstreamNotOpened', 1)
     this.#connections.delete(connection)
+    const unreached = this.#endSpare(connection)
+    if (unreached !== undefined) this.#options.rotation?.onUnreachable(unreached)
     const next = this.#connections.size < socketsMax ? this.#nextWaiter() : undefined
     if (next) this.#acquireNew(next)
   }
@@ -168,8 +216,25 @@ export class Pool implements ConnectionOwner {
     waiter.onConnection(connection)
   }
 
+  #openSpare(address: string): void {
+    const { socketsMax, mayKeep, now } = this.#options
+    const hasRoom = this.#connections.size < socketsMax && this.#idle.length < idleSocketsMax && mayKeep()
+    if (!hasRoom || this.#spares.has(address)) return
+    const spare = new UpstreamConnection(this, atAddress(this.#options, address), false)
+    spare.idleSince = now()
+    this.#spares.set(address, spare)
+    this.#connections.add(spare)
+  }
+
+  /** Returns the address of a connection that was a spare until now. */
+  #endSpare(connection: UpstreamConnection): string | undefined {
+    for (const [address, spare] of this.#spares)
+      if (spare === connection && this.#spares.delete(address)) return address
+    return undefined
+  }
+
   #reuse(connection: UpstreamConnection, waiter: ConnectionWaiter): void {
-    this.#options.counters.add('upstreamReused', 1)
+    if (connection.requestCount > 0) this.#options.counters.add('upstreamReused', 1)
     waiter.onConnection(connection)
   }
 
@@ -188,17 +253,13 @@ export class Pool implements ConnectionOwner {
   }
 
   /** Closes connections to addresses that the upstream's name no longer has: steady traffic would keep them for good. */
-  #checkAddresses(now: number): void {
-    this.#addressesCheckedAt = now
-    const { upstream, lookup } = this.#options
-    if (upstream.target || isIP(upstream.host) !== 0) return
-    lookup(upstream.host, { all: true }, (error, found) => {
-      if (error || !Array.isArray(found)) return
-      const current = new BlockList()
-      for (const { address, family } of found) current.addAddress(address, family === 6 ? 'ipv6' : 'ipv4')
-      for (const connection of this.#connections) connection.isMoved = !connection.hasAddressIn(current)
-      for (const connection of this.#unused) if (connection.isMoved) connection.destroy()
-    })
+  #closeMoved(): void {
+    const { rotation } = this.#options
+    if (!rotation || rotation.answerCount === this.#answerCount) return
+    this.#answerCount = rotation.answerCount
+    for (const connection of this.#connections)
+      connection.isMoved = connection.dialled !== undefined && !rotation.has(connection.dialled)
+    for (const connection of this.#unused) if (connection.isMoved) connection.destroy()
   }
 
   /** Counts idle time up to the sweep before: a close by the upstream until then would have been noticed by now. */
@@ -220,10 +281,26 @@ export class Pool implements ConnectionOwner {
    * gets a connection that the upstream is sure to keep.
    */
   #takeIdle({ isRepeatable }: ConnectionWaiter): UpstreamConnection | undefined {
-    if (isRepeatable || this.#connections.size >= this.#options.socketsMax) return this.#idle.pop()
-    this.#needsSafety = true
-    const i = this.#idle.findLastIndex((connection) => this.#isSafe(connection))
-    return i < 0 ? undefined : this.#idle.splice(i, 1)[0]
+    const takesAny = isRepeatable || this.#connections.size >= this.#options.socketsMax
+    this.#needsSafety ||= !takesAny
+    const last = this.#findIdle(takesAny, undefined)
+    if (last < 0) return undefined
+    const address = this.#options.rotation?.next()
+    const inTurn = address === undefined ? last : this.#findIdle(takesAny, address)
+    const i = inTurn < 0 ? last : inTurn
+    const connection = i === this.#idle.length - 1 ? this.#idle.pop() : this.#idle.splice(i, 1)[0]
+    if (inTurn < 0) this.#openSpare(address as string)
+    return connection
+  }
+
+  /** Returns the index of the fitting connection that was used last, or -1. @param address  undefined for any */
+  #findIdle(takesAny: boolean, address: string | undefined): number {
+    for (let i = this.#idle.length - 1; i >= 0; i--) {
+      const connection = this.#idle[i] as UpstreamConnection
+      const hasAddress = address === undefined || connection.dialled === address
+      if (hasAddress && (takesAny || this.#isSafe(connection))) return i
+    }
+    return -1
   }
 
   #isSafe({ parser: { method, idleMs }, idleSince }: UpstreamConnection): boolean {

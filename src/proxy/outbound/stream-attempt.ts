@@ -6,7 +6,7 @@ import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import { type Attempt, type AttemptOwner, type Repeatable, targetsUnknown } from './attempt.ts'
-import { type Endpoint, tcpOptions, tlsOptions } from './endpoint.ts'
+import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
 import { describeReason, failureReason } from './failure-reason.ts'
 import type { StreamReceiver } from './outbound.ts'
 
@@ -43,10 +43,11 @@ export class StreamAttempt implements Attempt {
     const { connectMs } = this.#owner.timeouts
     // A service that has ended its side may still read.
     const socket = this.#use(net.connect({ ...tcpOptions(this.#endpoint), allowHalfOpen: true }))
-    this.#timer = this.#context.clock.after(connectMs, () =>
-      this.#fail('connect-timeout', `the upstream accepted no connection within ${connectMs} ms`, 'all'),
-    )
-    socket.once('lookup', (_error, address) => {
+    this.#timer = this.#context.clock.after(connectMs, () => {
+      if (this.address !== undefined) this.#endpoint.rotation?.onUnreachable(this.address)
+      this.#fail('connect-timeout', `the upstream accepted no connection within ${connectMs} ms`, 'all')
+    })
+    followAttempts(socket, this.#endpoint, (address) => {
       this.address = address
     })
     socket.once('connect', () => {

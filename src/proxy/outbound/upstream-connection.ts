@@ -1,9 +1,9 @@
 // An HTTP/1.1 connection to an upstream, plain or TLS. It carries one exchange after the other.
 import assert from 'node:assert/strict'
-import net, { type BlockList, type Socket } from 'node:net'
+import net, { type Socket } from 'node:net'
 import tls, { type ConnectionOptions } from 'node:tls'
 import type { LoginOwner } from './connection-login.ts'
-import { type Endpoint, tcpOptions, tlsOptions } from './endpoint.ts'
+import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
 import { readAfterFailedWrite } from './failed-writes.ts'
 import { MalformedResponse, type ParserCallbacks, ResponseParser } from './response-parser.ts'
 
@@ -25,7 +25,7 @@ export interface ConnectionUser extends ParserCallbacks {
 
 /** The pool of the connection. */
 export interface ConnectionOwner {
-  onOpen(): void
+  onOpen(connection: UpstreamConnection): void
   /** The connection can carry another request. */
   onRelease(connection: UpstreamConnection): void
   /** No request may use the connection any more. Called once or more, at the latest before `onClose`. */
@@ -64,6 +64,10 @@ export class UpstreamConnection {
   idleSince = 0
   /** The upstream's; undefined until its name is resolved. */
   address: string | undefined
+  /** The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a name. */
+  dialled: string | undefined
+  /** Requests so far, the current one included. */
+  requestCount = 0
   /** True if the upstream's name has other addresses by now. */
   isMoved = false
   /** When a sweep first saw the connection idle. */
@@ -84,6 +88,9 @@ export class UpstreamConnection {
     if (!this.sharesBuffer) socket.on('data', this.#onData)
     socket.once('lookup', (_error, address) => {
       this.address = address
+    })
+    followAttempts(socket, endpoint, (address) => {
+      this.dialled = address
     })
     socket.once(encrypted ? 'secureConnect' : 'connect', () => this.#onConnect())
     socket.on('drain', () => this.#onDrain())
@@ -111,18 +118,12 @@ export class UpstreamConnection {
     return this.#loginOwner
   }
 
-  /** True if the upstream's address is one of `addresses`, or not known yet. */
-  hasAddressIn(addresses: BlockList): boolean {
-    const { remoteAddress, remoteFamily } = this.#socket
-    if (remoteAddress === undefined) return true
-    return addresses.check(remoteAddress, remoteFamily === 'IPv6' ? 'ipv6' : 'ipv4')
-  }
-
   /** @param isLogin  true if the request logs in the connection */
   begin(user: ConnectionUser, method: string, isLogin: boolean): void {
     assert(this.#user === undefined, 'a connection carries one request at a time')
     this.#isLoggedIn ||= isLogin
     this.#user = user
+    this.requestCount++
     this.#isReused = this.#isOpen
     this.seenIdleAt = undefined
     this.parser.begin(method, user)
@@ -211,7 +212,7 @@ export class UpstreamConnection {
     this.#isOpen = true
     // Node may have tried several.
     this.address = this.#socket.remoteAddress
-    this.#owner.onOpen()
+    this.#owner.onOpen(this)
     this.#user?.onConnect()
   }
 

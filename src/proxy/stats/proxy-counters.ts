@@ -19,6 +19,8 @@ import {
  * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened` counts all
  * that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a connection that had carried
  * another. `retries` counts attempts after a failure, and `retriesDenied` those that the budget for retries prevented.
+ *
+ * Names: `dnsFailed` lookups got no answer, and `dnsStale` counts how often expired addresses were used instead.
  */
 const counterNames = [
   'active',
@@ -43,6 +45,8 @@ const counterNames = [
   'upstreamReused',
   'retries',
   'retriesDenied',
+  'dnsFailed',
+  'dnsStale',
 ] as const
 export type Counter = (typeof counterNames)[number]
 

@@ -361,6 +361,27 @@ describe("Kong's variables", () => {
     expect(places).to.have.members(Object.keys(wrong))
   })
 
+  it('read the times to live of the chosen DNS client first, and skip a value that is no number', async () => {
+    const both = { KONG_DNS_VALID_TTL: '5', KONG_RESOLVER_VALID_TTL: '0.5', KONG_RESOLVER_ERROR_TTL: '2' }
+    expect(await configOf({ ...both, KONG_DNS_NOT_FOUND_TTL: '1', KONG_DNS_STALE_TTL: 'off' })).to.include({
+      'dns.valid_ttl': 5000,
+      'dns.stale_ttl': undefined,
+      'dns.not_found_ttl': 1000,
+      'dns.error_ttl': 2000,
+    })
+    const others = {
+      KONG_NEW_DNS_CLIENT: 'on',
+      KONG_DNS_STALE_TTL: '0',
+      KONG_UPSTREAM_KEEPALIVE_MAX_REQUESTS: '0',
+    }
+    expect(await configOf({ ...both, ...others })).to.include({
+      'dns.valid_ttl': 500,
+      'dns.stale_ttl': 0,
+      'dns.not_found_ttl': 2000,
+      'proxy.upstream_requests_max': 0,
+    })
+  })
+
   it('drop blanks, skip empty values, and take only on and true for on', async () => {
     const { config, warnings } = await load({
       KONG_PG_HOST: ' db ',

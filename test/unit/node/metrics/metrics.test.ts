@@ -32,6 +32,7 @@ const snapshot: MetricsSnapshot = {
   version: '1.2.3',
   name: 'node-1',
   uptimeMs: 1500,
+  targetLookups: new ProxyCounters(),
   closedRows: 0,
   assumesNoLag: false,
   history: { oldestAtMs: 5000, limit: null },
@@ -141,6 +142,15 @@ describe('the metrics of a node', () => {
     expect(metrics.value('troop_freshness_age_seconds')).to.equal(0.25)
     expect(metrics.value('troop_log_lag_events')).to.equal(2)
     expect(metrics.value('troop_cpu_seconds_total', { mode: 'system' })).to.equal(0.5)
+  })
+
+  it('add up the lookups of the workers and of the main thread', async () => {
+    const [proxy, targetLookups] = [new ProxyCounters(), new ProxyCounters()]
+    for (const counters of [proxy, proxy, targetLookups]) counters.add('dnsStale', 1)
+    for (const counters of [proxy, targetLookups]) counters.add('dnsFailed', 1)
+    const metrics = await shown({ proxy, targetLookups })
+    expect(metrics.value('troop_dns_stale_answers_total')).to.equal(3)
+    expect(metrics.value('troop_dns_lookups_failed_total')).to.equal(2)
   })
 
   it('keep the lag in an outage with cluster.unconfirmed_lag: zero', async () => {

@@ -1,0 +1,47 @@
+// Kong's variables for name resolution. Kong has two DNS clients, each with variables of its own. Troop reads both sets, and the
+// variable of the client that `KONG_NEW_DNS_CLIENT` chooses comes first.
+import type { SettingName } from '../settings.ts'
+import { type Context, each, isOn, type Row, setting, translated, unneeded } from './row.ts'
+
+export const dnsRows: Record<string, Row> = {
+  ...each('DNS_RESOLVER RESOLVER_ADDRESS', setting('dns.servers')),
+  ...each('DNS_HOSTSFILE RESOLVER_HOSTS_FILE', setting('dns.hosts_file')),
+  DNS_VALID_TTL: seconds(['dns.valid_ttl']),
+  DNS_STALE_TTL: seconds(['dns.stale_ttl'], 'Troop uses expired addresses only while the name servers fail.'),
+  DNS_NOT_FOUND_TTL: seconds(['dns.not_found_ttl']),
+  DNS_ERROR_TTL: seconds(['dns.error_ttl']),
+  RESOLVER_VALID_TTL: ofNewClient({ 'dns.valid_ttl': 'DNS_VALID_TTL' }),
+  RESOLVER_STALE_TTL: ofNewClient({ 'dns.stale_ttl': 'DNS_STALE_TTL' }),
+  RESOLVER_ERROR_TTL: ofNewClient({
+    'dns.error_ttl': 'DNS_ERROR_TTL',
+    'dns.not_found_ttl': 'DNS_NOT_FOUND_TTL',
+  }),
+  ...each(
+    `DNS_ORDER DNS_CACHE_SIZE DNS_NO_SYNC NEW_DNS_CLIENT RESOLVER_FAMILY RESOLVER_LRU_CACHE_SIZE
+     RESOLVER_MEM_CACHE_SIZE`,
+    unneeded('Troop has one DNS client, with a fixed order of record types and a fixed size of its cache'),
+  ),
+}
+
+/** @param applies  returns false for a setting that another variable gives */
+function seconds(
+  settings: readonly SettingName[],
+  help = '',
+  applies: (name: SettingName, context: Context) => boolean = () => true,
+): Row {
+  return translated(settings, help, (text, context) => {
+    const ms = Math.round(Number(text) * 1000)
+    if (!Number.isSafeInteger(ms) || ms < 0) return { unused: 'it is not a number of seconds' }
+    const names = settings.filter((name) => applies(name, context))
+    return { texts: Object.fromEntries(names.map((name) => [name, `${ms}ms`])) }
+  })
+}
+
+/** @param rivals  for each setting, the variable of the old client */
+function ofNewClient(rivals: Partial<Record<SettingName, string>>): Row {
+  return seconds(
+    Object.keys(rivals) as SettingName[],
+    'It overrides the variables of the old client only with `KONG_NEW_DNS_CLIENT=on`.',
+    (name, { textOf }) => isOn(textOf('NEW_DNS_CLIENT')) || textOf(rivals[name] as string) === undefined,
+  )
+}
