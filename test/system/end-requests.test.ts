@@ -1,7 +1,11 @@
 // `troop end-requests` and its Admin call, on two nodes.
+
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { rm, writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
+import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { CommandLine } from '../support/command-line.ts'
@@ -120,6 +124,37 @@ describe('ending open requests on all nodes @slow', () => {
     for (const body of [{}, { rout: 'events' }, { route: 'events', consumer: 'alice' }, { route: 'a\0' }])
       expect((await end(body)).status, JSON.stringify(body)).to.equal(400)
     expect((await end({ route: 'events' }, asReader)).status).to.equal(403)
+  })
+
+  it('names a node whose worker blocks', async () => {
+    const [plugin, flag] = [join(two.dir, 'block.mjs'), join(two.dir, 'blocked')]
+    await writeFile(
+      plugin,
+      `import { existsSync, writeFileSync } from 'node:fs'
+       import { definePlugin } from 'troop'
+       const flag = ${JSON.stringify(flag)}
+       function access() {
+         writeFileSync(flag, '')
+         while (existsSync(flag)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+         return { status: 204 }
+       }
+       export default definePlugin({ name: 'block', phases: { access } })`,
+    )
+    for (const node of [one, two]) {
+      const { length } = node.output
+      await node.configure({ custom_plugins: [plugin] })
+      node.signal('SIGHUP')
+      await node.logged(/"msg":"reloaded"/, length)
+    }
+    await write('POST', '/services/events/routes', { name: 'block', paths: ['/block'] })
+    await write('POST', '/routes/block/plugins', { name: 'block' })
+    const blocked = two.call('/block')
+    await until(() => existsSync(flag))
+    const { body } = await end({ route: 'events' })
+    await rm(flag)
+    await blocked
+    expect(body.lagging).to.have.length(1)
+    expect(body.lagging[0]).to.include(two.clusterAddress)
   })
 
   it('names a node that hangs, with exit code 3', async () => {
