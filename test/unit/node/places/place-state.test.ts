@@ -91,6 +91,23 @@ describe('the places of a cluster', () => {
     expect(early.status).equal('full')
   })
 
+  it('are reported again by a node that had other members for a moment', () => {
+    const held = claim('b')
+    network.node('b').setView(new View('b', ['a']))
+    network.release(held)
+    network.learn('b')
+    expect(claim('c', { burst: 1 }).status).equal('granted')
+  })
+
+  it('ignore a grant of a session that has ended', () => {
+    claim('c')
+    const next = claim('b', { burst: 1 })
+    network.connect('a', 'b')
+    network.deliverAll()
+    network.node('b').receive('a', { kind: 'verdict', session: 2, id: next.id, verdict: 'granted' })
+    expect(next.status).equal('waiting')
+  })
+
   it('wait for a slow owner, with or without a session', () => {
     const first = network.claim('b', { key, conn: 9 })
     network.deliverAll('a')
