@@ -1,4 +1,5 @@
 // Loads the configuration of a node: one frozen value from file, environment and defaults.
+
 import { access } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -7,6 +8,7 @@ import { type Address, formatAddress, isLoopback } from '../base/net/address.ts'
 import { formatListeners, type Listener } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
+import { defaultBodyBudget } from './body-budget.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import { pairFaults, settingOf } from './key-pairs.ts'
 import {
@@ -41,6 +43,7 @@ export type Config = Values &
   Server & {
     readonly workers: number
     readonly 'proxy.connections_max': number
+    readonly 'proxy.body_budget': number
     /** Settings that are not set and whose default depends on other settings. */
     readonly derived: readonly SettingName[]
     /** Settings that have their value from a variable or a default of Kong. */
@@ -196,7 +199,12 @@ function isEmbedded({ places }: Loaded): boolean {
   return !connectionSettings.some((name) => places.has(name))
 }
 
-const derivedNames = ['proxy.connections_max', 'admin_listen', 'admin_api_listen'] as const
+const derivedNames = [
+  'proxy.connections_max',
+  'proxy.body_budget',
+  'admin_listen',
+  'admin_api_listen',
+] as const
 
 /** Adds the defaults that depend on the machine or on other settings. */
 function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Config {
@@ -206,6 +214,7 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Conf
   const defaults: Partial<Values> = {
     workers,
     'proxy.connections_max': Math.min(room, connectionsMost),
+    'proxy.body_budget': defaultBodyBudget(workers),
     ...(!isEmbedded(loaded) && { ...serverDefaults, ...shownParts(values['postgres.url']) }),
   }
   const missing = Object.entries(defaults).filter(([name]) => values[name as SettingName] === undefined)

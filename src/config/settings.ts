@@ -548,6 +548,14 @@ export const settings = {
     reload: true,
     help: 'Largest body that is [buffered](proxying.md#are-bodies-buffered), for a plugin or to learn its length. If a plugin needs a larger one, a request gets 413 and a response becomes 502.',
   },
+  'proxy.body_budget': {
+    type: 'number',
+    defaultText:
+      "a quarter of the memory beyond 384 MiB, within a container's limit, divided by `workers`; at least 16 MiB",
+    unit: 'bytes',
+    minimum: 0,
+    help: 'Memory of each worker for [all bodies that it holds](overload.md#bodies-in-memory). Beyond it, bodies are passed on in chunks, and those that a plugin needs wait or get 503.',
+  },
 
   admin_listen: {
     type: 'listeners',

@@ -1,5 +1,6 @@
 // The members that only shipped plugins and Lua use. The package does not export these types, so a new member belongs here
 // unless docs/writing-plugins.md explains it. The public types repeat the members that 0.3.0 had, as deprecated.
+
 import type { JsonObject, Row } from '../base/json.ts'
 import type { WriteLines } from '../base/logs/line-buffer.ts'
 import type { SharedCache } from '../base/threads/shared-cache.ts'
@@ -7,6 +8,7 @@ import type { RecordFaults } from '../model/fault.ts'
 import type { Entity, Shape } from '../model/schema.ts'
 import type { Table, TableFields } from '../tables/define.ts'
 import type { AdminHost } from './admin.ts'
+import type { BodyHold } from './body-hold.ts'
 import type { CallBudget } from './call-budget.ts'
 import type { ConfigOf } from './config-type.ts'
 import type { LuaOptions, PluginHost } from './host.ts'
@@ -115,11 +117,18 @@ export interface NotedRequest extends PluginRequest {
 export interface NodeRequest extends NotedRequest {
   /** Aborts when the client has left or the response has ended. The first read creates it, so read it only before a wait. */
   readonly abortSignal: AbortSignal
+  /** Returns an empty hold in the worker's budget, for a body or a copy that the plugin collects itself. */
+  holdBody(): BodyHold
 }
 
 /** Returns a signal that aborts when the client of the request has left, or its response has ended. */
 export function abortSignalOf(request: PluginRequest): AbortSignal {
   return (request as NodeRequest).abortSignal
+}
+
+/** Calls `NodeRequest.holdBody` of the request that a phase has got. */
+export function holdBodyOf(request: PluginRequest): BodyHold {
+  return (request as NodeRequest).holdBody()
 }
 
 type ShippedDefinition<Config> = Definition<Config, ShippedPlugin, NodeHost>

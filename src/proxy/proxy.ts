@@ -11,6 +11,7 @@ import type { NodeHost } from '../plugin-api/shipped.ts'
 import type { EndedCounts, RequestOwner } from '../reports/ended-requests.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AccessLog } from './access-log/access-log.ts'
+import type { BodyBudget } from './http/body-budget.ts'
 import { heldBytesMaxDefault } from './http/buffered-body.ts'
 import { clientAddressRule, peerTrustRule, type RealIp } from './http/client-address.ts'
 import type { RefusalPage } from './http/errors.ts'
@@ -68,6 +69,8 @@ export interface ProxyOptions {
   readonly minPositionWaitMs: number
   /** Bounds a request or response body that is buffered for a plugin. Default 8 MiB. */
   readonly heldBytesMax?: number | undefined
+  /** Bounds all bodies that the worker holds, and outlives a reload. Default: no bound. */
+  readonly bodyBudget?: BodyBudget | undefined
   /** Requests with a larger body get 413. Default: no limit. */
   readonly bodyBytesMax?: number | undefined
   readonly headers?: HeaderOptions | undefined
@@ -173,6 +176,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     fairShare,
     resolver,
     heldBytesMax,
+    bodyBudget: options.bodyBudget,
     routing,
     counters,
     subjects,

@@ -16,6 +16,7 @@ import { PluginCounters } from '../plugin-api/plugin-counters.ts'
 import type { LogRecord } from '../plugin-api/request.ts'
 import type { NodeHost } from '../plugin-api/shipped.ts'
 import { AccessLog, type AccessLogOptions } from '../proxy/access-log/access-log.ts'
+import { BodyBudget } from '../proxy/http/body-budget.ts'
 import { ConnectionLimit } from '../proxy/inbound/connection-limit.ts'
 import { HttpInbound } from '../proxy/inbound/http-inbound.ts'
 import type { RequestHandler } from '../proxy/inbound/inbound.ts'
@@ -27,6 +28,7 @@ import { createProxy, type Gateway, type ProxyOptions } from '../proxy/proxy.ts'
 import type { HeaderOptions } from '../proxy/routing/dialect/gateway-headers.ts'
 import { RouteTables } from '../proxy/routing/plans/route-tables.ts'
 import { counterCount, ProxyCounters } from '../proxy/stats/proxy-counters.ts'
+import { RecentRefusals } from '../proxy/stats/recent-refusals.ts'
 import { forEachKind, SubjectCounters } from '../proxy/stats/subject-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
 import { loneNode, singleThreadPlaces } from './single-thread-places.ts'
@@ -49,6 +51,8 @@ export interface DataPlaneOptions {
   /** Default: as the proxy. */
   readonly heldBytesMax?: number | undefined
   readonly bodyBytesMax?: number | undefined
+  /** The setting `proxy.body_budget`. Default 1 GiB. */
+  readonly budgetBytes?: number | undefined
   readonly headers?: HeaderOptions | undefined
   readonly freshness?: ProxyOptions['freshness']
   readonly outbound?: Omit<HttpOutboundOptions, 'clock'> | undefined
@@ -87,6 +91,7 @@ export class DataPlane {
   readonly routes: RouteTables
   readonly catalog: ScriptedCatalog
   readonly counters = new Float64Array(counterCount)
+  readonly refusals = new RecentRefusals()
   readonly records: LogRecord[] = []
   /** Counted by plugins. */
   readonly series = new SeriesTable(systemClock)
@@ -161,11 +166,17 @@ export class DataPlane {
       trustedIps: options.trustedIps ?? [],
       minPositionWaitMs: options.minPositionWaitMs ?? 1000,
       heldBytesMax,
+      bodyBudget: new BodyBudget({
+        bytesMax: options.budgetBytes ?? 2 ** 30,
+        clock,
+        counters: new ProxyCounters(this.counters),
+      }),
       bodyBytesMax: options.bodyBytesMax,
       headers: options.headers,
       freshness: options.freshness,
       version,
       counters: this.counters,
+      refusals: this.refusals,
       accessLog,
       logger,
       clock,

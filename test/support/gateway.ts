@@ -15,7 +15,10 @@ import { fairClock } from './fair-clock.ts'
 import type { Lane } from './lanes.ts'
 
 export interface TestGatewayOptions
-  extends Pick<DataPlaneOptions, 'bodyBytesMax' | 'callsMax' | 'freshness' | 'headers' | 'lua' | 'reserve'> {
+  extends Pick<
+    DataPlaneOptions,
+    'bodyBytesMax' | 'budgetBytes' | 'callsMax' | 'freshness' | 'headers' | 'lua' | 'reserve'
+  > {
   readonly plugins?: readonly Plugin[]
   /** Default: `fairClock`. */
   readonly clock?: Clock

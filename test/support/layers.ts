@@ -14,6 +14,7 @@ const pluginInterface = [
   'job',
   'shipped',
   'plugin-scope',
+  'body-hold',
 ].map((name) => `plugin-api/${name}.ts`)
 
 /** Each folder imports only folders above it. `x (types)` allows `import type` only; `folder/file` allows that file only. */

@@ -7,7 +7,7 @@ import { Exposition } from '../support/exposition.ts'
 import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess } from '../support/node-process.ts'
-import { ask, exchange } from '../support/raw-http.ts'
+import { ask, begin, exchange } from '../support/raw-http.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
 /** A plugin that ends its thread when a request says so. */
@@ -124,6 +124,32 @@ describe('/metrics', () => {
       group = await NodeGroup.make()
     })
     afterEach(() => group.remove())
+
+    it('shows the bodies that a worker holds, and those without room in its budget @slow', async () => {
+      const node = await group.start({ workers: 1, proxy: { body_budget: 0 } })
+      const add = (path: string, fields: Record<string, string>) =>
+        fetch(`${node.gatewayAdmin}${path}`, { method: 'POST', body: new URLSearchParams(fields) })
+      await add('/services', { name: 'a', url: group.upstream.url })
+      await add('/services/a/routes', { 'paths[]': '/' })
+      const values = async () => {
+        const metrics = await scrape(node)
+        const over = (outcome: string) => metrics.value('troop_bodies_over_budget_total', { outcome })
+        return [
+          metrics.value('troop_held_body_bytes'),
+          metrics.value('troop_bodies_waiting'),
+          over('not_held'),
+          over('refused'),
+        ]
+      }
+      const port = Number(new URL(node.proxy).port)
+      const upload = { method: 'POST', body: ['x'.repeat(100_000)] }
+      const stalled = begin(port, '/', { ...upload, isOpen: true })
+      await until(async () => (await values())[0] === 100_000)
+      expect(await ask(port, '/', upload)).to.include({ status: 200 })
+      expect(await values()).to.deep.equal([100_000, 0, 1, 0])
+      stalled.abandon()
+      await until(async () => (await values())[0] === 0)
+    })
 
     it('counts requests by result, and measures their duration', async () => {
       const node = await group.start()

@@ -1,5 +1,5 @@
 // Loading modules leaves 15 to 35 MB of garbage in a thread, and V8 keeps its pages for as long as little else is
-// allocated. So a thread collects it once, when it has nothing else to do.
+// allocated. So a thread collects it once, when it has nothing else to do. A worker does the same after a burst of bodies.
 import { getHeapStatistics } from 'node:v8'
 import type { Clock } from '../clock.ts'
 
@@ -19,13 +19,25 @@ export interface ThreadHeap {
 
 /** Shrinks the heap of this thread after the first quiet time. Keeps no process alive. */
 export function releaseStartGarbage(clock: Clock, heap: ThreadHeap = ownHeap(clock)): void {
-  const beforeMs = heap.cpuMs()
-  clock.after(quietMs, () => {
-    if (heap.usedBytes() > heapBytesMax) return
-    if (heap.cpuMs() - beforeMs > quietMs * busyShareMax) releaseStartGarbage(clock, heap)
-    // A Node without the inspector only keeps the memory.
-    else heap.shrink().catch(() => undefined)
-  })
+  garbageRelease(clock, heap)()
+}
+
+/** Returns a function that shrinks the heap after the next quiet time, once for all calls until then. */
+export function garbageRelease(clock: Clock, heap: ThreadHeap = ownHeap(clock)): () => void {
+  let isPending = false
+  const schedule = () => {
+    if (isPending) return
+    isPending = true
+    const beforeMs = heap.cpuMs()
+    clock.after(quietMs, () => {
+      isPending = false
+      if (heap.usedBytes() > heapBytesMax) return
+      if (heap.cpuMs() - beforeMs > quietMs * busyShareMax) schedule()
+      // A Node without the inspector only keeps the memory.
+      else heap.shrink().catch(() => undefined)
+    })
+  }
+  return schedule
 }
 
 export function ownHeap(clock: Clock): ThreadHeap {

@@ -8,6 +8,7 @@ import { type AccessTools, andThen, type Phases, Refusal } from '../../plugin-ap
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import type { PluginResponse } from '../../plugin-api/response.ts'
 import type { NodeHost } from '../../plugin-api/shipped.ts'
+import { holdBodyOf } from '../../plugin-api/shipped.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import { beforeHead, type LuaOwner, type PdkContext, type RequestPhase } from './context.ts'
 import { type LuaThread, threadOf } from './lua-thread.ts'
@@ -129,9 +130,11 @@ class PhaseRunner<Config> {
       this.run('body_filter', request, config)
       return Buffer.from(piece.bytes, 'latin1')
     }
+    const hold = holdBodyOf(request)
     for await (const chunk of body) {
       yield filter(chunk.toString('latin1'), false)
       if (piece.isLast) return
+      if (piece.collected !== '') await hold.need(piece.collected.length)
     }
     yield filter('', true)
   }

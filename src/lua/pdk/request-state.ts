@@ -1,8 +1,10 @@
 // The state that the Lua of all plugins keeps for one request, from phase to phase.
+
 import type { Row } from '../../base/json.ts'
+import { appendChunk } from '../../plugin-api/body-hold.ts'
 import type { AccessTools } from '../../plugin-api/plugin.ts'
 import type { LogRecord } from '../../plugin-api/request.ts'
-import type { NotedRequest } from '../../plugin-api/shipped.ts'
+import { holdBodyOf, type NotedRequest } from '../../plugin-api/shipped.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import type { LuaRef } from '../runtime/values.ts'
 import { CallerTables, type TableRuntime } from './caller-tables.ts'
@@ -74,7 +76,7 @@ export class RequestState {
     return { ...this.request.service, ...this.request.serviceChanges }
   }
 
-  /** @throws {Refusal} for a body that is too large */
+  /** @throws {Refusal} for a body that is too large, {BodyBudgetSpent} */
   async readBody(): Promise<Buffer> {
     this.body = await this.request.readBody()
     return this.body
@@ -99,10 +101,17 @@ export class RequestState {
 
   async *#copying(body: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
     const chunks: Buffer[] = []
+    const hold = holdBodyOf(this.request)
     let bytes = 0
     for await (const chunk of body) {
       bytes += chunk.length
-      if (bytes <= bytesMax) chunks.push(Buffer.from(chunk))
+      if (bytes <= bytesMax) {
+        await hold.need(bytes)
+        appendChunk(chunks, Buffer.from(chunk), bytes)
+      } else {
+        chunks.length = 0
+        hold.release()
+      }
       yield chunk
     }
     if (bytes <= bytesMax) this.body ??= Buffer.concat(chunks)

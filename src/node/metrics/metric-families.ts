@@ -101,6 +101,21 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Times that expired addresses were used, because the name servers failed or were late.',
         ({ proxy, targetLookups }) => proxy.get('dnsStale') + targetLookups.get('dnsStale'),
       ),
+      gauge(
+        'held_body_bytes',
+        'Bytes of bodies that count against `proxy.body_budget`, over all workers.',
+        ({ proxy }) => proxy.get('heldBodyBytes'),
+      ),
+      gauge('bodies_waiting', 'Bodies that wait for room in `proxy.body_budget`.', ({ proxy }) =>
+        proxy.get('bodiesWaiting'),
+      ),
+      counters(
+        ['outcome'],
+        'bodies_over_budget_total',
+        'Bodies that found no room in `proxy.body_budget`: sent in chunks or not kept for a retry or the cache (`not_held`), or the end of their request (`refused`).',
+        ({ proxy }) =>
+          by('outcome', { not_held: proxy.get('bodiesNotHeld'), refused: proxy.get('bodiesRefused') }),
+      ),
       counters(
         ['reason'],
         'refused_total',

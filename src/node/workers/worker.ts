@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { openFilesMax } from '../../base/os/open-files.ts'
 import { currentThread } from '../../base/os/process.ts'
-import { releaseStartGarbage } from '../../base/os/start-garbage.ts'
+import { garbageRelease } from '../../base/os/start-garbage.ts'
 import { keepTickShape } from '../../base/os/tick-shape.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
@@ -27,6 +27,7 @@ import { PluginCounters } from '../../plugin-api/plugin-counters.ts'
 import { loadPlugins } from '../../plugin-api/plugin-loader.ts'
 import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
 import { AccessLog } from '../../proxy/access-log/access-log.ts'
+import { BodyBudget } from '../../proxy/http/body-budget.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
 import { ConnectionLimit } from '../../proxy/inbound/connection-limit.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
@@ -70,6 +71,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #setup: WorkerSetup
   readonly #logger: Logger
   readonly #counters: Float64Array
+  readonly #bodyBudget: BodyBudget
+  readonly #releaseGarbage = garbageRelease(systemClock)
   readonly #subjects: Readonly<Record<SubjectKind, SubjectCounters>>
   readonly #fairShare: FairShare
   readonly #counting: Counters & { readonly cluster: ClusterCounters }
@@ -107,6 +110,12 @@ class ProxyWorker implements WorkerMethods {
     this.#hosts = createResolver(config, systemClock, new ProxyCounters(new Float64Array(stats.proxy)))
     this.#routes = new RouteTables({ logger: logger.scope('proxy'), envPrefix: config.vault_env_prefix })
     this.#counters = new Float64Array(stats.proxy)
+    this.#bodyBudget = new BodyBudget({
+      bytesMax: setup.proxy.config['proxy.body_budget'],
+      onBurstEnd: this.#releaseGarbage,
+      clock: systemClock,
+      counters: new ProxyCounters(this.#counters),
+    })
     this.#balancing = new Balancing({
       end: setup.balancing,
       worker: setup.number,
@@ -171,7 +180,7 @@ class ProxyWorker implements WorkerMethods {
   async prepare(): Promise<string | undefined> {
     this.#gateway = await this.#makeGateway(this.#setup.proxy)
     await this.#catalog.ready
-    releaseStartGarbage(systemClock)
+    this.#releaseGarbage()
     return currentThread()
   }
 
@@ -337,6 +346,7 @@ class ProxyWorker implements WorkerMethods {
       freshness,
       minPositionWaitMs: config['proxy.min_position_wait'],
       heldBytesMax,
+      bodyBudget: this.#bodyBudget,
       bodyBytesMax: config['proxy.body_max'] || undefined,
       headers: {
         headers: config.headers,

@@ -22,6 +22,7 @@ const ownFailures: Readonly<Record<string, string>> = {
   ended: 'an administrator ended the request',
   'no-service': 'the route has no service',
   exhausted: 'the node had no file descriptor or port left',
+  'body-budget': 'the node had no memory left for the bodies of this route',
   unknown: 'the datastore did not answer',
   'write-failed': 'the datastore took no write',
   'not-fresh': 'the node may have lacked changes',

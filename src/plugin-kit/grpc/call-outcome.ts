@@ -1,5 +1,7 @@
 // Follows the response to a call of gRPC, for clients that cannot read its trailers.
+
 import { describeError } from '../../base/errors.ts'
+import { BodyBudgetSpent, type BodyHold } from '../../plugin-api/body-hold.ts'
 import type { PluginHeaders, ResponseObserver } from '../../plugin-api/request.ts'
 import { InvalidResponse } from '../../plugin-api/response.ts'
 import { readMessages } from './frames.ts'
@@ -11,9 +13,15 @@ const statusNames = ['grpc-status', 'grpc-message'] as const
 const notMetadata = /^(?:content-.*|date|server|set-cookie|trailer|grpc-(?:accept-)?encoding)$/
 
 export class CallOutcome implements ResponseObserver {
+  readonly #hold: BodyHold
   #hasResponse = false
   #coding: string | undefined
   readonly #trailers = new Map<string, string>(statusNames.map((name) => [name, '']))
+
+  /** @param hold  counts the message that is being translated */
+  constructor(hold: BodyHold) {
+    this.#hold = hold
+  }
 
   /** A response without messages can have its status here. */
   onHead(status: number, headers: PluginHeaders): void {
@@ -49,11 +57,13 @@ export class CallOutcome implements ResponseObserver {
     return this.#trailers
   }
 
-  /** @throws {InvalidResponse} for a message that cannot be read */
+  /** @throws {InvalidResponse} for a message that cannot be read, {BodyBudgetSpent} */
   async *jsonMessages(body: AsyncIterable<Buffer>, method: JsonMethod): AsyncGenerator<string, void> {
     try {
-      for await (const message of readMessages(body, this.#coding)) yield method.decodeResponse(message)
+      for await (const message of readMessages(body, this.#coding, this.#hold))
+        yield method.decodeResponse(message)
     } catch (cause) {
+      if (cause instanceof BodyBudgetSpent) throw cause
       throw new InvalidResponse(`a message of gRPC cannot be translated: ${describeError(cause)}`, { cause })
     }
   }

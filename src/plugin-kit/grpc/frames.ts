@@ -1,6 +1,6 @@
 // Messages of gRPC have a flag and their length in front (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
-import { promisify } from 'node:util'
-import { gunzip, inflate } from 'node:zlib'
+import { createGunzip, createInflate } from 'node:zlib'
+import { appendChunk, type BodyHold, collectChunks, uncountedHold } from '../../plugin-api/body-hold.ts'
 
 const headBytes = 5
 
@@ -8,8 +8,8 @@ const headBytes = 5
 const messageBytesMax = 16 * 1024 * 1024
 
 const inflaters = new Map([
-  ['gzip', promisify(gunzip)],
-  ['deflate', promisify(inflate)],
+  ['gzip', createGunzip],
+  ['deflate', createInflate],
 ])
 
 /** The value of `grpc-accept-encoding` in calls whose messages the gateway reads. */
@@ -25,24 +25,28 @@ export function frame(message: Uint8Array, flag = 0): Buffer {
 
 /**
  * @param coding  the sender's `grpc-encoding`, which applies to the messages that are flagged as compressed
- * @throws {Error} for incomplete and large messages, and for messages that cannot be inflated
+ * @param hold    counts the current message
+ * @throws {BodyBudgetSpent}, and {Error} for incomplete and large messages, and for messages that cannot be inflated
  */
 export async function* readMessages(
   body: AsyncIterable<Buffer> | Iterable<Buffer>,
   coding = 'identity',
+  hold: BodyHold = uncountedHold,
 ): AsyncGenerator<Buffer> {
   let parts: Buffer[] = []
   let size = 0
   let needed = headBytes
   for await (const chunk of body) {
-    parts.push(chunk)
     size += chunk.length
+    appendChunk(parts, chunk, size)
+    // A message gets all its room at once, so that it never waits half read.
+    await hold.need(needed)
     if (size < needed) continue
     let rest = Buffer.concat(parts)
     needed = frameBytes(rest)
     while (rest.length >= needed) {
       const message = rest.subarray(headBytes, needed)
-      yield rest[0] === 0 ? message : await inflated(message, coding)
+      yield rest[0] === 0 ? message : await inflated(message, coding, hold)
       rest = rest.subarray(needed)
       needed = frameBytes(rest)
     }
@@ -61,10 +65,10 @@ function frameBytes(bytes: Buffer): number {
   return headBytes + length
 }
 
-function inflated(message: Buffer, coding: string): Promise<Buffer> {
+function inflated(message: Buffer, coding: string, hold: BodyHold): Promise<Buffer> {
   const inflater = inflaters.get(coding)
   if (!inflater)
     throw new Error(`a compressed message needs the grpc-encoding gzip or deflate, got ${coding}`)
   // A few compressed bytes can expand to gigabytes.
-  return inflater(message, { maxOutputLength: messageBytesMax })
+  return collectChunks(inflater().end(message), messageBytesMax, hold)
 }

@@ -2,7 +2,7 @@
 import { described, record, text } from '../../model/fields.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import type { PluginResponse } from '../../plugin-api/response.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
+import { defineShippedPlugin, holdBodyOf } from '../../plugin-api/shipped.ts'
 import { CallOutcome, translateHead } from '../../plugin-kit/grpc/call-outcome.ts'
 import { frame, readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import type { JsonMethod } from '../../plugin-kit/grpc/json-methods.ts'
@@ -93,7 +93,7 @@ async function startCall(
   headers.set('Content-Type', 'application/grpc')
   headers.set('TE', 'trailers')
   headers.set('grpc-accept-encoding', readableCodings)
-  const outcome = new CallOutcome()
+  const outcome = new CallOutcome(holdBodyOf(request))
   calls.set(request, { method, outcome })
   request.observeResponse(outcome)
   return undefined

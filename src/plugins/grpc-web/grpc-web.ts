@@ -1,7 +1,7 @@
 // Lets browsers call gRPC services: translates gRPC-Web (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
 import { described, record, text } from '../../model/fields.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
+import { defineShippedPlugin, holdBodyOf } from '../../plugin-api/shipped.ts'
 import { exposeStatus } from '../../plugin-kit/grpc/call-outcome.ts'
 import { readableCodings } from '../../plugin-kit/grpc/frames.ts'
 import { type JsonMethods, readMethods } from '../../plugin-kit/grpc/json-methods.ts'
@@ -53,7 +53,7 @@ export const grpcWeb = defineShippedPlugin({
       // Without that, services get the path that their clients know, whatever the route strips.
       if (!config.pass_stripped_path) request.path = pathAndQuery(incoming.target).replace(/\?.*/s, '')
       if (format.isJson) return callWithJson(request, type, format, methodsOf(config))
-      const call = begin(request, new WebCall(type, format))
+      const call = begin(request, new WebCall(type, format, holdBodyOf(request)))
       return format.isText ? decodeBody(request, call) : undefined
     },
     headers(response, config, request) {
@@ -94,7 +94,7 @@ async function callWithJson(
   const method = (await methods).get(request.path)
   if (!method) return refuse(request, `the .proto file has no method ${request.path}`)
   request.headers.set('grpc-accept-encoding', readableCodings)
-  return decodeBody(request, begin(request, new WebCall(type, format, method)))
+  return decodeBody(request, begin(request, new WebCall(type, format, holdBodyOf(request), method)))
 }
 
 function begin(request: PluginRequest, call: WebCall): WebCall {

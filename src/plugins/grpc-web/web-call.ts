@@ -1,4 +1,5 @@
 // One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to scripts.
+import type { BodyHold } from '../../plugin-api/body-hold.ts'
 import type { PluginResponse } from '../../plugin-api/response.ts'
 import { CallOutcome, translateHead } from '../../plugin-kit/grpc/call-outcome.ts'
 import { frame, readMessages } from '../../plugin-kit/grpc/frames.ts'
@@ -14,14 +15,15 @@ export interface WebFormat {
 }
 
 export class WebCall {
-  readonly outcome = new CallOutcome()
+  readonly outcome: CallOutcome
   /** Of the request, and of its response. */
   readonly #type: string
   readonly #format: WebFormat
   /** Set for messages in JSON. */
   readonly #method: JsonMethod | undefined
 
-  constructor(type: string, format: WebFormat, method?: JsonMethod) {
+  constructor(type: string, format: WebFormat, hold: BodyHold, method?: JsonMethod) {
+    this.outcome = new CallOutcome(hold)
     this.#type = type
     this.#format = format
     this.#method = method

@@ -1,11 +1,13 @@
 // Answers repeated requests from memory.
+
 import type { JsonObject } from '../../base/json.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/threads/shared-cache.ts'
 import { Fault } from '../../model/fault.ts'
 import { described, flag, integer, list, record, required, text } from '../../model/fields.ts'
+import { smallBodyBytes } from '../../plugin-api/body-hold.ts'
 import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginAnswer, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
+import { defineShippedPlugin, holdBodyOf } from '../../plugin-api/shipped.ts'
 import { PerRequest } from '../../plugin-kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../plugin-kit/schema-fields.ts'
 import { adminRoutes } from './admin-routes.ts'
@@ -119,6 +121,8 @@ export const proxyCache = defineShippedPlugin({
           isKept(storedSeconds, config.storage_ttl) &&
           isSameVariant(found, request)
         if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
+          // The response of the service needs no memory, since it passes in chunks.
+          if (!directives.has('only-if-cached') && !hasRoomFor(found, request)) return undefined
           Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
           return { status: found.status, headers: found.headers, body: found.body }
         }
@@ -215,6 +219,15 @@ function bodyOf(request: PluginRequest): Buffer | Promise<Buffer> {
 }
 
 const noBytes = Buffer.alloc(0)
+
+/** Each hit is a copy, which stays in the worker's memory until the client has taken it. The gateway counts it when it responds. */
+function hasRoomFor({ body }: CachedResponse, request: PluginRequest): boolean {
+  if (body.length <= smallBodyBytes) return true
+  const hold = holdBodyOf(request)
+  const hasRoom = hold.keep(body.length)
+  hold.release()
+  return hasRoom
+}
 
 /** Compares the headers that the upstream named in `Vary`. */
 function isSameVariant({ vary }: CachedResponse, request: PluginRequest): boolean {

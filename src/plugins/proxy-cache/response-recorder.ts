@@ -3,7 +3,9 @@
 import { withCharset } from '../../base/http/charset.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { SharedCache } from '../../base/threads/shared-cache.ts'
+import { appendChunk, type BodyHold } from '../../plugin-api/body-hold.ts'
 import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../plugin-api/request.ts'
+import { holdBodyOf } from '../../plugin-api/shipped.ts'
 import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
 import { headerText } from './cache-key.ts'
 import { type CachedHead, encodeResponse } from './cached-response.ts'
@@ -52,6 +54,7 @@ export class ResponseRecorder implements ResponseObserver {
   #head: CachedHead | undefined
   #chunks: Uint8Array[] = []
   #bytes = 0
+  #hold: BodyHold | undefined
 
   constructor(options: RecorderOptions) {
     this.#options = options
@@ -83,22 +86,26 @@ export class ResponseRecorder implements ResponseObserver {
 
   onData(chunk: Uint8Array): void {
     if (!this.#head) return
-    const { cache } = this.#options
+    const { cache, request } = this.#options
     const recorded = recordedIn(cache)
-    this.#chunks.push(chunk)
     this.#bytes += chunk.length
+    appendChunk(this.#chunks, chunk, this.#bytes)
     recorded.bytes += chunk.length
-    if (this.#bytes > cache.bytesMax || recorded.bytes > longestAtOnce * cache.bytesMax) this.onClose()
+    this.#hold ??= holdBodyOf(request)
+    const isTooMuch = this.#bytes > cache.bytesMax || recorded.bytes > longestAtOnce * cache.bytesMax
+    if (isTooMuch || !this.#hold.keep(this.#bytes)) this.onClose()
   }
 
   onEnd(): void {
     const { cache, key, purges } = this.#options
     if (this.#head) cache.set(key, encodeResponse(this.#head, this.#chunks), purges)
+    this.onClose()
   }
 
   /** Drops the recorded body. */
   onClose(): void {
     recordedIn(this.#options.cache).bytes -= this.#bytes
+    this.#hold?.release()
     this.#bytes = 0
     this.#chunks = []
     this.#head = undefined

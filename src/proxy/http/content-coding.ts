@@ -1,27 +1,17 @@
 // Content codings (RFC 9110, 8.4.1; RFC 8878 for zstd), decoded as a whole or as a stream.
+
 import type { Duplex } from 'node:stream'
-import { promisify } from 'node:util'
-import {
-  brotliDecompress,
-  createBrotliDecompress,
-  createGunzip,
-  createInflate,
-  createZstdDecompress,
-  gunzip,
-  inflate,
-  zstdDecompress,
-} from 'node:zlib'
+import { createBrotliDecompress, createGunzip, createInflate, createZstdDecompress } from 'node:zlib'
 import { describeError } from '../../base/errors.ts'
+import { BodyBudgetSpent, type BodyHold, collectChunks } from '../../plugin-api/body-hold.ts'
 import { UpstreamFailed } from './errors.ts'
 
-const gzip = { whole: promisify(gunzip), stream: createGunzip }
-
 const decoders = {
-  gzip,
-  'x-gzip': gzip,
-  deflate: { whole: promisify(inflate), stream: createInflate },
-  br: { whole: promisify(brotliDecompress), stream: createBrotliDecompress },
-  zstd: { whole: promisify(zstdDecompress), stream: createZstdDecompress },
+  gzip: createGunzip,
+  'x-gzip': createGunzip,
+  deflate: createInflate,
+  br: createBrotliDecompress,
+  zstd: createZstdDecompress,
 }
 
 /** @param coding  as in `Content-Encoding` */
@@ -29,25 +19,30 @@ export function isEncoded(coding: string | undefined): coding is string {
   return nameOf(coding) !== 'identity'
 }
 
-/** @throws {UpstreamFailed} for an unknown coding, invalid data, and more than `bytesMax` decoded bytes */
+/**
+ * @param hold  counts the decoded bytes
+ * @throws {UpstreamFailed} for an unknown coding, invalid data, and more than `bytesMax` decoded bytes; {BodyBudgetSpent}
+ */
 export async function decodeWhole(
   body: Buffer,
   coding: string | undefined,
   bytesMax: number,
+  hold: BodyHold,
 ): Promise<Buffer> {
   if (!isEncoded(coding) || body.length === 0) return body
-  const { whole } = requireDecoder(coding)
+  const decoder = createDecoder(coding)
   try {
     // A few compressed bytes can expand to gigabytes.
-    return await whole(body, { maxOutputLength: Math.max(1, bytesMax) })
+    return await collectChunks(decoder.end(body), Math.max(1, bytesMax), hold)
   } catch (cause) {
+    if (cause instanceof BodyBudgetSpent) throw cause
     throw new UpstreamFailed('unchangeable', `a response cannot be decoded: ${describeError(cause)}`, cause)
   }
 }
 
 /** @throws {UpstreamFailed} for an unknown coding */
 export function createDecoder(coding: string): Duplex {
-  return requireDecoder(coding).stream()
+  return requireDecoder(coding)()
 }
 
 /** @throws {UpstreamFailed} */
@@ -55,7 +50,7 @@ export function requireKnownCoding(coding: string | undefined): void {
   if (isEncoded(coding)) requireDecoder(coding)
 }
 
-function requireDecoder(coding: string): (typeof decoders)['gzip' | 'br'] {
+function requireDecoder(coding: string): () => Duplex {
   const name = nameOf(coding)
   const decoder = Object.hasOwn(decoders, name) ? decoders[name as keyof typeof decoders] : undefined
   if (decoder) return decoder

@@ -4,6 +4,7 @@
 import { codeOf, TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
+import { BodyBudgetSpent } from '../../plugin-api/body-hold.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { GatewayResponse } from './request.ts'
 
@@ -221,12 +222,20 @@ export class BodyRefused extends Refusal {
   }
 }
 
+/** The connection closes, since the rest of the request's body may be unread. */
+export const bodyBudgetSpent: GatewayResponse = {
+  status: 503,
+  body: { message: 'The gateway has no memory left for the bodies of this route' },
+  headers: { 'Retry-After': '1', Connection: 'close' },
+}
+
 /** The response to an error of `RequestResolver`, always JSON. */
 export function resolutionFailed(error: unknown): GatewayResponse {
   if (error instanceof PositionNotReached) return unavailable(`X-Troop-Min-Position: ${error.message} yet`)
   if (error instanceof NotFresh)
     return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
   if (error instanceof PathAmbiguous) return pathRefused(error)
+  if (error instanceof BodyBudgetSpent) return bodyBudgetSpent
   if (error instanceof RowUnusable) return unavailable('The configuration for this request cannot be used')
   if (codeOf(error) === 'write-failed')
     return unavailable('The changes of this request cannot be stored at the moment')

@@ -1,5 +1,7 @@
 // Requests and responses as the gateway sees them, independent of the protocol version.
+
 import type { Readable } from 'node:stream'
+import type { BodyHold } from '../../plugin-api/body-hold.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
 import type { Headers } from './headers.ts'
 
@@ -42,6 +44,13 @@ export interface Client {
   readonly abortSignal: AbortSignal
   /** Receives the request before plugins see it, in each attempt to resolve it. */
   onMatch?(request: RequestOwners): void
+  /** Returns an empty hold, which counts for `route` until the request ends. Default: bodies are not counted. */
+  holdBodyFor?(route: string): BodyHold
+}
+
+export interface BodyHolder {
+  /** Returns an empty hold in the worker's budget for bodies. */
+  holdBody(): BodyHold
 }
 
 export type RequestOwners = Pick<PluginRequest, 'route' | 'consumer'>

@@ -124,7 +124,8 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
     const isHttp10 = this.#pool.traits.isHttp10 === true
     const ms = isHttp10 || this.#request.needsLength ? Number.POSITIVE_INFINITY : unknownVersionMs
     this.#wait('client')
-    this.#unsizedBody = new UnsizedBody(body, { clock, bytesMax, ms }, () => {
+    const onNoRoom = isHttp10 ? (error: unknown) => this.#receiver.onBodyError?.(error) : undefined
+    this.#unsizedBody = new UnsizedBody(body, { clock, bytesMax, ms, onNoRoom }, () => {
       if (this.#waiting === 'none') return
       const length = body.isEnded ? body.bytes : undefined
       if (length === undefined && isHttp10) {
@@ -209,6 +210,7 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
     this.#wait('client')
     // Until the head is sent, the target can leave, and the next one needs the whole body.
     this.#body.sendTo(this, Number.POSITIVE_INFINITY)
+    if (!this.#connection?.needsDrain) this.#body.onSent()
     if (this.#waiting === 'client') this.#body.resume()
   }
 
@@ -218,6 +220,7 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
 
   onDrain(): void {
     this.#since = undefined
+    this.#body?.onSent()
     if (this.#waiting === 'send') this.#wait(this.#isBodyEnded ? 'read' : 'client')
     if (!this.#isBodyEnded) this.#body?.resume()
   }

@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream'
 import type { HashedRequest } from '../../balancing/hash-value.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
-import type { RequestStream } from '../http/request.ts'
+import type { BodyHolder, RequestStream } from '../http/request.ts'
 import type { AttemptRecord, Upstream } from '../http/upstream.ts'
 
 export interface OutboundRequest {
@@ -25,6 +25,8 @@ export interface OutboundRequest {
    * `proxy.held_body_max` go in chunks.
    */
   readonly needsLength?: boolean
+  /** Counts a body that is read ahead or kept for a retry. */
+  readonly bodyHolder?: BodyHolder
   /** Names and values in turn. Called once `body` has ended. */
   readonly trailers: () => readonly string[]
   /** The protocol that the client asks for. */
@@ -57,6 +59,8 @@ export interface ResponseReceiver extends FailureReceiver {
   /** True if `onData` would not keep a chunk of this size, so that its memory can be reused after the call. */
   copiesChunk?(bytes: number): boolean
   onEnd(trailers: readonly string[]): void
+  /** The body cannot go upstream, through no fault of the upstream. The receiver has to abort the exchange. */
+  onBodyError?(error: unknown): void
   /**
    * Called instead of `onHead` when the upstream switches protocols. Nothing else is called afterwards.
    * @returns  the client's connection, which is joined with the upstream's; undefined closes the latter

@@ -8,20 +8,25 @@ export interface UnsizedBodyOptions {
   readonly bytesMax: number
   /** Maximum time to read. Infinity: until the body ends or exceeds `bytesMax`. */
   readonly ms: number
+  /** With this callback, the body waits for room in the worker's budget, and fails without it. Otherwise it is done without room. */
+  readonly onNoRoom?: ((error: unknown) => void) | undefined
 }
 
 export class UnsizedBody implements BodySink {
   readonly #body: RequestBody
   readonly #bytesMax: number
   readonly #timer: Timer | undefined
+  readonly #onNoRoom: UnsizedBodyOptions['onNoRoom']
   #onDone: (() => void) | undefined
 
   /** @param onDone  called once, with the rest of the body paused, unless `cancel` is called before */
-  constructor(body: RequestBody, { clock, bytesMax, ms }: UnsizedBodyOptions, onDone: () => void) {
+  constructor(body: RequestBody, { clock, bytesMax, ms, onNoRoom }: UnsizedBodyOptions, onDone: () => void) {
     this.#body = body
     this.#bytesMax = bytesMax
+    this.#onNoRoom = onNoRoom
     this.#onDone = onDone
     if (Number.isFinite(ms)) this.#timer = clock.after(ms, () => this.onBodyEnd())
+    body.isNeeded = onNoRoom !== undefined
     body.resume()
     // A body that was read before is done at once, and pauses.
     body.sendTo(this, Number.POSITIVE_INFINITY)
@@ -29,6 +34,21 @@ export class UnsizedBody implements BodySink {
 
   onBodyData(): void {
     if (this.#body.bytes > this.#bytesMax) this.onBodyEnd()
+    else if (!this.#body.hasRoom && this.#onDone) this.#onLackOfRoom()
+  }
+
+  #onLackOfRoom(): void {
+    if (!this.#onNoRoom) {
+      this.onBodyEnd()
+      return
+    }
+    const room = this.#body.needRoom()
+    if (!room) return
+    this.#body.pause()
+    room.then(
+      () => this.#onDone && this.#body.resume(),
+      (error) => this.#onDone && this.#onNoRoom?.(error),
+    )
   }
 
   onBodyEnd(): void {

@@ -15,14 +15,19 @@ import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
+import { BodyBudgetSpent, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugin-api/body-hold.ts'
 import type { BodyLimit, ResponseObserver } from '../../plugin-api/request.ts'
 import { InvalidResponse } from '../../plugin-api/response.ts'
 import { serviceError } from '../../reports/cluster-activity.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import { type AccessEntry, clientClosedRequest } from '../access-log/line-formats.ts'
+import { BodyAccount } from '../http/body-account.ts'
+import type { BodyBudget } from '../http/body-budget.ts'
+import { BufferedBody } from '../http/buffered-body.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import {
   BodyRefused,
+  bodyBudgetSpent,
   endedByAdmin,
   http2Needed,
   loopDetected,
@@ -58,7 +63,7 @@ import type { OpenRequest } from './open-requests.ts'
 import type { PipedResponse } from './piped-body.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
-import type { RequestResolver, Resolution } from './request-resolver.ts'
+import { noRoomForBodies, type RequestResolver, type Resolution } from './request-resolver.ts'
 import type { UpstreamFailureLog } from './upstream-failure-log.ts'
 
 export interface ActiveRequestDeps {
@@ -68,6 +73,8 @@ export interface ActiveRequestDeps {
   readonly routing: Routing
   /** Bounds a response body that is buffered for a plugin. */
   readonly heldBytesMax: number
+  /** Undefined: bodies are not counted. */
+  readonly bodyBudget: BodyBudget | undefined
   readonly counters: ProxyCounters
   readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
   readonly routeCounts: BusiestCounts
@@ -108,6 +115,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   #abortController: AbortController | undefined
   /** This is set while plugins change the response's body. */
   #bodyTransform: BufferedResponse | PipedResponse | undefined
+  /** Undefined until the request holds a body. */
+  #bodies: BodyAccount | undefined
   /** Plugins that read along. */
   #observers: readonly ResponseObserver[] = []
   /** The client got this status and these headers. */
@@ -175,6 +184,18 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
       if (this.#reply.isOpen) this.endIfSelected(ending)
       ending.onDecided()
     }
+  }
+
+  holdBodyFor(route: string): BodyHold {
+    const { bodyBudget } = this.#deps
+    if (!bodyBudget) return uncountedHold
+    this.#bodies ??= new BodyAccount(bodyBudget, route)
+    if (this.#isFinished) this.#bodies.close()
+    return this.#bodies.hold()
+  }
+
+  #holdBody(): BodyHold {
+    return this.#request?.holdBody() ?? uncountedHold
   }
 
   #onResolved({ match, request, steps, response, plugin, error }: Resolution): void {
@@ -292,9 +313,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
       const lacksBody = this.#outgoing?.method === 'HEAD' && this.#incoming.method !== 'HEAD'
       if (lacksBody && !response.replacement) response.dropBody()
       if (response.holds && (lacksBody || this.#incoming.method === 'HEAD' || isBodilessStatus(status))) {
-        this.#bodyTransform = new BufferedResponse(this.#deps.heldBytesMax, () => {
-          void this.#sendHeld(response, upstreamReason)
-        })
+        this.#collect(this.#holdBody(), () => void this.#sendHeld(response, upstreamReason))
       } else if (response.replacement) {
         this.#abortExchange()
         this.#sendWhole(response, response.replacement)
@@ -355,6 +374,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     }
   }
 
+  onBodyError(error: unknown): void {
+    this.#fail(error)
+  }
+
   onRetry(error: UpstreamFailed, upstream: Upstream): void {
     this.#guard(() => {
       this.#logUpstreamFailure(error, upstream)
@@ -402,9 +425,19 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   #fail(error: unknown): void {
     this.#abortExchange()
     if (error instanceof UpstreamFailed) this.onFailure(error)
+    else if (error instanceof BodyBudgetSpent) this.#guard(() => this.#refuseBody(error))
     else if (error instanceof InvalidResponse)
       this.onFailure(new UpstreamFailed('unchangeable', error.message))
     else this.#failWithoutPlugins(error)
+  }
+
+  /** Ends a request whose body, or whose response's body, got no room in the worker's budget. */
+  #refuseBody(error: BodyBudgetSpent): void {
+    if (!this.#reply.isOpen) return
+    this.#bodyTransform = undefined
+    this.#log('warn', noRoomForBodies, { error })
+    if (this.#status === undefined) this.#respond(bodyBudgetSpent, { reason: error.code })
+    else this.#reply.abort()
   }
 
   /** Sends an error page past the plugins, since one of them may have failed. */
@@ -441,9 +474,15 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   /** Sends a response of the gateway or of a plugin. */
   #respond(gatewayResponse: GatewayResponse, cause: Cause = {}): void {
     const { body, headers } = this.#dialect.encode(gatewayResponse, this.#context)
+    const hold = body.length > smallBodyBytes ? this.#holdBody() : undefined
+    if (hold?.needNow(body.length) === false) {
+      this.#refuseBody(new BodyBudgetSpent())
+      return
+    }
     this.#recordRefusal(gatewayResponse.status, headers, cause)
     const response = this.#runHeadersPhase(gatewayResponse.status, headers, this.#upstream ? 'error' : 'exit')
-    if (response.isBodyChanged && body.length > 0) void this.#sendChanged(response, body)
+    if (response.isBodyChanged && body.length > 0)
+      void this.#sendChanged(response, body, hold ?? this.#holdBody())
     else this.#sendWhole(response, response.replacement ?? body)
   }
 
@@ -473,11 +512,18 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   }
 
   #buffer(response: MutableResponse, reason: string | undefined): void {
-    const buffered = new BufferedResponse(this.#deps.heldBytesMax, (body) => {
-      void this.#sendChanged(response, body, reason)
+    const hold = this.#holdBody()
+    const buffered = this.#collect(hold, (body) => void this.#sendChanged(response, body, hold, reason))
+    buffered.expect(Number(response.headers.get('content-length') ?? 0))
+  }
+
+  #collect(hold: BodyHold, end: (body: Buffer) => void): BufferedResponse {
+    this.#bodyTransform = new BufferedResponse(this.#deps.heldBytesMax, hold, {
+      end,
+      onError: (error) => this.#fail(error),
+      resume: () => this.#exchange?.resume(),
     })
-    buffered.requireRoom(Number(response.headers.get('content-length') ?? 0))
-    this.#bodyTransform = buffered
+    return this.#bodyTransform
   }
 
   #pipe(response: MutableResponse, reason: string | undefined): void {
@@ -503,15 +549,26 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     })
   }
 
-  /** Never rejects. */
-  async #sendChanged(response: MutableResponse, body: Buffer, reason?: string): Promise<void> {
+  /**
+   * Never rejects.
+   * @param hold  counts `body`, and then the changed body until the client has taken it
+   */
+  async #sendChanged(
+    response: MutableResponse,
+    body: Buffer,
+    hold: BodyHold,
+    reason?: string,
+  ): Promise<void> {
     try {
-      const changed = await response.change(body, this.#deps.heldBytesMax)
+      const decoded = this.#holdBody()
+      const changed = await response.change(body, this.#deps.heldBytesMax, decoded)
+      hold.count(changed.length)
+      decoded.release()
       this.#bodyTransform = undefined
       this.#sendWhole(response, changed, reason)
     } catch (error) {
       // A page of the gateway can't be replaced by another: the same plugin would fail again.
-      if (this.#bodyTransform) this.#fail(error)
+      if (this.#bodyTransform || error instanceof BodyBudgetSpent) this.#fail(error)
       else this.#failWithoutPlugins(error)
     }
   }
@@ -591,6 +648,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     if (this.#isFinished) return
     this.#isFinished = true
     this.#claim.release()
+    if (this.#bodies) this.#releaseBodies(this.#bodies)
     for (const observer of this.#observers) observer.onClose?.()
     const { clock, counters, onFinish } = this.#deps
     const endedAt = clock.monotonic()
@@ -605,6 +663,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     } finally {
       onFinish(this)
     }
+  }
+
+  #releaseBodies(account: BodyAccount): void {
+    account.close()
+    if (this.#incoming.body) BufferedBody.find(this.#incoming.body)?.dropPart()
   }
 
   #countForSubjects(endedAt: number): void {
@@ -753,6 +816,7 @@ function outboundRequest(match: Match, request: ProxyRequest, upstream: Upstream
     headers: match.dialect.upstreamHeaders(request),
     body: request.takeBody(),
     needsLength: match.buffersRequest === true,
+    bodyHolder: request,
     trailers: () => passableTrailers(request.trailers()),
     upgrade: incoming.upgrade,
     connection: incoming.connection,

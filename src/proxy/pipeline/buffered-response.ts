@@ -1,27 +1,69 @@
+import { appendChunk, type BodyHold } from '../../plugin-api/body-hold.ts'
 import { UpstreamFailed } from '../http/errors.ts'
+
+/** The receiver of a buffered response. */
+export interface BufferSink {
+  end(body: Buffer): void
+  /** @param error  {BodyBudgetSpent} */
+  onError(error: unknown): void
+  /** Asks for more of the upstream's body. */
+  resume(): void
+}
 
 /** The upstream's body for a plugin that changes it as a whole. PipedResponse serves plugins that change it by chunk. */
 export class BufferedResponse {
   readonly #bytesMax: number
-  readonly #onEnd: (body: Buffer) => void
+  readonly #hold: BodyHold
+  readonly #sink: BufferSink
   #chunks: Uint8Array[] = []
   #bytes = 0
+  #declaredBytes = 0
+  #isWaiting = false
+  #isEnded = false
+  #isDestroyed = false
 
-  constructor(bytesMax: number, onEnd: (body: Buffer) => void) {
+  constructor(bytesMax: number, hold: BodyHold, sink: BufferSink) {
     this.#bytesMax = bytesMax
-    this.#onEnd = onEnd
+    this.#hold = hold
+    this.#sink = sink
   }
 
-  /** @throws {UpstreamFailed} if the body has become too large */
+  /**
+   * Takes the Content-Length. Such a body gets all its room at once, so that it never waits half read.
+   * @throws {UpstreamFailed} if `bytes` exceeds the bound
+   */
+  expect(bytes: number): void {
+    this.#requireWithinBound(bytes)
+    this.#declaredBytes = bytes || 0
+  }
+
+  /**
+   * Returns false to pause until `BufferSink.resume`.
+   * @throws {UpstreamFailed} if the body has become too large
+   */
   write(chunk: Uint8Array): boolean {
-    this.#chunks.push(chunk)
     this.#bytes += chunk.length
-    this.requireRoom(this.#bytes)
-    return true
+    this.#requireWithinBound(this.#bytes)
+    appendChunk(this.#chunks, chunk, this.#bytes)
+    const room = this.#hold.need(Math.max(this.#bytes, this.#declaredBytes))
+    if (room && !this.#isWaiting) void this.#waitFor(room)
+    return !room
   }
 
-  /** @throws {UpstreamFailed} if `bytes` exceeds the bound */
-  requireRoom(bytes: number): void {
+  end(): void {
+    this.#isEnded = true
+    if (!this.#isWaiting) this.#sink.end(Buffer.concat(this.#chunks.splice(0)))
+  }
+
+  onDrain(): void {}
+
+  destroy(): void {
+    this.#isDestroyed = true
+    this.#chunks = []
+    if (!this.#isEnded || this.#isWaiting) this.#hold.release()
+  }
+
+  #requireWithinBound(bytes: number): void {
     if (bytes > this.#bytesMax)
       throw new UpstreamFailed(
         'unchangeable',
@@ -29,13 +71,17 @@ export class BufferedResponse {
       )
   }
 
-  end(): void {
-    this.#onEnd(Buffer.concat(this.#chunks))
-  }
-
-  onDrain(): void {}
-
-  destroy(): void {
-    this.#chunks = []
+  /** Never rejects. */
+  async #waitFor(room: Promise<void>): Promise<void> {
+    this.#isWaiting = true
+    try {
+      await room
+      this.#isWaiting = false
+      if (this.#isDestroyed) return
+      if (this.#isEnded) this.end()
+      else this.#sink.resume()
+    } catch (error) {
+      if (!this.#isDestroyed) this.#sink.onError(error)
+    }
   }
 }

@@ -1,4 +1,5 @@
 // The response that plugins see and change.
+import type { BodyHold } from '../../plugin-api/body-hold.ts'
 import type { BodyPipe } from '../../plugin-api/request.ts'
 import type { BodyChange, PluginResponse } from '../../plugin-api/response.ts'
 import { decodeWhole, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
@@ -93,10 +94,11 @@ export class MutableResponse implements PluginResponse {
 
   /**
    * Applies all changes, and updates the headers that describe the body.
-   * @throws {UpstreamFailed} if the body can't be decoded, and the errors of plugins
+   * @param hold  counts the decoded copy
+   * @throws {UpstreamFailed} if the body can't be decoded, {BodyBudgetSpent}, and the errors of plugins
    */
-  async change(body: Buffer, bytesMax: number): Promise<Uint8Array> {
-    const plain = await decodeWhole(body, this.#codingToUndo, bytesMax)
+  async change(body: Buffer, bytesMax: number, hold: BodyHold): Promise<Uint8Array> {
+    const plain = await decodeWhole(body, this.#codingToUndo, bytesMax, hold)
     let changed: Uint8Array = plain
     for (const transform of this.#transforms ?? []) {
       const before = asBuffer(changed)

@@ -1,6 +1,8 @@
 // The request that plugins see and change before it goes upstream.
+
 import type { Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
+import { BodyBudgetSpent, type BodyHold, uncountedHold } from '../../plugin-api/body-hold.ts'
 import type { BodyLimit, BodyPipe, ResponseObserver } from '../../plugin-api/request.ts'
 import type { NodeRequest } from '../../plugin-api/shipped.ts'
 import { BufferedBody, heldBytesMaxDefault, streamOf } from '../http/buffered-body.ts'
@@ -70,6 +72,7 @@ export class ProxyRequest implements NodeRequest {
   readonly #heldBytesMax: number
   /** The body that a plugin has set. */
   #newBody: Buffer | undefined = undefined
+  #newBodyHold: BodyHold | undefined = undefined
   /** Changes that plugins make chunk by chunk. */
   #pipes: BodyPipe[] | undefined = undefined
   /** Bytes received of a piped body. */
@@ -116,6 +119,10 @@ export class ProxyRequest implements NodeRequest {
     return this
   }
 
+  holdBody(): BodyHold {
+    return this.client?.holdBodyFor?.((this.route ?? this.api).id as string) ?? uncountedHold
+  }
+
   async readBody(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
     const pipes = this.#pipes
     if (!pipes) return this.#readBody(bytesMax)
@@ -139,9 +146,11 @@ export class ProxyRequest implements NodeRequest {
       this.bodyLimit && this.bodyLimit.bytesMax <= limit.bytesMax ? this.bodyLimit : limit
     // A body with a Content-Length over the limit is not read at all.
     if (Number(this.headers.get('content-length') ?? 0) > limitBytes) throw new BodyRefused(answer)
-    const whole = await BufferedBody.of(body)
-      .read(limitBytes)
-      .catch(() => undefined)
+    const whole = await BufferedBody.of(body, this)
+      .read(limitBytes, Number(this.incoming.headers.get('content-length') ?? 0))
+      .catch((error) => {
+        if (error instanceof BodyBudgetSpent) throw error
+      })
     if (whole) return whole
     // If the client has disconnected, the refusal reaches no one.
     throw new BodyRefused(answer)
@@ -169,6 +178,8 @@ export class ProxyRequest implements NodeRequest {
   setBody(body: Uint8Array): void {
     this.#pipes = undefined
     this.#newBody = Buffer.from(body)
+    this.#newBodyHold ??= this.holdBody()
+    this.#newBodyHold.count(body.length)
     removeContentFields(this.headers)
     this.headers.set('Content-Length', String(body.length))
   }

@@ -1,10 +1,12 @@
 // Resolves a request: its match and the results of its plugins, all as of one position of the log. If a
 // lookup finds that the configuration has changed, the request starts over; attempt.ts has the rule.
+
 import { codeOf } from '../../base/errors.ts'
 import type { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { View } from '../../catalog/catalog.ts'
+import { BodyBudgetSpent } from '../../plugin-api/body-hold.ts'
 import { andThen, Refusal } from '../../plugin-api/plugin.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import {
@@ -36,6 +38,8 @@ const attemptsMax = 5
 
 /** It closes the connection, on which the rest of the body is still unread. */
 const tooLarge = new Refusal(413, 'Payload too large', { Connection: 'close' })
+
+export const noRoomForBodies = 'requests answered 503: the budget for bodies is spent'
 
 export interface Resolution {
   /** Null without a match. */
@@ -218,6 +222,7 @@ function logLineFor(error: unknown, match: Match | undefined, plugin: string | u
       sentence: 'requests answered 503: their minimum position is not applied',
       ...fields,
     }
+  if (error instanceof BodyBudgetSpent) return { level: 'warn', sentence: noRoomForBodies, ...fields }
   if (error instanceof PathAmbiguous)
     return { level: 'warn', sentence: 'requests answered 400: their path is ambiguous', ...fields }
   if (codeOf(error) === 'unknown')

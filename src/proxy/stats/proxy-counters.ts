@@ -21,6 +21,9 @@ import {
  * another. `retries` counts attempts after a failure, and `retriesDenied` those that the budget for retries prevented.
  *
  * Names: `dnsFailed` lookups got no answer, and `dnsStale` counts how often expired addresses were used instead.
+ *
+ * Bodies: `heldBodyBytes` count against the budget. For lack of room in it, `bodiesWaiting` wait, `bodiesNotHeld` were passed on or
+ * let go, and `bodiesRefused` ended their request.
  */
 const counterNames = [
   'active',
@@ -47,6 +50,10 @@ const counterNames = [
   'retriesDenied',
   'dnsFailed',
   'dnsStale',
+  'heldBodyBytes',
+  'bodiesWaiting',
+  'bodiesNotHeld',
+  'bodiesRefused',
 ] as const
 export type Counter = (typeof counterNames)[number]
 
@@ -76,7 +83,17 @@ const latenciesAt = failuresAt + upstreamFailureReasons.length
 /** Numbers that the counters of one worker take. */
 export const counterCount = latenciesAt + latencies.length * latencyLength
 
-const gauges = ['open', 'active', 'reading', 'writing', 'waiting', 'upstreamOpen', 'upstreamInUse'] as const
+const gauges = [
+  'heldBodyBytes',
+  'bodiesWaiting',
+  'open',
+  'active',
+  'reading',
+  'writing',
+  'waiting',
+  'upstreamOpen',
+  'upstreamInUse',
+] as const
 
 export class ProxyCounters {
   readonly #counts: SharedCounters<Counter>
@@ -99,7 +116,7 @@ export class ProxyCounters {
     ) as Record<Latency, Histogram>
   }
 
-  add(counter: Counter, amount: 1 | -1): void {
+  add(counter: Counter, amount: number): void {
     this.#counts.add(counter, amount)
   }
 

@@ -1,5 +1,6 @@
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
+import { uncountedHold } from '../../../src/plugin-api/body-hold.ts'
 import { frame, readMessages } from '../../../src/plugin-kit/grpc/frames.ts'
 
 describe('readMessages', () => {
@@ -29,9 +30,22 @@ describe('readMessages', () => {
     const next = () =>
       messages.next().then(
         ({ value }) => String(value),
-        ({ code }) => code,
+        ({ message }) => message,
       )
-    expect([await next(), await next(), await next()]).deep.equal(['a', 'b', 'ERR_BUFFER_TOO_LARGE'])
+    expect([await next(), await next(), await next()]).deep.equal([
+      'a',
+      'b',
+      'the result is larger than 16777216 bytes',
+    ])
+  })
+
+  it('asks for room for a whole message, and for its inflated copy', async () => {
+    const sizes: number[] = []
+    const hold = { ...uncountedHold, need: (bytes: number) => void sizes.push(bytes) }
+    const plain = frame(Buffer.alloc(1000))
+    const chunks = [plain.subarray(0, 10), plain.subarray(10), frame(gzipSync(Buffer.alloc(2000)), 1)]
+    for await (const message of readMessages(chunks, 'gzip', hold)) expect(message.length).at.most(2000)
+    expect(sizes).deep.equal([5, 1005, 5, 2000])
   })
 
   it('refuses incomplete, unreadable and large messages', async () => {

@@ -1,6 +1,11 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
-import { ownHeap, quietMs, releaseStartGarbage } from '../../../../src/base/os/start-garbage.ts'
+import {
+  garbageRelease,
+  ownHeap,
+  quietMs,
+  releaseStartGarbage,
+} from '../../../../src/base/os/start-garbage.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 
 describe('the garbage of a start', () => {
@@ -28,6 +33,21 @@ describe('the garbage of a start', () => {
 
   it('stays in a heap whose collection would stop the thread for long', () => {
     expect(collections(500, [0, 0])).to.deep.equal([0, 0])
+  })
+
+  it('is collected once for several requests, and again after a later one', () => {
+    const clock = new ManualClock()
+    let shrunk = 0
+    const release = garbageRelease(clock, {
+      cpuMs: () => 0,
+      usedBytes: () => 0,
+      shrink: async () => void shrunk++,
+    })
+    for (const requests of [3, 0, 1]) {
+      for (let i = 0; i < requests; i++) release()
+      clock.advance(quietMs)
+    }
+    expect(shrunk).to.equal(2)
   })
 
   it('is collected by V8 on request', async () => {

@@ -1,0 +1,195 @@
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { defaultBodyBudget } from '../../../../src/config/body-budget.ts'
+import { appendChunk, type BodyHold, smallBodyBytes } from '../../../../src/plugin-api/body-hold.ts'
+import { BodyAccount, roomWaitMs } from '../../../../src/proxy/http/body-account.ts'
+import { BodyBudget } from '../../../../src/proxy/http/body-budget.ts'
+import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
+
+const mb = 2 ** 20
+
+/** A budget of 64 MiB. */
+class Worker {
+  readonly clock = new ManualClock()
+  readonly counters = new ProxyCounters()
+  bursts = 0
+  readonly budget = new BodyBudget({
+    onBurstEnd: () => this.bursts++,
+    bytesMax: 64 * mb,
+    clock: this.clock,
+    counters: this.counters,
+  })
+
+  account(route = 'a'): BodyAccount {
+    return new BodyAccount(this.budget, route)
+  }
+
+  /** Adds requests of 1 MiB until one finds no room, and returns the holds of the others. */
+  fill(route: string, how: 'keep' | 'needNow' = 'needNow'): BodyHold[] {
+    const holds: BodyHold[] = []
+    for (let hold = this.account(route).hold(); hold[how](mb); hold = this.account(route).hold())
+      holds.push(hold)
+    return holds
+  }
+}
+
+const outcomeOf = (room: Promise<void> | undefined) =>
+  room?.then(
+    () => 'waited',
+    ({ code }) => code,
+  ) ?? 'at once'
+
+describe('the budget for bodies', () => {
+  let worker: Worker
+  beforeEach(() => {
+    worker = new Worker()
+  })
+
+  it('gives each route three quarters of the rest, and one request an overdraft', () => {
+    expect(['a', 'b', 'c'].map((route) => worker.fill(route).length)).deep.equal([48 + 1, 12, 3])
+  })
+
+  it('keeps room for needed bodies, however many routes hold optional ones', () => {
+    for (const route of 'abcdefgh') worker.fill(route, 'keep')
+    expect(worker.fill('i').length).at.least(6 + 1)
+  })
+
+  it('does not let the copies of one route take the room of the others', () => {
+    for (const hold of worker.fill('a')) hold.count(3 * mb)
+    expect(worker.fill('b')).length(12)
+  })
+
+  it('has room for a small body when all is spent', () => {
+    for (const route of 'abcdefgh') worker.fill(route)
+    const hold = worker.account().hold()
+    expect([hold.keep(smallBodyBytes), hold.keep(mb)]).deep.equal([true, false])
+  })
+
+  it('lets a single body exceed it, needed or not', () => {
+    for (const how of ['keep', 'needNow'] as const) {
+      const account = worker.account()
+      const hold = account.hold()
+      expect([10, 60, 5000].map((size) => hold[how](size * mb))).deep.equal([true, true, true])
+      account.close()
+    }
+  })
+
+  it('takes the overdraft from a request that no longer needs it', () => {
+    const stream = worker.account().hold()
+    stream.needNow(100 * mb)
+    expect(
+      worker
+        .account()
+        .hold()
+        .needNow(100 * mb),
+    ).equal(false)
+    stream.count(mb)
+    expect(
+      worker
+        .account()
+        .hold()
+        .needNow(100 * mb),
+    ).equal(true)
+  })
+
+  it('gives returned room to the oldest waiter, and refuses the next when its time is over', async () => {
+    const [first] = worker.fill('a')
+    const outcomes = [1, 2].map(() => outcomeOf(worker.account().hold().need(mb)))
+    first?.release()
+    expect(await outcomes[0]).equal('waited')
+    worker.clock.advance(roomWaitMs)
+    expect(await outcomes[1]).equal('body-budget')
+  })
+
+  it('bounds the sum of the waits of one body', async () => {
+    const [first] = worker.fill('a')
+    const hold = worker.account().hold()
+    const room = hold.need(mb)
+    worker.clock.advance(roomWaitMs - 1)
+    first?.release()
+    await room
+    const outcome = outcomeOf(hold.need(2 * mb))
+    worker.clock.advance(1)
+    expect(await outcome).equal('body-budget')
+  })
+
+  it('ends half-read bodies that together exceed it, without a time-out', async () => {
+    const read = async (account: BodyAccount) => {
+      const hold = account.hold()
+      for (let bytes = mb; bytes <= 8 * mb; bytes += mb) await hold.need(bytes)
+      account.close()
+    }
+    await Promise.all(Array.from({ length: 100 }, () => read(worker.account())))
+    expect(worker.counters.get('heldBodyBytes')).equal(0)
+  })
+
+  it('stays within its bound and gets every byte back, whatever requests do @slow', async () => {
+    const step = fc.record({
+      act: fc.constantFrom('keep', 'need', 'need', 'needNow', 'release', 'close', 'wait'),
+      hold: fc.nat(15),
+      bytes: fc.oneof(
+        fc.nat(2 * smallBodyBytes),
+        fc.nat(40).map((size) => size * mb),
+      ),
+    } as const)
+    const property = fc.asyncProperty(fc.array(step, { size: 'large' }), async (steps) => {
+      const worker = new Worker()
+      const accounts = [...'aaaabbcd'].map((route) => worker.account(route))
+      const holds = accounts.flatMap((account) => [account.hold(), account.hold()])
+      const outcomes: unknown[] = []
+      for (const { act, hold: i, bytes } of steps) {
+        const hold = holds[i] as BodyHold
+        if (act === 'close') accounts[i >> 1]?.close()
+        else if (act === 'wait') worker.clock.advance(roomWaitMs / 2)
+        else if (act === 'need') outcomes.push(outcomeOf(hold.need(bytes)))
+        else hold[act](bytes)
+        await undefined
+        const sizes = accounts.map(({ bytes }) => bytes)
+        const held = worker.counters.get('heldBodyBytes')
+        expect(held).equal(sizes.reduce((sum, size) => sum + size))
+        expect(held - Math.max(...sizes)).at.most(64 * mb)
+      }
+      for (const account of accounts) account.close()
+      await Promise.all(outcomes)
+      const { counters, clock } = worker
+      expect([counters.get('heldBodyBytes'), counters.get('bodiesWaiting'), clock.pending]).deep.equal([
+        0, 0, 0,
+      ])
+      expect(worker.fill('a')).length(48 + 1)
+    })
+    await fc.assert(property, { numRuns: 100 })
+  })
+
+  it('reports the end of a burst once, and not the end of single bodies', () => {
+    const single = worker.account()
+    single.hold().count(mb)
+    single.close()
+    const holds = worker.fill('a')
+    expect(worker.bursts).equal(0)
+    for (const hold of holds) hold.release()
+    expect(worker.bursts).equal(1)
+  })
+
+  it('follows the memory and the number of workers by default', () => {
+    const budgets = [
+      [1, 512],
+      [2, 512],
+      [4, 300],
+      [8, 32_768],
+    ] as const
+    expect(budgets.map(([workers, size]) => defaultBodyBudget(workers, size * mb) / mb)).deep.equal([
+      32, 16, 16, 1012,
+    ])
+  })
+})
+
+describe('appendChunk', () => {
+  it('keeps few chunks of a body that comes byte by byte', () => {
+    const body = Buffer.from('0123456789'.repeat(2000))
+    const chunks: Buffer[] = []
+    for (let at = 0; at < body.length; at++) appendChunk(chunks, body.subarray(at, at + 1), at + 1)
+    expect(chunks.length).below(200)
+    expect(Buffer.concat(chunks).equals(body)).equal(true)
+  })
+})
