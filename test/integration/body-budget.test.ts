@@ -1,5 +1,6 @@
 // Each holder of a body against the worker's budget, on real sockets. The clock stands still unless a test moves it.
 import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
 import net, { type AddressInfo } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
@@ -242,6 +243,18 @@ forEachProtocol('the budget for bodies', (way) => {
     expect(count('heldBodyBytes')).equal(heldBytesMax)
     response.body.resume()
     await until(() => count('heldBodyBytes') === 0)
+  })
+
+  it('counts a body that was read ahead until the service has taken it @slow', async () => {
+    await addRoute('/plain', {})
+    const { promise: arrived, resolve } = Promise.withResolvers<IncomingMessage>()
+    upstream.answer = resolve
+    begin('/plain', { method: 'POST', body: ['x'.repeat(heldBytesMax)] })
+    const request = await arrived
+    expect(count('heldBodyBytes')).equal(heldBytesMax)
+    request.resume()
+    await until(() => count('heldBodyBytes') === 0)
+    expect(count('open')).equal(1)
   })
 
   it('neither stores nor copies a response for proxy-cache without room', async () => {

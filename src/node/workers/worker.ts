@@ -29,6 +29,7 @@ import { ClusterCounters } from '../../plugin-kit/limits/cluster-counters.ts'
 import { AccessLog } from '../../proxy/access-log/access-log.ts'
 import { BodyBudget } from '../../proxy/http/body-budget.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
+import { windowBytesMaxDefault } from '../../proxy/http/flow-window.ts'
 import { ConnectionLimit } from '../../proxy/inbound/connection-limit.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
@@ -392,6 +393,7 @@ function clientLimits(config: PublicConfig): ClientLimits {
     headBytesMax: config['proxy.head_max'],
     connectionsMax: config['proxy.connections_max'],
     streamsMax: config['proxy.http2_streams_max'],
+    windowBytesMax: Math.min(windowBytesMaxDefault, config['proxy.body_budget']),
   }
 }
 

@@ -4,14 +4,14 @@
 // nothing. So a stream gets a large window while a worker has few streams, and a smaller one the more there are.
 import type { Http2Session } from 'node:http2'
 
-/** 40 MB/s at a round-trip time of 50 ms. */
-const streamBytesMax = 2 * 1024 * 1024
+/** A stream gets at most this part of the bound for all: by default 2 MiB, which is 40 MB/s at a round-trip time of 50 ms. */
+const streamPart = 1 / 64
 
 /** The window of HTTP/2 before SETTINGS change it. */
 const streamBytesMin = 65_535
 
-/** Bound for all streams of a worker in one direction, unless `streamBytesMin` for each takes more. */
-const workerBytesMax = 128 * 1024 * 1024
+/** Usual bound for all streams of a worker in one direction, unless `streamBytesMin` for each takes more. */
+export const windowBytesMaxDefault = 128 * 1024 * 1024
 
 /**
  * This costs no memory: node:http2 returns this window when data arrives, and the stream windows bound what is
@@ -20,23 +20,25 @@ const workerBytesMax = 128 * 1024 * 1024
 const connectionBytes = 16 * 1024 * 1024
 
 /** Returns a window that suits twice as many streams, so that few changes are needed. */
-export function streamWindow(streams: number): number {
-  return share(2 * streams)
+export function streamWindow(streams: number, workerBytesMax = windowBytesMaxDefault): number {
+  return share(2 * streams, workerBytesMax)
 }
 
 /** @param streams  open streams of the worker in this direction */
-function share(streams: number): number {
-  const bytes = Math.floor(workerBytesMax / Math.max(1, streams))
-  return Math.min(streamBytesMax, Math.max(streamBytesMin, bytes))
+function share(streams: number, workerBytesMax: number): number {
+  const part = Math.min(streamPart, 1 / Math.max(1, streams))
+  return Math.max(streamBytesMin, Math.floor(workerBytesMax * part))
 }
 
 /** Windows that one connection grants its peer. */
 export class FlowWindow {
   readonly #session: Http2Session
+  readonly #workerBytesMax: number
   #streamBytes: number
 
   /** @param streamBytes  `initialWindowSize` of the session's first settings */
-  constructor(session: Http2Session, streamBytes: number) {
+  constructor(session: Http2Session, streamBytes: number, workerBytesMax = windowBytesMaxDefault) {
+    this.#workerBytesMax = workerBytesMax
     this.#session = session
     this.#streamBytes = streamBytes
     // It can end before node:http2 reports that it is connected.
@@ -45,9 +47,11 @@ export class FlowWindow {
 
   /** Called when a stream begins, and by every sweep, since streams of other connections count too. */
   adjust(streams: number): void {
-    const isFair = this.#streamBytes <= share(streams) && this.#streamBytes >= share(4 * streams)
+    const bytesMax = this.#workerBytesMax
+    const isFair =
+      this.#streamBytes <= share(streams, bytesMax) && this.#streamBytes >= share(4 * streams, bytesMax)
     if (isFair || this.#session.pendingSettingsAck || this.#session.destroyed) return
-    this.#streamBytes = streamWindow(streams)
+    this.#streamBytes = streamWindow(streams, bytesMax)
     this.#session.settings({ initialWindowSize: this.#streamBytes })
   }
 }

@@ -76,9 +76,9 @@ export class Http2Connection {
     this.#idleSince = deps.clock.monotonic()
     // HTTP/2 needs both directions: a client that ends its side has disconnected.
     socket.allowHalfOpen = false
-    const window = streamWindow(deps.open.uploads + 1)
+    const window = streamWindow(deps.open.uploads + 1, deps.limits.windowBytesMax)
     this.#session = performServerHandshake(socket, sessionOptions(deps.limits, window))
-    this.#window = new FlowWindow(this.#session, window)
+    this.#window = new FlowWindow(this.#session, window, deps.limits.windowBytesMax)
     // Destroying the session sends GOAWAY, so the client knows that it can repeat a request that was on the way.
     this.#place = deps.connectionLimit.admit({
       peer: socket.remoteAddress,

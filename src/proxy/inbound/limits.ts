@@ -1,4 +1,5 @@
 // Limits for clients of a worker.
+import { windowBytesMaxDefault } from '../http/flow-window.ts'
 import type { MinDataRate } from './data-rate-monitor.ts'
 
 /** Limits for one head. */
@@ -21,6 +22,8 @@ export interface ClientLimits extends HeadBounds {
   readonly connectionsMax: number
   /** Concurrent requests on one HTTP/2 connection. */
   readonly streamsMax: number
+  /** Bytes that the HTTP/2 uploads of a worker may send before the gateway reads them. */
+  readonly windowBytesMax: number
 }
 
 /** 60 s and 32 KiB are the contract's, the limits for lines those of its web server, nginx. */
@@ -35,6 +38,7 @@ export const defaultLimits: ClientLimits = {
   download: { graceMs: 60_000, bytesPerSecond: 500 },
   connectionsMax: 16_384,
   streamsMax: 100,
+  windowBytesMax: windowBytesMaxDefault,
 }
 
 export const connectionsRemedy =

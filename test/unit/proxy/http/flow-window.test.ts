@@ -6,8 +6,15 @@ const mebibyte = 1024 * 1024
 
 describe('flow window', () => {
   it('is 2 MiB, or a share of 128 MiB for twice as many streams, and never below the default of HTTP/2', () => {
-    expect([1, 32, 64, 512, 1024, 100_000].map(streamWindow)).deep.equal([
+    expect([1, 32, 64, 512, 1024, 100_000].map((streams) => streamWindow(streams))).deep.equal([
       ...[2 * mebibyte, 2 * mebibyte, mebibyte, 128 * 1024, 65_536, 65_535],
+    ])
+  })
+
+  it('is smaller in a worker with little memory', () => {
+    expect([1, 64].map((streams) => streamWindow(streams, 32 * mebibyte))).deep.equal([
+      mebibyte / 2,
+      mebibyte / 4,
     ])
   })
 
