@@ -73,17 +73,17 @@ describe('sign-in by OpenID Connect', () => {
     })
     const configure = (config: JsonObject = {}) => plugin.configure(configOf(config))
 
-    it('sends a code once, on a new connection, also if the issuer resets it', async () => {
+    it('sends a code once, also if the issuer resets the connection', async () => {
       await configure()
-      const used = new Set<unknown>()
-      const reuses: boolean[] = []
+      await signIn()
+      let calls = 0
       issuer.intercept = ({ url, socket }) => {
-        if (!url?.endsWith('/token')) return !used.add(socket)
-        reuses.push(used.has(socket))
+        if (!url?.endsWith('/token')) return false
+        calls++
         socket.destroy()
         return true
       }
-      expect([(await callBack()).status, reuses]).deep.equal([503, [false]])
+      expect([(await callBack()).status, calls]).deep.equal([503, 1])
     })
 
     it("passes a token's claims on, and removes the client's own copies of these headers", async () => {

@@ -141,11 +141,11 @@ describe('calls of plugins to a server that hangs', () => {
     await start('rate-limiting', {
       day: 1,
       policy: 'redis',
-      redis: { host: '127.0.0.1', port, timeout: 600_000 },
+      redis: { host: '127.0.0.1', port, timeout: 50_000 },
     })
     const response = plugin.send('/')
     await asked
-    clock.advance(600_000)
+    clock.advance(50_000)
     expect([(await response).status, counts().uncountedRequests]).deep.equal([200, 1])
   })
 
