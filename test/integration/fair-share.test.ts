@@ -5,7 +5,7 @@ import net, { type Socket } from 'node:net'
 import { expect } from 'chai'
 import { explanationLines } from '../../src/cli/explain-report.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
-import { evictionSweepMs, idleAfterMs } from '../../src/proxy/inbound/connection-limit.ts'
+import { evictionSweepMs, idleAfterMs, patientIdleAfterMs } from '../../src/proxy/inbound/connection-limit.ts'
 import { StreamInbound } from '../../src/proxy/inbound/stream-inbound.ts'
 import { type Counter, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
@@ -52,7 +52,7 @@ describe('a worker that is nearly full', () => {
   const count = (counter: Counter) => counters().get(counter)
   const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: test\r\n\r\n`
   const upload = 'POST /sick HTTP/1.1\r\nHost: test\r\nContent-Length: 9\r\n\r\na'
-  const becomeIdle = () => clock.advance(idleAfterMs + 2 * evictionSweepMs)
+  const becomeIdle = () => clock.advance(patientIdleAfterMs + 2 * evictionSweepMs)
 
   function keep(socket: Socket): Socket {
     cleanups.unshift(() => socket.destroy())
@@ -200,7 +200,7 @@ describe('a worker that is nearly full', () => {
         const [recent, longest] = [await open(), await open()] as [Socket, Socket]
         await askOn(longest)
         await askOn(recent)
-        becomeIdle()
+        clock.advance(idleAfterMs)
         expect(await askOn(await open()))
           .to.match(/^HTTP\/1.1 200 /)
           .and.not.include('Connection: close')
@@ -270,7 +270,7 @@ describe('a worker that is nearly full', () => {
         await start(1)
         const socket = await begin()
         await fill(1)
-        clock.advance(idleAfterMs - evictionSweepMs)
+        clock.advance(patientIdleAfterMs - evictionSweepMs)
         expect(count('evicted')).to.equal(0)
         becomeIdle()
         await new Promise((resolve) => socket.once('close', resolve))

@@ -89,14 +89,17 @@ describe('node with few file descriptors', () => {
     expect(await status()).to.equal(200)
     await flood(80)
     expect(await status()).to.equal(200)
-    await until(() => clients.filter(({ closed }) => closed).length >= 80 - 39)
+    await until(() => clients.filter(({ closed }) => closed).length >= 80 - 39 - 5)
     await node.logged(/"reason":"connections".*"remedy":"raise proxy.connections_max.*"a client was refused"/)
     expect(node.output.match(/a client was refused/g)).to.have.length(1)
     expect((await node.ask('PATCH', '/apis/a', { preserve_host: true })).status).to.equal(200)
     const metrics = await scrape()
-    // The reserve takes five connections, which make room once they count as idle.
-    expect(metrics.value('troop_refused_total', { reason: 'connections' })).to.be.within(1, 80 - 38 - 5)
-    expect(metrics.value('troop_connections_evicted_total')).to.be.at.least(5)
+    // The reserve takes five connections. On a busy machine, some of the others have become idle and are evicted.
+    const refused = metrics.value('troop_refused_total', { reason: 'connections' }) as number
+    expect(refused + (metrics.value('troop_connections_evicted_total') as number)).to.be.within(
+      80 - 39 - 5,
+      80 - 38,
+    )
     expect(metrics.value('troop_open_files_max')).to.equal(filesMax)
     expect(metrics.value('troop_open_files')).to.be.within(60, filesMax - 10)
     leave()

@@ -24,6 +24,12 @@ export interface ConnectionLimitOptions {
  */
 export const idleAfterMs = 2000
 
+/**
+ * As long as new connections alone put a worker over the limit, the reserve holds them and nothing presses. So clients get as much
+ * time as for a TLS handshake, which they may need when thousands connect at once.
+ */
+export const patientIdleAfterMs = 10_000
+
 /** Time between two sweeps while the worker is over the limit. A client has at least as long to read an early response. */
 export const evictionSweepMs = 50
 
@@ -53,16 +59,21 @@ export class ConnectionLimit {
     const { connectionsMax, reserve = 0, clock } = this.#options
     const place = new Place(this.#places, occupant)
     while (this.#places.taken > connectionsMax + reserve)
-      if (!this.#evictUnused(clock.monotonic())) this.#evictEarly(reserve)
+      if (!this.#evictUnused(clock.monotonic(), idleAfterMs)) this.#evictEarly(reserve)
     this.#scheduleSweep()
     return place
   }
 
   /** False if a connection has to close after its response, because no other connection can make room for it. */
   get hasRoomToStay(): boolean {
-    const { taken, opening, idle, lingering, clock } = this.#places
-    if (taken - opening.size - lingering.size <= this.#options.connectionsMax) return true
-    return idle.oldestSince <= clock.monotonic() - idleAfterMs
+    const { idle, clock } = this.#places
+    return !this.#isCrowded || idle.oldestSince <= clock.monotonic() - idleAfterMs
+  }
+
+  /** True if the connections with a request and those between two requests exceed the limit by themselves. */
+  get #isCrowded(): boolean {
+    const { taken, opening, lingering } = this.#places
+    return taken - opening.size - lingering.size > this.#options.connectionsMax
   }
 
   /**
@@ -76,17 +87,18 @@ export class ConnectionLimit {
     this.#isSweepScheduled = true
     clock.after(evictionSweepMs, () => {
       this.#isSweepScheduled = false
-      while (this.#places.taken > connectionsMax) if (!this.#evictUnused(scheduledAt)) break
+      while (this.#places.taken > connectionsMax)
+        if (!this.#evictUnused(scheduledAt, this.#isCrowded ? idleAfterMs : patientIdleAfterMs)) break
       this.#scheduleSweep()
     })
   }
 
   /** Evicts a connection that only lingers, or else the longest idle one. Returns false if there is no such connection. */
-  #evictUnused(now: number): boolean {
+  #evictUnused(now: number, idleMsMin: number): boolean {
     const { opening, idle, lingering } = this.#places
     const longestIdle = opening.oldestSince < idle.oldestSince ? opening : idle
     if (lingering.oldestSince <= now) this.#evict(lingering)
-    else if (longestIdle.oldestSince <= now - idleAfterMs) this.#evict(longestIdle)
+    else if (longestIdle.oldestSince <= now - idleMsMin) this.#evict(longestIdle)
     else return false
     return true
   }
