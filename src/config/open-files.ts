@@ -7,8 +7,8 @@ export const connectionsMost = 16_384
 /** A node with room for fewer connections in total logs a warning. */
 export const connectionsFew = 1024
 
-/** As many connections as the system's backlog holds. Each takes about 10 KB. */
-const reserveMost = 4096
+/** Twice the system's usual backlog. A connection in the reserve takes about 10 KB. */
+const reserveMost = 8192
 
 /**
  * Number of connections that a worker accepts beyond `connectionsMax`, until others have made room. These connections need no

@@ -6,6 +6,7 @@ import { expect } from 'chai'
 import { explanationLines } from '../../src/cli/explain-report.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { evictionSweepMs, idleAfterMs, patientIdleAfterMs } from '../../src/proxy/inbound/connection-limit.ts'
+import { handshakesMax } from '../../src/proxy/inbound/handshake-queue.ts'
 import { StreamInbound } from '../../src/proxy/inbound/stream-inbound.ts'
 import { type Counter, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
@@ -220,6 +221,17 @@ describe('a worker that is nearly full', () => {
       })
     }
 
+    it('without closing a slow newcomer because the limit is full of requests and recent clients', async () => {
+      await start(2)
+      const slow = await open()
+      clock.advance(idleAfterMs)
+      for (let i = 0; i < 2; i++) await askOn(await open())
+      await fill(1)
+      clock.advance(2 * evictionSweepMs)
+      expect(count('evicted')).to.equal(0)
+      expect(await askOn(slow)).to.match(/^HTTP\/1.1 200 /)
+    })
+
     it('by ending keep-alive while no connection is idle', async () => {
       await start(1)
       const first = await open()
@@ -252,6 +264,20 @@ describe('a worker that is nearly full', () => {
       clock.advance(evictionSweepMs)
       await once(idle, 'close')
       expect(await askOn(sending, 'Host: test\r\n\r\n')).to.match(/^HTTP\/1.1 200 /)
+    })
+
+    it('and lets a TLS client in the reserve wait until another handshake has ended @slow', async () => {
+      await start(1, { reserve: 2 * handshakesMax })
+      await fill(1)
+      keep(await connect(gateway.tlsPort))
+      const stalled: Socket[] = []
+      for (let i = 0; i < handshakesMax; i++) stalled.push(await open('\x16\x03', gateway.tlsPort))
+      const response = ask(gateway.tlsPort, '/well', { tls: {} })
+      // A round trip on the other listener gives the gateway the time to read the hello.
+      for (let i = 0; i < 3; i++) await ask(gateway.port, '/well')
+      expect(count('accepted')).to.equal(1 + handshakesMax + 3)
+      stalled[0]?.destroy()
+      expect((await response).status).to.equal(503)
     })
 
     const unfinished: Record<string, () => Promise<Socket>> = {

@@ -25,8 +25,8 @@ export interface ConnectionLimitOptions {
 export const idleAfterMs = 2000
 
 /**
- * As long as new connections alone put a worker over the limit, the reserve holds them and nothing presses. So clients get as much
- * time as for a TLS handshake, which they may need when thousands connect at once.
+ * While the reserve has room, a new connection gets this long, as for a TLS handshake: clients may need it when thousands connect
+ * at once. So does a connection between two requests, as long as new connections alone exceed the limit.
  */
 export const patientIdleAfterMs = 10_000
 
@@ -64,6 +64,10 @@ export class ConnectionLimit {
     return place
   }
 
+  get isExceeded(): boolean {
+    return this.#places.taken > this.#options.connectionsMax
+  }
+
   /** False if a connection has to close after its response, because no other connection can make room for it. */
   get hasRoomToStay(): boolean {
     const { idle, clock } = this.#places
@@ -81,16 +85,24 @@ export class ConnectionLimit {
    * idle only because the worker was busy.
    */
   #scheduleSweep(): void {
-    const { connectionsMax, clock } = this.#options
-    if (this.#isSweepScheduled || this.#places.taken <= connectionsMax) return
+    const { clock } = this.#options
+    if (this.#isSweepScheduled || !this.isExceeded) return
     const scheduledAt = clock.monotonic()
     this.#isSweepScheduled = true
     clock.after(evictionSweepMs, () => {
       this.#isSweepScheduled = false
-      while (this.#places.taken > connectionsMax)
-        if (!this.#evictUnused(scheduledAt, this.#isCrowded ? idleAfterMs : patientIdleAfterMs)) break
+      this.#sweep(scheduledAt)
       this.#scheduleSweep()
     })
+  }
+
+  #sweep(now: number): void {
+    const { idle } = this.#places
+    while (this.isExceeded) {
+      if (this.#evictUnused(now, patientIdleAfterMs)) continue
+      if (!this.#isCrowded || idle.oldestSince > now - idleAfterMs) return
+      this.#evict(idle)
+    }
   }
 
   /** Evicts a connection that only lingers, or else the longest idle one. Returns false if there is no such connection. */

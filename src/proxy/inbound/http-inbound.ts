@@ -29,6 +29,7 @@ import { ConnectionLimit } from './connection-limit.ts'
 import { DateLine } from './date-line.ts'
 import { FastRequestParser } from './fast-head.ts'
 import { FastLane, type FastLaneDeps } from './fast-lane.ts'
+import { HandshakeQueue } from './handshake-queue.ts'
 import { headText } from './head.ts'
 import { refusalOf, strictOptions, validateHead } from './head-validation.ts'
 import { HttpReply, hasBody } from './http-reply.ts'
@@ -95,6 +96,7 @@ export class HttpInbound implements Inbound {
   readonly #sockets = new Set<Socket>()
   /** The places of TCP connections during their TLS handshake. */
   readonly #handshakes = new WeakMap<Socket, Place>()
+  readonly #handshakeQueue: HandshakeQueue
   readonly #connectionLimit: ConnectionLimit
   readonly #logThrottle: LogThrottle
   readonly #limits: ClientLimits
@@ -123,6 +125,7 @@ export class HttpInbound implements Inbound {
     this.#logThrottle = new LogThrottle(options.clock)
     this.#limits = { ...defaultLimits, ...options.limits }
     this.#connectionLimit = options.connectionLimit ?? new ConnectionLimit({ ...options, ...this.#limits })
+    this.#handshakeQueue = new HandshakeQueue(this.#clock, this.#limits.headMs)
     this.#replyContext = {
       clock: this.#clock,
       writes: new WriteBatch(),
@@ -143,7 +146,7 @@ export class HttpInbound implements Inbound {
     this.#nodeHttp = new NodeHttpLane(this.#server, tls ? 'secureConnection' : 'connection')
     this.#fastLane = options.fastLane === false ? undefined : this.#createFastLane()
     this.#http2Connections = this.#createHttp2Connections()
-    if (tls) this.#server.on('connection', (socket: Socket) => this.#onTlsConnection(socket))
+    if (tls) this.#admitBeforeHandshakes()
     if (tls) this.#server.on('secureConnection', (socket: TLSSocket) => this.#onHandshake(socket))
     else this.#server.on('connection', (socket: Socket) => this.#onPlainConnection(socket))
     this.#server.on('tlsClientError', (error: Error, socket: Socket) => this.#onHandshakeError(error, socket))
@@ -190,6 +193,7 @@ export class HttpInbound implements Inbound {
     for (const [socket, { reply }] of this.#connections) if (!reply) closeIdle(socket)
     this.#http2Connections.drain()
     this.#proxyProtocol?.stop()
+    this.#handshakeQueue.stop()
     await closed
     // The server reports `close` before its last connection does.
     await Promise.all([...this.#connections.keys()].map((socket) => once(socket, 'close')))
@@ -225,15 +229,27 @@ export class HttpInbound implements Inbound {
     this.#serveConnection(own)
   }
 
-  #onTlsConnection(socket: Socket): void {
-    this.#onAccept(socket)
-    const place = this.#connectionLimit.admit(new SocketOccupant(socket))
-    this.#handshakes.set(socket, place)
-    socket.once('close', () => place.release())
+  #admitBeforeHandshakes(): void {
+    const listeners = this.#server.listeners('connection')
+    this.#server.removeAllListeners('connection')
+    this.#server.on('connection', (socket: Socket) => {
+      const place = this.#connectionLimit.admit(new SocketOccupant(socket))
+      if (socket.destroyed) return
+      this.#handshakes.set(socket, place)
+      socket.once('close', () => place.release())
+      const start = () => {
+        place.markOpening()
+        for (const listener of listeners) listener.call(this.#server, socket)
+        this.#onAccept(socket)
+      }
+      if (this.#connectionLimit.isExceeded) this.#handshakeQueue.add(socket, start)
+      else start()
+    })
   }
 
   #onHandshake(socket: TLSSocket): void {
     this.#handshakes.get(parentOf(socket))?.release()
+    this.#handshakeQueue.remove(parentOf(socket))
     if (socket.alpnProtocol === 'h2' && hasAddress(socket)) this.#http2Connections.add(socket)
     else this.#serveConnection(socket)
   }

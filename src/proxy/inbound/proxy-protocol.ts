@@ -145,7 +145,7 @@ export class ProxyProtocol {
 }
 
 /** A flowing stream would drop the bytes, and a paused one would not start for its next reader. */
-function putBack(socket: Socket, bytes: Buffer): void {
+export function putBack(socket: Socket, bytes: Buffer): void {
   Object.assign(socket, { readableFlowing: null })
   if (bytes.length > 0) socket.unshift(bytes)
 }
