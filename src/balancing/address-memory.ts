@@ -21,6 +21,13 @@ const numbersOffset = ResponseTimes.bytes + TrialSchedule.bytes
 const wordAt = 0
 const doubtAt = 1
 
+/** A good response lessens the doubt by 1, so the doubt grows while more than a quarter of the requests fail. */
+const doubtOfFailure = 3
+/** Healthy addresses fail now and then too. If that counted, they could not take the requests of a slow address. */
+const doubtTolerated = 2 * doubtOfFailure
+/** Ten good responses in a row end any doubt. */
+const doubtMax = doubtTolerated + 10
+
 export class AddressMemory {
   readonly buffer: SharedArrayBuffer
   readonly times: ResponseTimes
@@ -94,19 +101,18 @@ export class AddressMemory {
     }
   }
 
-  /** True if the address has failed lately, whatever its health checks say. Lost updates of other threads do no harm. */
+  /** True if the address has failed often lately, whatever its health checks say. Lost updates of other threads do no harm. */
   get isDoubted(): boolean {
-    return (this.#numbers[doubtAt] as number) > 0
+    return (this.#numbers[doubtAt] as number) > doubtTolerated
   }
 
-  /** @param responses  the number of good responses that end the doubt */
-  doubt(responses: number): void {
-    if ((this.#numbers[doubtAt] as number) < responses) this.#numbers[doubtAt] = responses
+  raiseDoubt(): void {
+    this.#numbers[doubtAt] = Math.min((this.#numbers[doubtAt] as number) + doubtOfFailure, doubtMax)
   }
 
   lessenDoubt(): void {
-    const responses = this.#numbers[doubtAt] as number
-    if (responses > 0) this.#numbers[doubtAt] = responses - 1
+    const doubt = this.#numbers[doubtAt] as number
+    if (doubt > 0) this.#numbers[doubtAt] = doubt - 1
   }
 
   /** Requests of all workers. */

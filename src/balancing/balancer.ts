@@ -16,8 +16,6 @@ const comparedMax = 16
 const turnsMax = 8
 /** Time between two messages about failures of one address. A message for each request would keep the main thread busy. */
 const newsIntervalMs = 1000
-/** Good responses in a row after which an address that has failed may get more than its share again. */
-const responsesAfterFailure = 10
 /** A trial that is due waits this long for a request that another address could serve if the trial fails. */
 const trialPatienceMs = 2000
 
@@ -193,7 +191,7 @@ export class Balancer {
     if (isServed(status, outcome)) this.#onServed(address, startedAt)
     else this.onUnserved(address, startedAt)
     if (outcome) this.report(address, outcome)
-    else if (status >= 500) this.#blame(address, statusFailure(status), false)
+    else if (status >= 500) this.#tell(address, { outcome: statusFailure(status), isNewVerdict: false })
   }
 
   isGood(status: number): boolean {
@@ -216,9 +214,9 @@ export class Balancer {
     address.memory.times.onResponse(now - startedAt, now)
   }
 
-  /** Records a request without a good response. Its client may just have left, so one good response ends the doubt. */
+  /** Records a request without a good response. That includes one whose client has left, since the address may hang. */
   onUnserved({ memory }: TargetAddress, startedAt: number | undefined): void {
-    memory.doubt(1)
+    memory.raiseDoubt()
     if (startedAt === undefined) return
     const now = this.#options.clock.monotonic()
     memory.times.onFailure(now - startedAt, now)
@@ -228,13 +226,7 @@ export class Balancer {
     const { report } = outcome
     const isNewVerdict = address.memory.report(report, this.#state.settings.passive.limits[report])
     if (isNewVerdict) Atomics.add(this.#epoch, 0, 1)
-    if (report !== 'success') this.#blame(address, outcome, isNewVerdict)
-    else if (isNewVerdict) this.#tell(address, { outcome, isNewVerdict })
-  }
-
-  #blame(address: TargetAddress, outcome: Outcome, isNewVerdict: boolean): void {
-    address.memory.doubt(responsesAfterFailure)
-    this.#tell(address, { outcome, isNewVerdict })
+    if (isNewVerdict || report !== 'success') this.#tell(address, { outcome, isNewVerdict })
   }
 
   #tell(address: TargetAddress, news: RequestNews): void {
@@ -275,7 +267,7 @@ export class Balancer {
   }
 
   /**
-   * An address that fails at once has few open requests, and would attract all others. So an address that has failed lately, or
+   * An address that fails at once has few open requests, and would attract all others. So an address that fails often, or
    * has no response time yet, competes only in its own turn: it never gets more than round-robin would give it.
    * @param now  undefined to compare open requests alone
    */

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { constants, createServer as createHttp2Server, type ServerHttp2Session } from 'node:http2'
 import https from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, connect } from 'node:net'
 import { expect } from 'chai'
 import type { Balancer } from '../../src/balancing/balancer.ts'
 import { Balancing } from '../../src/balancing/balancing.ts'
@@ -160,6 +160,25 @@ describe('balancing', () => {
     makeDue()
     expect((await send()).body).to.equal(`${first.port}`)
     expect(healths()).to.deep.equal(['HEALTHY', 'HEALTHY'])
+  })
+
+  it('takes a target back when it upgrades the connection of a trial', async () => {
+    configure([100], { healthchecks: { passive: passiveChecks(1) } })
+    const [first] = targets as [Target]
+    first.status = 503
+    await send()
+    const { memory } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
+    await until(() => memory.isOnTrial)
+    memory.trials.start(fairClock.monotonic() - 60_000)
+    const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
+    first.respond = ({ socket }) => void socket?.end(`HTTP/1.1 101 Switching Protocols\r\n${upgrade}`)
+
+    const client = connect(gateway.port, '127.0.0.1')
+    client.write(`GET / HTTP/1.1\r\nHost: test\r\n${upgrade}`)
+    const [head] = await once(client, 'data')
+    client.destroy()
+    expect(String(head)).to.include(' 101 ')
+    expect(healths()).to.deep.equal(['HEALTHY'])
   })
 
   it('sends nothing to targets that may be removed without the knowledge of this node', async () => {

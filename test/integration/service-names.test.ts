@@ -11,6 +11,7 @@ import type { ServiceConnection, Upstream } from '../../src/proxy/http/upstream.
 import { briefWaitMs, HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
 import { HttpOutbound, type HttpOutboundOptions } from '../../src/proxy/outbound/http-outbound.ts'
 import type { StreamReceiver, StreamRequest } from '../../src/proxy/outbound/outbound.ts'
+import { RetryBudget, retryBudgetBuffer } from '../../src/proxy/outbound/retry-budget.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { DnsServer } from '../support/dns-server.ts'
 import { until } from '../support/log.ts'
@@ -81,7 +82,7 @@ describe('names of services', () => {
     const upstream = {
       ...parseUpstreamUrl(`http://api.test:${port}`),
       isGrpc: protocol === 'HTTP/2',
-      ...(retries !== undefined && { service: { ...timeouts, retries } as ServiceConnection }),
+      ...(retries !== undefined && { service: { ...timeouts, retries, key: 1 } as ServiceConnection }),
     } as Upstream
     const common = { onRetry() {}, onFailure: ({ reason }: { reason: string }) => resolve(reason) }
     if (protocol === 'TCP') {
@@ -219,6 +220,43 @@ describe('names of services', () => {
     name([one, two], 600)
     while (dropped === 0) expect(await send()).equal(one)
     expect([await tally(10), dropped]).deep.equal([{ [one]: 10 }, 1])
+  })
+
+  describe('with a budget for retries', () => {
+    let hanging: number
+
+    /** Sends 40 requests at once, and lets the hanging ones time out. Returns the number of denied retries. */
+    async function deniedOfBurst(): Promise<number> {
+      name([one, two], 600)
+      let ended = 0
+      for (let i = 0; i < 40; i++) void send(1).then(() => ended++)
+      await until(() => hanging + ended === 40)
+      clock.advance(62_000)
+      expect(counters.get('retries') + counters.get('retriesDenied')).equal(hanging)
+      return counters.get('retriesDenied')
+    }
+
+    const hang = (address: string) =>
+      listen(
+        http.createServer(() => hanging++),
+        address,
+      )
+
+    beforeEach(() => {
+      ;[protocol, hanging] = ['HTTP/1.1', 0]
+      start({ retryBudget: new RetryBudget(retryBudgetBuffer(), clock) })
+    })
+
+    it('retries a whole burst if one address hangs while another responds', async () => {
+      await serve(one)
+      await hang(two)
+      expect(await deniedOfBurst()).equal(0)
+    })
+
+    it('bounds the retries if all addresses hang', async () => {
+      for (const address of [one, two]) await hang(address)
+      expect(await deniedOfBurst()).equal(30)
+    })
   })
 
   it('opens no more than `socketsMax` connections over HTTP/2', async () => {

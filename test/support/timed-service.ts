@@ -22,8 +22,13 @@ import { addTo, targetRows, upstreamRow } from './balanced.ts'
 import { collect } from './gateway.ts'
 import { ManualClock } from './manual-clock.ts'
 
-/** `hangs` accepts a request and never responds; `vanished` accepts no connection. */
-export type Server = { readonly ms: number; readonly status?: number } | 'refuses' | 'hangs' | 'vanished'
+/** `hangs` accepts a request and never responds; `vanished` accepts no connection; `busy` has no free one in its pool. */
+export type Server =
+  | { readonly ms: number; readonly status?: number }
+  | 'refuses'
+  | 'hangs'
+  | 'vanished'
+  | 'busy'
 
 export interface TimedServiceOptions {
   /** Without it, the servers are the addresses of the service's host. */
@@ -183,6 +188,7 @@ export class TimedService {
     addTo(this.attempts, index)
     if (server === 'refuses' || owner.isTargetOut) return clock.after(1, () => fail('refused', 'all'))
     if (server === 'vanished') return clock.after(connectMs, () => fail('connect-timeout', 'all'))
+    if (server === 'busy') return clock.after(connectMs, () => fail('busy', undefined))
     if (server === 'hangs') return clock.after(readMs, () => fail('read-timeout', 'idempotent'))
     return clock.after(server.ms, () => {
       const { status = 200 } = server

@@ -20,6 +20,10 @@ const faultyMs = 60_000
 export class AddressRotation {
   /** Rises with each answer, so that a pool knows when to look for connections to addresses that have gone. */
   answerCount = 0
+  /** The number of good responses, while the name has several addresses. */
+  served = 0
+  /** The value of `served` after the last good response of each address. */
+  readonly #servedAt = new Map<string, number>()
   readonly #host: string
   readonly #resolver: Resolver
   readonly #clock: Clock
@@ -103,6 +107,15 @@ export class AddressRotation {
     this.#pause(address, faultyMs)
   }
 
+  onServed(address: string): void {
+    if (this.#hasChoice) this.#servedAt.set(address, ++this.served)
+  }
+
+  /** True if the address has served nothing since `served` was `before`, while other addresses have. */
+  isSilentAlone(address: string, before: number): boolean {
+    return this.served > before && (this.#servedAt.get(address) ?? 0) <= before
+  }
+
   /** The resolver takes longer than its brief wait only if it has no address to fall back on. */
   #resolveBriefly(): Promise<readonly LookupAddress[]> {
     const late = () => new Error('the name servers are silent')
@@ -115,6 +128,7 @@ export class AddressRotation {
     const expiry = Math.max(this.#resolver.expiryOf(this.#host), this.#answeredAt + validMsMin)
     this.#expiresAt = found.length > 0 ? expiry : 0
     this.#addresses = this.#inKnownOrder(found)
+    for (const address of this.#servedAt.keys()) if (!this.has(address)) this.#servedAt.delete(address)
     this.#updateTurns()
   }
 

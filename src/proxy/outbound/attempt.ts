@@ -8,6 +8,8 @@ import type { Timeouts } from './timeouts.ts'
 export interface Attempt extends Omit<Exchange, 'attempts' | 'cookie'> {
   /** The upstream's, as far as it is known. */
   readonly address: string | undefined
+  /** True if the address has served nothing since the attempt began, while other addresses of its name have. */
+  readonly isSilentAlone?: boolean
   start(): void
 }
 

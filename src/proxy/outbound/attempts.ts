@@ -84,7 +84,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   /** @throws {TypeError} for the first attempt, as `Outbound.send` */
   start(): void {
     const { service } = this.request.upstream
-    if (service?.key !== undefined) this.#context.retryBudget?.countRequest(service.key)
+    if (service?.key !== undefined && service.retries > 0)
+      this.#context.retryBudget?.countRequest(service.key)
     if (this.#findTarget(false)) this.#send()
     else this.#giveUp(this.#noTarget())
   }
@@ -207,7 +208,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (balanced)
       return (isUnsent || balanced.isTrial || balanced.isTargetSilentAlone) && balanced.hasOtherTarget
     // A name may have more addresses, until an attempt returns to one that has failed.
-    return isUnsent && isIP(this.request.upstream.host) === 0 && this.#failuresAtAddress() === 1
+    if (isIP(this.request.upstream.host) !== 0 || this.#failuresAtAddress() > 1) return false
+    return isUnsent || this.#attempt?.isSilentAlone === true
   }
 
   /** Counts the failed attempts at the address of the newest one. */
@@ -275,6 +277,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   #mayRepeat({ error, repeatable, isHarmless }: AttemptFailure): boolean {
     const { method, upstream } = this.request
+    // The requests that took a target out can still hold all its connections.
+    if (error.reason === 'busy' && this.#balanced?.isTrial) return this.body?.canBeSent !== false
     if (!repeatable || own.has(error.reason) || this.body?.canBeSent === false) return false
     if (repeatable === 'idempotent' && !isIdempotent(method)) return false
     if (isHarmless && this.#harmless++ < harmlessMax) return true

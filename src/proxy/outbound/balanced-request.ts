@@ -200,7 +200,10 @@ export class BalancedRequest {
 
   onFailure(error: UpstreamFailed): void {
     const failure = targetFailure(error)
-    if (failure && this.#target) this.#balancer.report(this.#target, failure)
+    if (!failure || !this.#target) return
+    // `release` has counted a failure before the status.
+    if (this.#hasStatus) this.#target.memory.raiseDoubt()
+    this.#balancer.report(this.#target, failure)
   }
 
   release(): void {

@@ -71,6 +71,8 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
   #informationalCount = 0
   #tunnel: Tunnel | undefined
   #isCountedInUse = false
+  /** The value of `AddressRotation.served` when the attempt began. */
+  readonly #servedBefore: number
 
   /** @throws {TypeError} as `requestHead` */
   constructor(context: ExchangeContext, pool: Pool, owner: AttemptOwner) {
@@ -84,6 +86,7 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
     this.#head = text
     this.#length = length
     this.#isLogin = isLogin
+    this.#servedBefore = pool.rotation?.served ?? 0
   }
 
   get isRepeatable(): boolean {
@@ -96,6 +99,11 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
 
   get address(): string | undefined {
     return this.#connection?.address
+  }
+
+  get isSilentAlone(): boolean {
+    const address = this.#connection?.dialled
+    return address !== undefined && this.#pool.rotation?.isSilentAlone(address, this.#servedBefore) === true
   }
 
   get isUpgrade(): boolean {
@@ -258,6 +266,8 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
     }
     this.#wait('read')
     this.#body?.release()
+    const address = this.#connection?.dialled
+    if (status < 500 && address !== undefined) this.#pool.rotation?.onServed(address)
     this.#owner.onStatus(status)
     this.#receiver.onHead(status, reason, headers)
   }

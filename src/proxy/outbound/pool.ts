@@ -87,6 +87,10 @@ export class Pool implements ConnectionOwner {
     return this.#options.traits
   }
 
+  get rotation(): AddressRotation | undefined {
+    return this.#options.rotation
+  }
+
   get isEmpty(): boolean {
     return this.#connections.size === 0 && this.openRequests === 0
   }

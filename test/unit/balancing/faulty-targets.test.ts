@@ -12,6 +12,16 @@ describe('faulty targets', () => {
     return service
   }
 
+  function failingEvery(count: number, ms: number): Server {
+    let responses = 0
+    return {
+      ms,
+      get status() {
+        return ++responses % count === 0 ? 500 : 200
+      },
+    }
+  }
+
   afterEach(() => {
     for (const { monitor } of started.splice(0)) monitor.stop()
   })
@@ -34,6 +44,24 @@ describe('faulty targets', () => {
           service.run(6, 240)
           // Each of the six clients can send a request before the first failure is known.
           expect(service.attempts[0]).to.be.at.most(80 + 6)
+        })
+
+      it('get no more than their turns if one fails every second request', () => {
+        const service = start([failingEvery(2, 1), healthy, healthy], options)
+        service.run(6, 60)
+        service.attempts.fill(0)
+        service.run(6, 240)
+        expect(service.attempts[0]).to.be.at.most(80 + 1)
+      })
+
+      for (const fault of ['hangs', { ms: 2000 }] as const)
+        it(`are avoided although the other target fails now and then: ${JSON.stringify(fault)}`, () => {
+          const service = start([fault, failingEvery(10, 40)], options)
+          for (let i = 0; i < 500; i++) {
+            service.send()
+            service.clock.advance(10)
+          }
+          expect(service.attempts[0]).to.be.below(30)
         })
 
       it('get no more than their turns among many targets', () => {
@@ -206,6 +234,25 @@ describe('faulty targets', () => {
       await service.pass(600_000)
       await service.burst(4, 100)
       expect([service.attempts[0], service.healths[0]]).to.deep.equal([1, 'UNHEALTHY'])
+    })
+
+    it('stay out if they are marked by hand before the main thread hears of their failure', async () => {
+      const service = start([failing], { upstream: { healthchecks } })
+      service.send()
+      service.clock.advance(1)
+      service.upstream.setHealth('10.0.0.0:80', undefined, false)
+      await service.pass(0)
+      await service.pass(600_000)
+      await service.burst(1, 100)
+      expect([service.attempts, service.upstream.marked.length]).to.deep.equal([[1], 1])
+    })
+
+    it('cost no request if their hanging requests still hold all connections', async () => {
+      const service = await takeOut([failing, healthy], { service: { retries: 0 } })
+      service.servers[0] = 'busy'
+      await service.pass(12_000)
+      await service.burst(1, 3000)
+      expect([service.attempts, service.results]).to.deep.equal([[1, 1], { 200: 1 }])
     })
 
     it('keep their schedule when the upstream changes', async () => {
