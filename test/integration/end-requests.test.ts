@@ -39,6 +39,14 @@ describe('ending open requests', () => {
       phases: { access: () => new Promise<undefined>((resolve) => gated.push(() => resolve(undefined))) },
     })
 
+  /** Answers with more than the system's buffers take. */
+  const bulk = definePlugin({
+    name: 'bulk',
+    priority: 1,
+    config: {},
+    phases: { access: () => ({ status: 200, body: 'x'.repeat(16 * 2 ** 20) }) },
+  })
+
   async function start(model: Model = route, options: TestGatewayOptions = {}): Promise<void> {
     open = []
     gated = []
@@ -48,7 +56,7 @@ describe('ending open requests', () => {
       if (request.url === '/large') response.write(Buffer.alloc(16 * 2 ** 20))
     })
     await once(service.listen(0, '127.0.0.1'), 'listening')
-    const plugins = [gate('early-gate', 100_000), gate('late-gate', 1)]
+    const plugins = [gate('early-gate', 100_000), gate('late-gate', 1), bulk]
     gateway = await new TestGateway({ plugins, ...options }).start()
     const url = `http://127.0.0.1:${(service.address() as AddressInfo).port}`
     subject = model.forward(gateway, { host: 'test', url })
@@ -117,6 +125,35 @@ describe('ending open requests', () => {
       for (const client of clients) await begin(client, '/large', 'a')
       expect(await endAlice()).to.include({ requests: 2 })
       await Promise.all(clients.map((client) => closeOf(client.resume())))
+    })
+
+    it(`resets a connection whose orderly end waits behind unsent data, in the ${lane} lane @slow`, async () => {
+      await start(route, { lane })
+      subject.addPlugin('bulk')
+      for (const client of [await connect(gateway.port), await connectTls(gateway.tlsPort)]) {
+        // The body never comes, so the gateway ends only its own side after the response.
+        client.write(
+          'POST / HTTP/1.1\r\nHost: test\r\napikey: a\r\nConnection: close\r\nContent-Length: 9\r\n\r\n',
+        )
+        await once(client, 'readable')
+        const closed = closeOf(client.on('error', () => {}))
+        expect(await endAlice()).to.deep.equal(oneRequest)
+        client.resume()
+        await closed
+        expect(client.errored).to.include({ code: 'ECONNRESET' })
+      }
+    })
+
+    it(`starts no pipelined request behind an ended one, in the ${lane} lane`, async () => {
+      await start(route, { lane })
+      const client = await connect(gateway.port)
+      client.on('error', () => {}).write('GET / HTTP/1.1\r\nHost: test\r\napikey: a\r\n\r\n'.repeat(3))
+      await until(() => open.length === 1)
+      const closed = closeOf(client.resume())
+      expect(await endAlice()).to.deep.equal(oneRequest)
+      await closed
+      expect(await endAlice()).to.deep.equal(nothing)
+      expect(open).to.have.length(1)
     })
 
     it(`answers 503 to a request without a response head, in the ${lane} lane`, async () => {

@@ -5,7 +5,12 @@ import { parentOf } from './client-hello.ts'
 
 /** Discards unsent data, too. After an orderly end, the peer would take a cut transfer for a whole one. */
 export function resetSocket(socket: Socket): void {
-  // libuv refuses to reset a socket whose end is under way, and node:net then never closes that socket.
-  if (socket.destroyed || socket.writableEnded) socket.destroy()
+  // libuv refuses to reset a socket during its shutdown, and node:net then never closes that socket.
+  if (socket.destroyed || isShuttingDown(socket)) socket.destroy()
   else (socket instanceof TLSSocket ? parentOf(socket) : socket).resetAndDestroy()
+}
+
+/** After `end`, node:net begins the shutdown only when the system has taken all data. */
+function isShuttingDown({ writableEnded, writableLength, writableFinished }: Socket): boolean {
+  return writableEnded && writableLength === 0 && !writableFinished
 }
