@@ -37,6 +37,7 @@ export async function readHistory(sources: HistorySources, request: HistoryReque
     ...(await rangeOf(sources, request)),
     tables: [...byTable.keys()],
     ids: row ? [row.id] : subject && (await findSubject(sources, subject.kind, subject.name)),
+    rowId: row?.id,
     hiddenActors: showsAll ? [] : automaticActors,
   })
   return { data: await toEntries(sources, changes, byTable), until }

@@ -16,6 +16,8 @@ export interface ChangeSearch {
   readonly tables: readonly string[]
   /** An event must be about one of these rows, or about a row that belongs to one. */
   readonly ids: readonly string[] | undefined
+  /** An event must be about this very row. `ids` is not enough for that, since the index also has names and owners. */
+  readonly rowId?: string | undefined
   /** A part of the actor, in any letter case. */
   readonly actor: string | undefined
   readonly hiddenActors: readonly string[]
@@ -181,11 +183,13 @@ function isWithin({ after, until }: Window, position = sql`position`): RawBuilde
   return sql`${position} > ${after} and ${position} <= ${until}`
 }
 
-function conditionOf({ tables, actor, hiddenActors, tags }: ChangeSearch): RawBuilder<unknown> {
+function conditionOf({ tables, rowId, actor, hiddenActors, tags }: ChangeSearch): RawBuilder<unknown> {
   const hasTags = (image: string) => sql`body::jsonb -> ${image} -> 'tags' @> ${JSON.stringify(tags)}::jsonb`
+  const idOf = (image: string) => sql`body::jsonb -> ${image} ->> 'id'`
   const conditions = [
     sql`${member('entity')} = any(${tables}::text[])`,
     sql`${member('actor')} <> all(${hiddenActors}::text[])`,
+    ...(rowId === undefined ? [] : [sql`${rowId} in (${idOf('old')}, ${idOf('new')})`]),
     ...(actor === undefined ? [] : [sql`strpos(lower(${member('actor')}), lower(${actor})) > 0`]),
     ...(tags.length > 0 ? [sql`(${hasTags('old')} or ${hasTags('new')})`] : []),
   ]

@@ -152,6 +152,10 @@ describe('history of the configuration', () => {
     expect(await history(`id=${id}`)).to.include({ status: 400 })
   })
 
+  it('takes no name for the id of a row, which would also confirm a guessed secret', async () => {
+    expect(await names('entity=services&id=orders')).to.deep.equal([])
+  })
+
   it('follows an entity by each of its names and by its id, with its parts', async () => {
     const id = (await history(`change=${at('renamed')}`)).data[0]?.changes[0]?.id
     for (const name of ['orders-read', 'orders-get', id])
