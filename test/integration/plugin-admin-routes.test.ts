@@ -1,6 +1,7 @@
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect } from 'chai'
 import { describeError } from '../../src/base/errors.ts'
+import { ChangeLog } from '../../src/history/change-log.ts'
 import { shippedParts } from '../../src/node/host/plugins.ts'
 import type { AdminRoute } from '../../src/plugin-api/admin.ts'
 import { definePlugin, Refusal } from '../../src/plugin-api/plugin.ts'
@@ -19,9 +20,21 @@ const route = (method: AdminRoute['method'], path: string, handle?: AdminRoute['
   handle: handle ?? ((request) => ({ status: 200, body: JSON.parse(JSON.stringify(request)) })),
 })
 
+/** With these parts, the API has the paths that came after 0.3.0. No test calls them. */
+const laterParts = {
+  changeLog: new ChangeLog(undefined as never),
+  endRequests: () => Promise.reject(new Error('not expected')),
+}
+
 function start(...adminRoutes: AdminRoute[]): Promise<GatewayAdmin> {
   const pluginRoutes = standalonePluginRoutes([definePlugin({ name: 'echo', phases: {}, adminRoutes })])
-  return startGatewayAdmin({ store: new MemoryStore(), plugins: [], pluginRoutes, tokens: [token] })
+  return startGatewayAdmin({
+    store: new MemoryStore(),
+    plugins: [],
+    pluginRoutes,
+    tokens: [token],
+    ...laterParts,
+  })
 }
 
 describe('Admin routes of plugins', () => {
@@ -94,6 +107,16 @@ describe('Admin routes of plugins', () => {
     })
     await using bench = await startBench({ plugins: [plugin], routes: true })
     expect((await bench.admin('GET', '/echo')).body).deep.equal({ 'gw-1': 4 })
+  })
+
+  it('leaves /end-requests to a plugin, for which it was free in 0.3.0', async () => {
+    const started = await start(route('post', '/end-requests', () => ({ status: 202 })))
+    try {
+      const init = { method: 'POST', headers: { 'kong-admin-token': token } }
+      expect((await fetch(`${started.origin}/end-requests`, init)).status).equal(202)
+    } finally {
+      await started.stop()
+    }
   })
 
   it('refuses a route whose requests could be meant for another', async () => {

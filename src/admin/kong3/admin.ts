@@ -38,7 +38,7 @@ import { type EndRequests, endRequestsRoute } from './routes/end-requests.ts'
 import { type Explain, explainRoute } from './routes/explain.ts'
 import { historyRoutes } from './routes/history.ts'
 import { informationRoutes, type NodeInformation, withEndpoints } from './routes/information.ts'
-import { type PluginRoute, requireFreePaths, routeOfPlugin } from './routes/plugin-routes.ts'
+import { addUnlessTaken, type PluginRoute, requireFreePaths, routeOfPlugin } from './routes/plugin-routes.ts'
 import { schemaRoutes } from './routes/schemas.ts'
 import { tagRoutes } from './routes/tags.ts'
 import { undoRoutes } from './routes/undo.ts'
@@ -102,7 +102,6 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     }),
     ...(changeLog ? historyRoutes({ changeLog, store, model }) : []),
     ...(changeLog ? undoRoutes({ ...options, model, changeLog }) : []),
-    ...(changeLog && endRequests ? [endRequestsRoute({ ...options, changeLog, endRequests })] : []),
     explainRoute(options.explain),
     ...options.pluginRoutes.map(routeOfPlugin),
     ...probeRoutes(options),
@@ -112,6 +111,8 @@ function createRoutes(options: GatewayAdminOptions): readonly Route[] {
     ...activityRoutes(options.activity, options.redaction),
     metricsRoute(options.metrics),
   ]
+  if (changeLog && endRequests)
+    addUnlessTaken(routes, endRequestsRoute({ ...options, changeLog, endRequests }), options.logger)
   const schemas = () => entitySchemas(entities.values())
   const described = { version, isGuarded: needsToken(options), description, schemas }
   return withEndpoints(withSpecification(routes, described))

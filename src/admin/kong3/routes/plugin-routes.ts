@@ -2,6 +2,7 @@
 import type { RouterContext } from '@koa/router'
 import { TroopError } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
+import type { Logger } from '../../../base/logs/logger.ts'
 import type { AdminHost, AdminReply, AdminResponse, AdminRoute } from '../../../plugin-api/admin.ts'
 import { Refusal } from '../../../plugin-api/plugin.ts'
 import { nameNodes } from '../../server/delivery.ts'
@@ -90,6 +91,13 @@ export function requireFreePaths(routes: readonly Route[]): void {
       hint: `give the route another path, such as one below /${route.plugin}`,
     })
   }
+}
+
+/** Adds a route whose path was free in a released version. A plugin that has the path keeps it, so that its node still starts. */
+export function addUnlessTaken(routes: Route[], route: Route, logger: Logger): void {
+  if (routes.some(({ path }) => overlap(path, route.path)))
+    logger.warn('an Admin route of Troop is absent: a plugin has its path', { route: nameOf(route) })
+  else routes.push(route)
 }
 
 /** The first pattern that matches a path decides on all of its methods, so another method does not end a collision. */
