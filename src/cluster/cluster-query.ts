@@ -157,7 +157,10 @@ export class ClusterQuery {
     params: unknown,
     limitMs: number,
   ): Promise<ReadonlyMap<string, NodeReply>> {
-    const [expected, answers] = await Promise.all([this.#expectedNodes(), this.#ask(method, params, limitMs)])
+    const [expected, answers] = await Promise.all([
+      this.#expectedNodes(limitMs),
+      this.#ask(method, params, limitMs),
+    ])
     return new Map([...expected.keys()].map((name) => [name, answers.get(name) ?? unknownNode]))
   }
 
@@ -166,9 +169,15 @@ export class ClusterQuery {
     return this.#ask(method, params, answerTimeoutMs, options)
   }
 
-  /** Returns the addresses of the nodes that should be running: registered or known, and not left or expired. */
-  async #expectedNodes(): Promise<ReadonlyMap<string, string>> {
-    const rows = await this.#deps.rows().catch(() => [])
+  /**
+   * Returns the addresses of the nodes that should be running: registered or known, and not left or expired.
+   * @param limitMs  time for the registry; default: that of any query
+   */
+  async #expectedNodes(limitMs?: number): Promise<ReadonlyMap<string, string>> {
+    const reading = this.#deps.rows()
+    const timeout = () => new Error('the registry does not answer')
+    const limited = limitMs === undefined ? reading : withTimeout(this.#deps.clock, limitMs, reading, timeout)
+    const rows = await limited.catch(() => [])
     const left = new Set(rows.filter(({ status }) => status === 'left').map(({ name }) => name))
     const expected = new Map<string, string>()
     for (const { name, address, status } of this.#deps.members())

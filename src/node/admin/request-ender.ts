@@ -1,5 +1,6 @@
 // Ends the open requests of a consumer or a route on all nodes: the question to the nodes, and the answer of each.
 import { z } from 'zod'
+import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
@@ -28,10 +29,11 @@ interface AskingNode {
 
 export async function endRequests(
   node: AskingNode,
+  clock: Clock,
   owner: RequestOwner,
   limitMs: number,
 ): Promise<EndedReport> {
-  const params = { owner, position: await newestPosition(node), limitMs }
+  const params = { owner, position: await newestPosition(node, clock, limitMs * stepShare), limitMs }
   const replies = [...(await node.cluster.askExpected(method, params, limitMs))].map(([name, reply]) => ({
     name,
     ended: 'value' in reply ? answer.safeParse(reply.value).data : undefined,
@@ -46,8 +48,10 @@ export async function endRequests(
   }
 }
 
-async function newestPosition(node: AskingNode): Promise<Position> {
-  const head = node.isAway() ? undefined : await node.cluster.head().catch(() => undefined)
+/** A Postgres that hangs must not keep the requests open, so the position that this node knows is the fallback. */
+async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): Promise<Position> {
+  const readHead = () => withTimeout(clock, limitMs, node.cluster.head(), () => new Error('no head in time'))
+  const head = node.isAway() ? undefined : await readHead().catch(() => undefined)
   return head?.position ?? node.cluster.headPosition
 }
 

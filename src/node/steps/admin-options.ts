@@ -65,7 +65,7 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
       ...agentHealth(agent),
     }),
     explain: (question) => explain(question, agent.store, workers),
-    endRequests: (owner, limitMs) => endRequests(agent, owner, limitMs),
+    endRequests: (owner, limitMs) => endRequests(agent, clock, owner, limitMs),
     countNodes: async () => (await agent.cluster.registered()).length,
     configuration: maskConfiguration(config) as JsonObject,
     version: node.version,

@@ -3,6 +3,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { ClusterQuery, type ClusterQueryDeps } from '../../../src/cluster/cluster-query.ts'
 import type { Member } from '../../../src/cluster/membership/member.ts'
 import type { RegisteredNode } from '../../../src/cluster/membership/registry.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
 
 const member = (name: string, status: Member['status']): Member => ({
   ...{ name, address: `${name}:7946`, status, life: 1, incarnation: 0, sinceMs: 0 },
@@ -40,6 +41,14 @@ describe('the cluster query', () => {
       dead: { error: 'no connection to it' },
       stranger: { error: 'this node does not know it' },
     })
+  })
+
+  it('expects the known members at the time limit if the registry hangs', async () => {
+    const clock = new ManualClock()
+    const query = new ClusterQuery({ ...deps, clock, rows: () => new Promise(() => {}) })
+    const replies = query.askExpected('ping', undefined, 1000)
+    clock.advance(1000)
+    expect([...(await replies).keys()]).to.deep.equal(['self', 'dead'])
   })
 
   it('distinguishes a failed link from a node that sent no report', async () => {

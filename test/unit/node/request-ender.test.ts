@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { endRequests, endRequestsAnswers } from '../../../src/node/admin/request-ender.ts'
 import type { RequestOwner } from '../../../src/reports/ended-requests.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
 
 const owner: RequestOwner = { kind: 'route', ids: ['7'] }
 const counts = { requests: 1, websockets: 2, connections: 3 }
@@ -19,10 +20,29 @@ describe('ending requests on all nodes', () => {
       head: () => Promise.reject(new Error()),
       headPosition: 9,
     }
-    expect(await endRequests({ cluster, isAway: () => false }, owner, 1000)).to.deep.equal({
-      ...{ ...owner, requests: 2, websockets: 4, connections: 6 },
-      ...{ applied: 1, nodes: 4, lagging: ['hanging', 'old', 'silent'] },
-    })
+    expect(await endRequests({ cluster, isAway: () => false }, new ManualClock(), owner, 1000)).to.deep.equal(
+      {
+        ...{ ...owner, requests: 2, websockets: 4, connections: 6 },
+        ...{ applied: 1, nodes: 4, lagging: ['hanging', 'old', 'silent'] },
+      },
+    )
+  })
+
+  it('asks the nodes within the time limit although Postgres hangs', async () => {
+    const clock = new ManualClock()
+    const asked: unknown[] = []
+    const cluster = {
+      async askExpected(_method: string, params: unknown) {
+        asked.push(params)
+        return new Map()
+      },
+      head: () => new Promise<never>(() => {}),
+      headPosition: 9,
+    }
+    const ended = endRequests({ cluster, isAway: () => false }, clock, owner, 1000)
+    clock.advance(500)
+    await ended
+    expect(asked).to.deep.equal([{ owner, position: 9, limitMs: 1000 }])
   })
 
   it('ends the requests of a node that lacks an earlier change, but does not confirm', async () => {
