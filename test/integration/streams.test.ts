@@ -146,6 +146,21 @@ describe('a stream route', () => {
     expect(await statusOf(1)).to.equal(200)
   })
 
+  it('ends its connections on request after the service has ended its side', async () => {
+    await start()
+    const { id } = addRoute({ port: await serve((socket) => void socket.end('bye')) })
+    const options = { host, allowHalfOpen: true }
+    const clients = [
+      net.connect({ ...options, port }),
+      tls.connect({ ...options, port: tlsPort, ...trusting }),
+    ]
+    await Promise.all(clients.map((client) => once(client.resume(), 'end')))
+    const ended = await gateway.gateway.endRequests({ kind: 'route', ids: [id as string] })
+    for (const client of clients) client.destroy()
+    expect(ended).to.include({ connections: 2 })
+    expect(await statusOf(2)).to.equal(200)
+  })
+
   describe('for tcp', () => {
     beforeEach(() => start())
 
