@@ -49,7 +49,7 @@ export interface PluginRequest {
   recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
   /** Set by a tracing plugin. The access log, the log record and the node's log lines about the request then have its id. */
   trace?: RequestTrace | undefined
-  /** Run when the request has ended, after `log`. They must not throw. */
+  /** Run when the request has ended, after `log`, even if their run of `access` was discarded. They must not throw. */
   cleanups?: readonly (() => void)[] | undefined
   /** Limit of the body; plugins may only lower it. */
   bodyLimit: BodyLimit | undefined

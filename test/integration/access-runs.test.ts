@@ -2,11 +2,15 @@
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
 import { type AccessTools, definePlugin } from '../../src/plugin-api/plugin.ts'
+import type { PluginRequest } from '../../src/plugin-api/request.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { lookUpAnyRow } from '../support/late-lookup.ts'
+import { until } from '../support/log.ts'
 import { route } from '../support/models.ts'
 import { ask } from '../support/raw-http.ts'
+
+type Act = (tools: AccessTools, request: PluginRequest) => unknown
 
 describe('runs of access', () => {
   let upstream: Upstream
@@ -14,14 +18,14 @@ describe('runs of access', () => {
   let service: Row
   let runs: number
   /** The phases `access` of two plugins, which both come after key-auth. */
-  let first: (tools: AccessTools) => unknown
-  let second: (tools: AccessTools) => unknown
+  let first: Act
+  let second: Act
 
-  const acting = (name: string, priority: number, act: (tools: AccessTools) => unknown) =>
+  const acting = (name: string, priority: number, act: Act) =>
     definePlugin({
       name,
       priority,
-      phases: { access: async (_request, _config, tools) => void (await act(tools)) },
+      phases: { access: async (request, _config, tools) => void (await act(tools, request)) },
     })
 
   beforeEach(async () => {
@@ -29,8 +33,8 @@ describe('runs of access', () => {
     first = second = () => undefined
     const plugins = [
       acting('count', 30, () => runs++),
-      acting('first', 20, (tools) => first(tools)),
-      acting('second', 10, (tools) => second(tools)),
+      acting('first', 20, (tools, request) => first(tools, request)),
+      acting('second', 10, (tools, request) => second(tools, request)),
     ]
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ plugins }).start()
@@ -93,6 +97,25 @@ describe('runs of access', () => {
     expect([await send(), await send()]).to.deep.equal([200, 200])
     expect(results).to.deep.equal([1, 2, 3, 1, 2, 3, 4, 5, 6])
   })
+
+  const removeRoute = () => gateway.catalog.remove('gateway_routes', () => true)
+  for (const [title, change, status, expected] of [
+    ['passes in its second run', () => runs === 1 && tagService(), 200, [1, 2]],
+    ['has used up its runs', () => tagService(), 503, [1, 2, 3, 4, 5]],
+    ['has lost its route', removeRoute, 404, [1]],
+  ] as const)
+    it(`runs the cleanups of every run at the end of a request that ${title}`, async () => {
+      const cleaned: number[] = []
+      first = (_tools, request) => {
+        const run = runs
+        request.cleanups = [() => cleaned.push(run)]
+        change()
+      }
+      second = (tools) => (cleaned.length > 0 ? Promise.reject(new Error('too early')) : lookUpAnyRow(tools))
+      expect(await send()).to.equal(status)
+      await until(() => cleaned.length > 0)
+      expect(cleaned).to.deep.equal(expected)
+    })
 
   it('counts a request once for its rate limit, although access runs again', async () => {
     const config = await route.complete('rate-limiting', { year: 1, policy: 'local' })

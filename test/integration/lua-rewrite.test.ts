@@ -1,8 +1,10 @@
 // Lua's phase `rewrite` runs before the route is chosen.
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
+import { CallerTables } from '../../src/lua/pdk/caller-tables.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
 import { lookUpAnyRow } from '../support/late-lookup.ts'
+import { until } from '../support/log.ts'
 import { LuaGateway } from '../support/lua-gateway.ts'
 import { ask } from '../support/raw-http.ts'
 
@@ -124,6 +126,24 @@ describe("Lua's phase rewrite", () => {
       await rewrite('ngx.req.set_method(ngx.HTTP_PUT)')
     }
     expect((await lua.forwarded('/a')).url).to.equal('/put/a')
+  })
+
+  it('releases its tables once if an API takes the request, or a route does', async () => {
+    await rewrite('ngx.ctx.seen = true; ngx.req.clear_header("X-Internal")')
+    const released: unknown[] = []
+    const { release } = CallerTables.prototype
+    CallerTables.prototype.release = function () {
+      released.push(this)
+      release.call(this)
+    }
+    try {
+      await ask(lua.gateway.port, '/new', { headers: ['Host', 'old', 'X-Internal', 'yes'] })
+      await lua.forwarded('/a')
+      await until(() => released.length >= 2)
+      expect([released.length, new Set(released).size]).to.deep.equal([2, 2])
+    } finally {
+      CallerTables.prototype.release = release
+    }
   })
 
   it('changes no request that an API takes', async () => {

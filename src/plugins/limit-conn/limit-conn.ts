@@ -107,7 +107,7 @@ function claimOnce(places: Places, ask: PlaceAsk, request: PluginRequest, { once
   last.place?.release()
   const place = places.claim(ask)
   Object.assign(last, { key: ask.key, place })
-  // Unlike `request.cleanups`, the signal outlasts a new run of `access`. It aborts after the upstream request was closed.
+  // The signal aborts after the upstream request was closed. `request.cleanups` would wait for `access`, and so for the queue.
   const ended = abortSignalOf(request)
   if (ended.aborted) place.release()
   else ended.addEventListener('abort', place.release, { once: true })

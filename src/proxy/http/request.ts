@@ -43,7 +43,7 @@ export interface Client {
   /** Aborts when the client disconnects before the response. Created on first access, since few requests need it. */
   readonly abortSignal: AbortSignal
   /** Receives the request before plugins see it, in each attempt to resolve it. */
-  onMatch?(request: RequestOwners): void
+  onMatch?(request: MatchedRequest): void
   /** Returns an empty hold, which counts for `route` until the request ends. Default: bodies are not counted. */
   holdBodyFor?(route: string): BodyHold
 }
@@ -54,6 +54,8 @@ export interface BodyHolder {
 }
 
 export type RequestOwners = Pick<PluginRequest, 'route' | 'consumer'>
+
+export type MatchedRequest = RequestOwners & Pick<PluginRequest, 'cleanups'>
 
 /** A response of the gateway or a plugin, in place of the upstream's. */
 export type GatewayResponse = PluginAnswer

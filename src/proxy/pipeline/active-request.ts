@@ -42,7 +42,7 @@ import {
   type GatewayResponse,
   http2Version,
   type IncomingRequest,
-  type RequestOwners,
+  type MatchedRequest,
 } from '../http/request.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { Upstream } from '../http/upstream.ts'
@@ -104,7 +104,9 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   #match: Match | null = null
   #request: ProxyRequest | null = null
   /** The request of the newest attempt, which is known while plugins still run. */
-  #owners: RequestOwners | undefined
+  #owners: MatchedRequest | undefined
+  /** Requests of earlier attempts that have cleanups. */
+  #discarded: Set<MatchedRequest> | undefined
   /** These calls came while plugins ran, and wait for their result. */
   #endings: Ending[] | undefined
   #steps: readonly PluginStep[] = []
@@ -155,7 +157,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     return this.#abortController.signal
   }
 
-  onMatch(request: RequestOwners): void {
+  onMatch(request: MatchedRequest): void {
+    if (this.#owners?.cleanups) this.#discarded = new Set(this.#discarded).add(this.#owners)
+    // The request of the phase `rewrite` comes again, with its route.
+    this.#discarded?.delete(request)
     this.#owners = request
   }
 
@@ -659,7 +664,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     try {
       this.#deps.accessLog?.write(this.#accessEntry(endedAt))
       this.#runLogPhase(endedAt)
-      if (this.#request?.cleanups) for (const cleanUp of this.#request.cleanups) cleanUp()
+      if (this.#discarded) for (const request of this.#discarded) runCleanups(request)
+      if (this.#owners) runCleanups(this.#owners)
     } finally {
       onFinish(this)
     }
@@ -796,6 +802,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
   get #dialect(): Dialect {
     return (this.#match ?? this.#deps.routing).dialect
   }
+}
+
+function runCleanups({ cleanups }: MatchedRequest): void {
+  if (cleanups) for (const cleanUp of cleanups) cleanUp()
 }
 
 function nameOf(row: Row | null | undefined, field = 'name'): string | undefined {
