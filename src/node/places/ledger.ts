@@ -24,6 +24,8 @@ interface Line<C> {
   readonly held: Set<C>
   /** In the order of arrival. */
   readonly waiting: Set<C>
+  /** The last claim that came to wait. Its `conn` applies to the whole queue, since the configuration can change. */
+  newest: C
 }
 
 export class Ledger<C extends Claim> {
@@ -81,15 +83,16 @@ export class Ledger<C extends Claim> {
   }
 
   #enter(claim: C): Line<C> {
-    const line = this.#lines.get(claim.key) ?? { held: new Set(), waiting: new Set() }
+    const line = this.#lines.get(claim.key) ?? { held: new Set(), waiting: new Set(), newest: claim }
     this.#lines.set(claim.key, line)
+    if (!claim.isHeld) line.newest = claim
     line[claim.isHeld ? 'held' : 'waiting'].add(claim)
     return line
   }
 
   #grant(key: string, line: Line<C>): void {
     for (const claim of line.waiting) {
-      if (line.held.size >= (this.#rules.limitsOf(claim)?.conn ?? 0)) break
+      if (line.held.size >= (this.#rules.limitsOf(line.newest)?.conn ?? 0)) break
       line.waiting.delete(claim)
       line.held.add(claim)
       claim.isHeld = true

@@ -69,6 +69,18 @@ describe('the places of a cluster', () => {
     expect(statuses(claims)).deep.equal(['granted', 'granted', 'full', 'granted', 'full'])
   })
 
+  it('go to the queue under a raised limit as soon as a claim brings it', () => {
+    const claims = [1, 1, 1, 4].map((conn) => claim('b', { conn, burst: 2 }))
+    expect(statuses(claims)).deep.equal(['granted', 'granted', 'granted', 'granted'])
+  })
+
+  it('do not go to the queue beyond a lowered limit', () => {
+    const claims = [2, 2, 2, 1].map((conn) => claim('b', { conn, burst: 2 }))
+    network.release(claims[0] as TestClaim)
+    network.deliverAll()
+    expect(statuses(claims)).deep.equal(['released', 'granted', 'waiting', 'waiting'])
+  })
+
   it('pass from a dead node to the queue', () => {
     claim('b')
     const next = claim('c', { burst: 1 })
