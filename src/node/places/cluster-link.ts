@@ -2,6 +2,7 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Member } from '../../cluster/membership/member.ts'
 import type { Peer } from '../../cluster/transport/transport.ts'
+import type { PlaceAsk } from '../../plugin-api/shipped.ts'
 import { type PlaceBatch, type PlaceMessage, placesMethod } from './message.ts'
 import { PeerOutbox } from './peer-outbox.ts'
 import { type PlaceEffects, PlaceState } from './place-state.ts'
@@ -15,8 +16,11 @@ export interface PlaceCluster {
   watchPeers(onChange: (name: string) => void): { end(): void }
 }
 
-/** A failed call can lead to a share, which slowness must not. So failure detection ends the wait, by closing the connection. */
-const callLimitMs = 3_600_000
+/**
+ * A failed call leads to shares, so this is longer than failure detection takes for a node that hangs. Failure detection cannot
+ * end the wait for a connection that has gone silent, as long as other members reach the node.
+ */
+const callLimitMs = 5000
 /** A quarter of the time after which nodes count as apart. */
 const tickMs = 250
 
@@ -41,10 +45,16 @@ export class ClusterLink {
     ]
   }
 
+  claim(id: number, ask: PlaceAsk): void {
+    this.state.claim(id, ask)
+    if (this.state.dependsOnOthers) this.#tickSoon()
+  }
+
   receive({ from, number, messages }: PlaceBatch): void {
     if (number <= (this.#lastReceived.get(from) ?? 0)) return
     this.#lastReceived.set(from, number)
     for (const message of messages) this.state.receive(from, message)
+    if (this.state.dependsOnOthers) this.#tickSoon()
   }
 
   stop(): void {
@@ -76,8 +86,11 @@ export class ClusterLink {
   #send(to: string, message: PlaceMessage): void {
     // Every session ends with one of these messages.
     if (message.kind === 'hello' || message.kind === 'ask' || message.kind === 'differs') this.#tickSoon()
-    const outbox = this.#outboxes.get(to) ?? this.#openOutbox(to)
-    outbox?.send(message)
+    this.#outboxTo(to)?.send(message)
+  }
+
+  #outboxTo(name: string): PeerOutbox | undefined {
+    return this.#outboxes.get(name) ?? this.#openOutbox(name)
   }
 
   #openOutbox(to: string): PeerOutbox | undefined {
@@ -100,7 +113,9 @@ export class ClusterLink {
       this.#timer = undefined
       this.#update()
       this.state.tick(this.#clock.monotonic(), (name) => this.#outboxes.get(name)?.isFailing === false)
-      if (!this.state.isSettled) this.#tickSoon()
+      if (this.state.isSettled && !this.state.dependsOnOthers) return
+      for (const name of this.state.others) this.#outboxTo(name)?.probe()
+      this.#tickSoon()
     })
   }
 }

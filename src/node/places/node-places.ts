@@ -98,7 +98,7 @@ export class NodePlaces {
     this.#claims.set(id, claim)
     worker.ids.set(workerId, id)
     this.counts.waiting++
-    this.#link.state.claim(id, ask)
+    this.#link.claim(id, ask)
     if (!claim.isHeld && this.#claims.has(id))
       claim.timer = this.#clock.after(ask.waitMs, () => this.#expire(id, claim))
   }

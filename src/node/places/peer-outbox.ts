@@ -14,10 +14,16 @@ export interface PeerOutboxDeps {
 const batchMessagesMax = 1000
 /** Keeps a node that refuses every call from being asked without pause. */
 const retryMs = 250
+/** Lower finds a silent connection sooner, and costs more empty calls. */
+const probeIntervalMs = 1000
 
 export class PeerOutbox {
   readonly #deps: PeerOutboxDeps
-  #messages: PlaceMessage[] = []
+  /** In the order of sending. */
+  readonly #messages = new Set<PlaceMessage>()
+  /** By its id, the messages about each claim that the other node has not been sent yet. */
+  readonly #unsentClaims = new Map<number, PlaceMessage[]>()
+  #calledAtMs = Number.NEGATIVE_INFINITY
   #isSending = false
   #isFailing = false
   #isClosed = false
@@ -32,29 +38,60 @@ export class PeerOutbox {
   }
 
   send(message: PlaceMessage): void {
-    this.#messages.push(message)
+    if (message.kind === 'release' && this.#withdraw(message.id)) return
+    if (message.kind === 'claim') this.#unsentClaims.set(message.claim.id, [message])
+    if (message.kind === 'expire') this.#unsentClaims.get(message.id)?.push(message)
+    this.#messages.add(message)
     if (!this.#isSending) void this.#sendAll()
+  }
+
+  /** Makes an empty call unless there was a recent one, so that a silent connection fails. */
+  probe(): void {
+    const isDue = this.#deps.clock.monotonic() - this.#calledAtMs >= probeIntervalMs
+    if (isDue && !this.#isSending) void this.#sendAll()
   }
 
   close(): void {
     this.#isClosed = true
   }
 
+  /** Returns true if it has dropped the claim unsent. So clients that come and go faster than calls do leave no backlog. */
+  #withdraw(id: number): boolean {
+    for (const message of this.#unsentClaims.get(id) ?? []) this.#messages.delete(message)
+    return this.#unsentClaims.delete(id)
+  }
+
   async #sendAll(): Promise<void> {
     this.#isSending = true
     await nextTurn()
-    while (this.#messages.length > 0 && !this.#isClosed) {
-      try {
-        await this.#deps.call(this.#messages.splice(0, batchMessagesMax))
-        this.#isFailing = false
-      } catch {
-        this.#isFailing = true
-        this.#messages = []
-        if (!this.#isClosed) this.#deps.onFailure()
-        await this.#pause()
-      }
+    while (!this.#isClosed) {
+      await this.#call(this.#takeBatch())
+      if (this.#messages.size === 0) break
     }
     this.#isSending = false
+  }
+
+  #takeBatch(): PlaceMessage[] {
+    const batch = this.#messages.values().take(batchMessagesMax).toArray()
+    for (const message of batch) {
+      this.#messages.delete(message)
+      if (message.kind === 'claim') this.#unsentClaims.delete(message.claim.id)
+    }
+    return batch
+  }
+
+  async #call(batch: PlaceMessage[]): Promise<void> {
+    this.#calledAtMs = this.#deps.clock.monotonic()
+    try {
+      await this.#deps.call(batch)
+      this.#isFailing = false
+    } catch {
+      this.#isFailing = true
+      this.#messages.clear()
+      this.#unsentClaims.clear()
+      if (!this.#isClosed) this.#deps.onFailure()
+      await this.#pause()
+    }
   }
 
   /** Unlike `sleep`, it does not keep a stopped node alive. */

@@ -48,6 +48,15 @@ export class PlaceState {
     return this.#holder.isSettled && this.#owner.isSettled
   }
 
+  /** True while this node decides about a key for which other members can hold places, or take a share. */
+  get dependsOnOthers(): boolean {
+    return this.#owner.keyCount > 0 && this.#view.members.length > 1
+  }
+
+  get others(): string[] {
+    return this.#view.members.filter((name) => name !== this.#view.self)
+  }
+
   /** @param id  higher than all before */
   claim(id: number, { key, conn, burst, policy }: Omit<PlaceAsk, 'waitMs'>): void {
     const claim = { id, key, conn, burst, isHeld: false, isLate: false, isLocal: policy === 'local' }

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { nextTurn } from '../../../../src/base/event-loop.ts'
 import type { PlaceCluster } from '../../../../src/node/places/cluster-link.ts'
+import type { PlaceBatch, PlaceMessage } from '../../../../src/node/places/message.ts'
 import { NodePlaces } from '../../../../src/node/places/node-places.ts'
 import { View } from '../../../../src/node/places/view.ts'
 import type { PlaceAsk, Places } from '../../../../src/plugin-api/shipped.ts'
@@ -19,7 +20,7 @@ describe('the places of a node', () => {
     node = new NodePlaces(cluster, clock)
     worker = singleThreadPlaces(node)
   }
-  const beside = (call: () => Promise<unknown>): PlaceCluster => ({
+  const beside = (call: (method: string, batch: unknown) => Promise<unknown>): PlaceCluster => ({
     ...loneNode,
     members: () => [{ name: 'other', status: 'alive' }],
     peer: () => ({ call }),
@@ -67,6 +68,30 @@ describe('the places of a node', () => {
     expect(node.counts).include({ waiting: 0, fallbacks: 0 })
   })
 
+  it('keep no messages for a slow owner about claims that have ended', async () => {
+    const sent: PlaceMessage[] = []
+    const answer = Promise.withResolvers()
+    start(
+      beside((_method, batch) => {
+        sent.push(...(batch as PlaceBatch).messages)
+        return answer.promise
+      }),
+    )
+    const known = worker.claim({ ...ask, waitMs: 60_000 })
+    await nextTurn()
+    const { id: view } = new View('self', ['other'])
+    node.receive({ from: 'other', number: 1, messages: [{ kind: 'ask', session: 1, view }] })
+    await pass(100)
+    const ended = Array.from({ length: 100 }, () => worker.claim(ask))
+    await pass(600)
+    for (const { release } of [known, ...ended]) release()
+    worker.claim(ask)
+    await pass(100)
+    answer.resolve(null)
+    await pass(100)
+    expect(sent.map(({ kind }) => kind)).deep.equal(['hello', 'claim', 'reported', 'release', 'claim'])
+  })
+
   it('come from the share if the owner refuses the calls, as older versions do', async () => {
     let calls = 0
     start(beside(() => Promise.reject(new Error(`unknown method, call ${++calls}`))))
@@ -75,6 +100,49 @@ describe('the places of a node', () => {
     expect(await outcome).equal('granted')
     expect(node.counts.fallbacks).equal(1)
     expect(calls).within(2, 9)
+  })
+
+  /** Joins `node` and a second one. Calls are lost in silence while `isCut` is set, and the members stay the same. */
+  function startPair() {
+    const wire = { isCut: false }
+    const to = (name: string, target: () => NodePlaces) => ({
+      members: () => [{ name, status: 'alive' } as const],
+      peer: () => ({
+        call: (_method: string, batch: unknown, limitMs: number) =>
+          new Promise((resolve, reject) => {
+            if (wire.isCut) clock.after(limitMs, () => reject(new Error('no answer')))
+            else resolve(target().receive(batch))
+          }),
+      }),
+    })
+    start({ ...loneNode, ...to('other', () => owner) })
+    const owner: NodePlaces = new NodePlaces({ ...loneNode, name: 'other', ...to('self', () => node) }, clock)
+    return { wire, owner, ownersWorker: singleThreadPlaces(owner) }
+  }
+
+  it('come from the shares on both ends of a connection that has gone silent', async () => {
+    const { wire, owner, ownersWorker } = startPair()
+    const patient = { ...ask, burst: 4, waitMs: 60_000 }
+    const held = [worker.claim(patient), worker.claim(patient)]
+    await pass(500)
+    expect(node.counts.held).equal(2)
+    wire.isCut = true
+    for (const { release } of held) release()
+    for (const end of [worker, worker, ownersWorker, ownersWorker]) end.claim(patient)
+    await pass(4500)
+    expect([node.counts.held, owner.counts.held]).deep.equal([0, 0])
+    await pass(3500)
+    expect([node.counts.held, owner.counts.held]).deep.equal([1, 1])
+  })
+
+  it('cause no calls between nodes once all are free', async () => {
+    startPair()
+    const { outcome, release } = worker.claim(ask)
+    await pass(2000)
+    expect(await outcome).equal('granted')
+    release()
+    await pass(500)
+    expect(clock.pending).equal(0)
   })
 
   it('drop a call that arrives after a later one, and refuse an invalid one', async () => {
