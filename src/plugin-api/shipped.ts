@@ -117,6 +117,8 @@ export interface NotedRequest extends PluginRequest {
 export interface NodeRequest extends NotedRequest {
   /** Aborts when the client has left or the response has ended. The first read creates it, so read it only before a wait. */
   readonly abortSignal: AbortSignal
+  /** Makes the client of a WebSocket handshake count as gone if it closes its side before the response. */
+  endOnHalfClose(): void
   /** Returns an empty hold in the worker's budget, for a body or a copy that the plugin collects itself. */
   holdBody(): BodyHold
 }
@@ -124,6 +126,12 @@ export interface NodeRequest extends NotedRequest {
 /** Returns a signal that aborts when the client of the request has left, or its response has ended. */
 export function abortSignalOf(request: PluginRequest): AbortSignal {
   return (request as NodeRequest).abortSignal
+}
+
+/** Calls `NodeRequest.endOnHalfClose` of the request that a phase has got. */
+export function endOnHalfClose(request: PluginRequest): void {
+  const nodeRequest = request as NodeRequest
+  nodeRequest.endOnHalfClose()
 }
 
 /** Calls `NodeRequest.holdBody` of the request that a phase has got. */

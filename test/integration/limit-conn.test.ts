@@ -54,9 +54,9 @@ describe('limit-conn', () => {
   const statusOf = async (headers: string[] = []) => (await plugin.send('/', headers)).status
   const waiting = (count: number) => until(() => plugin.gateway.places.counts.waiting === count)
 
-  async function sendAndStay(path: string) {
+  async function sendAndStay(path: string, headerLines = '') {
     const socket = await connect(plugin.gateway.port)
-    socket.write(`GET ${path} HTTP/1.1\r\nHost: test\r\n\r\n`)
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: test\r\n${headerLines}\r\n`)
     return socket
   }
 
@@ -105,6 +105,16 @@ describe('limit-conn', () => {
     holder.destroy()
     await once(kept.get('/kept') as ServerResponse, 'close')
     expect([await statusOf(), plugin.upstream.requests]).deep.equal([200, 2])
+  })
+
+  it('takes a WebSocket handshake out of the queue when its client closes the connection', async () => {
+    await plugin.configure({ conn: 1, burst: 1, queue_timeout: 600_000 })
+    await hold()
+    const waiter = await sendAndStay('/', 'Connection: Upgrade\r\nUpgrade: websocket\r\n')
+    await waiting(1)
+    waiter.end()
+    await waiting(0)
+    expect(plugin.gateway.places.counts.refused).include({ timeout: 0 })
   })
 
   it('limits the values of a header apart, also long ones and those that look like an address', async () => {

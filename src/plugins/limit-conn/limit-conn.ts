@@ -7,6 +7,7 @@ import type { PluginRequest } from '../../plugin-api/request.ts'
 import {
   abortSignalOf,
   defineShippedPlugin,
+  endOnHalfClose,
   type Place,
   type PlaceAsk,
   type Places,
@@ -107,6 +108,7 @@ function claimOnce(places: Places, ask: PlaceAsk, request: PluginRequest, { once
   last.place?.release()
   const place = places.claim(ask)
   Object.assign(last, { key: ask.key, place })
+  endOnHalfClose(request)
   // The signal aborts after the upstream request was closed. `request.cleanups` would wait for `access`, and so for the queue.
   const ended = abortSignalOf(request)
   if (ended.aborted) place.release()

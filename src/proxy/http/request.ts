@@ -44,6 +44,8 @@ export interface Client {
   readonly abortSignal: AbortSignal
   /** Receives the request before plugins see it, in each attempt to resolve it. */
   onMatch?(request: MatchedRequest): void
+  /** Calls `Reply.endOnHalfClose`. */
+  endOnHalfClose?(): void
   /** Returns an empty hold, which counts for `route` until the request ends. Default: bodies are not counted. */
   holdBodyFor?(route: string): BodyHold
 }

@@ -37,6 +37,8 @@ export interface Reply {
    * @returns  undefined if the request asked for no other protocol, or its client is gone
    */
   upgrade(protocol: string, headers: Headers): Duplex | undefined
+  /** Makes a client that closes its side before `upgrade` count as gone, as the client of any other request does. */
+  endOnHalfClose?(): void
   /** Closes the connection or stream, so that the client sees that the response is incomplete. */
   abort(): void
   /** As `abort`, but discards unsent data and does not wait for the client. */

@@ -21,6 +21,14 @@ export class UpgradeReply extends FastReply {
     return this.socket.bytesWritten - this.#writtenBefore
   }
 
+  endOnHalfClose(): void {
+    const end = () => {
+      if (this.state === 'open') this.abort()
+    }
+    if (this.socket.readableEnded) end()
+    else this.socket.once('end', end)
+  }
+
   override upgrade(protocol: string, headers: Headers): Socket | undefined {
     if (!this.isOpen) return undefined
     const sent = headers.copy()

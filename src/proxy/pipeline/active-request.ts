@@ -157,6 +157,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     return this.#abortController.signal
   }
 
+  endOnHalfClose(): void {
+    this.#reply.endOnHalfClose?.()
+  }
+
   onMatch(request: MatchedRequest): void {
     if (this.#owners?.cleanups) this.#discarded = new Set(this.#discarded).add(this.#owners)
     // The request of the phase `rewrite` comes again, with its route.

@@ -119,6 +119,10 @@ export class ProxyRequest implements NodeRequest {
     return this
   }
 
+  endOnHalfClose(): void {
+    this.client?.endOnHalfClose?.()
+  }
+
   holdBody(): BodyHold {
     return this.client?.holdBodyFor?.((this.route ?? this.api).id as string) ?? uncountedHold
   }
