@@ -3,6 +3,9 @@
 import type { SettingName } from '../settings.ts'
 import { type Context, each, isOn, type Row, setting, translated, unneeded } from './row.ts'
 
+/** The longest duration that a setting takes, nearly 25 days. Kong has no such limit. */
+const ttlMsMax = 2 ** 31 - 1
+
 export const dnsRows: Record<string, Row> = {
   ...each('DNS_RESOLVER RESOLVER_ADDRESS', setting('dns.servers')),
   ...each('DNS_HOSTSFILE RESOLVER_HOSTS_FILE', setting('dns.hosts_file')),
@@ -30,8 +33,8 @@ function seconds(
   applies: (name: SettingName, context: Context) => boolean = () => true,
 ): Row {
   return translated(settings, help, (text, context) => {
-    const ms = Math.round(Number(text) * 1000)
-    if (!Number.isSafeInteger(ms) || ms < 0) return { unused: 'it is not a number of seconds' }
+    const ms = Math.min(Math.round(Number(text) * 1000), ttlMsMax)
+    if (Number.isNaN(ms) || ms < 0) return { unused: 'it is not a number of seconds' }
     const names = settings.filter((name) => applies(name, context))
     return { texts: Object.fromEntries(names.map((name) => [name, `${ms}ms`])) }
   })

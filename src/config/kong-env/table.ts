@@ -50,7 +50,11 @@ const listenerRows: Record<string, Row> = {
   HEADERS: { ...setting('headers', 'An empty value means `off`.'), readsEmpty: true },
   HEADERS_UPSTREAM: { ...setting('headers_upstream'), readsEmpty: true },
   ...dnsRows,
-  UPSTREAM_KEEPALIVE_MAX_REQUESTS: setting('proxy.upstream_requests_max'),
+  UPSTREAM_KEEPALIVE_MAX_REQUESTS: translated(['proxy.upstream_requests_max'], '', (text) => {
+    const count = Number(text)
+    if (!Number.isSafeInteger(count) || count < 0) return { unused: 'it is not a number of requests' }
+    return { texts: { 'proxy.upstream_requests_max': String(count) } }
+  }),
 }
 
 const logRows: Record<string, Row> = {

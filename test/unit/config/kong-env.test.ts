@@ -382,6 +382,15 @@ describe("Kong's variables", () => {
     })
   })
 
+  it('start with each value of a variable that 0.3.0 ignored', async () => {
+    const names = ['UPSTREAM_KEEPALIVE_MAX_REQUESTS', 'DNS_VALID_TTL', 'DNS_STALE_TTL', 'RESOLVER_ERROR_TTL']
+    for (const text of ['-1', '1.5', '10k', 'off', '5s', '1e6', '99999999999', '1e30']) {
+      const config = await configOf(Object.fromEntries(names.map((name) => [`KONG_${name}`, text])))
+      const expected = { '1e6': 1_000_000, '99999999999': 99_999_999_999 }[text] ?? 10_000
+      expect(config['proxy.upstream_requests_max'], text).equal(expected)
+    }
+  })
+
   it('drop blanks, skip empty values, and take only on and true for on', async () => {
     const { config, warnings } = await load({
       KONG_PG_HOST: ' db ',
