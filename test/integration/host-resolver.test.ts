@@ -244,6 +244,20 @@ describe('host resolver', () => {
     expect([names.counters.get('dnsFailed'), names.counters.get('dnsStale')]).deep.equal([2, 1])
   })
 
+  it('asks each second for a name that has gone before its expiry, as that of a restarting container does', async () => {
+    const record = { addresses: ['10.0.0.1'], ttlSeconds: 600 }
+    dns.names.set('a.test', record)
+    await addresses('a.test')
+    dns.names.delete('a.test')
+    names.askAgain('a.test')
+    for (let i = 0; i < 3; i++) {
+      expect(await codeFor('a.test')).equal('ENOTFOUND')
+      clock.advance(1000)
+    }
+    dns.names.set('a.test', record)
+    expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
+  })
+
   it('asks again after `expireAll`, and keeps the known address if the name server fails', async () => {
     for (const address of ['10.0.0.1', '10.0.0.2']) {
       dns.names.set('a.test', { addresses: [address], ttlSeconds: 600 })

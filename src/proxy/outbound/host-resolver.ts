@@ -66,7 +66,7 @@ interface ResolvedHost {
   /** When the name is looked up again, on the monotonic clock. */
   until: number
   /** When the addresses expire. After a failed lookup, `until` is later. */
-  readonly expiresAt: number
+  expiresAt: number
   /** Number of calls so far, which rotates the addresses. */
   uses: number
   /** When a later lookup last failed, or was late. */
@@ -254,9 +254,21 @@ export class HostResolver {
       this.#afterFailure(before, error),
     )
     found.uses = before?.uses ?? 0
+    if (before && found.addresses.length === 0) this.#expectReturn(found, before)
     this.#cache.set(name, found)
     if (found.error) throw found.error
     return found
+  }
+
+  /**
+   * Docker drops the name of a container while it restarts. So a name that has gone early is asked each second, until its
+   * addresses would have expired.
+   */
+  #expectReturn(gone: ResolvedHost, { expiresAt }: ResolvedHost): void {
+    const now = this.#options.clock.monotonic()
+    if (now >= expiresAt) return
+    gone.until = Math.min(gone.until, now + askAgainMs)
+    gone.expiresAt = expiresAt
   }
 
   #afterFailure(before: ResolvedHost | undefined, error: unknown): ResolvedHost {
