@@ -18,6 +18,7 @@ import { UpstreamTlsContext } from '../../src/proxy/outbound/upstream-tls-contex
 import { requestQuestion } from '../../src/reports/request-explanation.ts'
 import { addTo, passiveChecks, targetRows, upstreamRow } from '../support/balanced.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
+import { deafServer } from '../support/deaf-server.ts'
 import { DnsServer } from '../support/dns-server.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { freeAddress, freePort } from '../support/free-port.ts'
@@ -406,6 +407,35 @@ describe('balancing', () => {
     await moveTarget()
     expect((await send()).status).to.equal(200)
   })
+
+  for (const protocol of ['http', 'grpc']) {
+    it(`stops connecting over ${protocol} to a target that drops packets and is removed @slow`, async () => {
+      const [deaf, grpc] = await Promise.all([deafServer(), new GrpcServer().start()])
+      const service = gateway.add('services', { host: 'up', protocol, retries: 0, connect_timeout: 600_000 })
+      const protocols = protocol === 'http' ? ['http'] : ['grpcs']
+      gateway.add('routes', {
+        protocols,
+        hosts: ['test'],
+        paths: ['/test.Echo'],
+        strip_path: false,
+        service: service.id as string,
+      })
+      update(targetRows({ [`127.0.0.1:${deaf.port}`]: 1 }))
+      const client = new GrpcClient(gateway.tlsPort)
+      try {
+        const status =
+          protocol === 'http'
+            ? ask(gateway.port, '/test.Echo', { headers: ['Host', 'test'] }).then(({ status }) => status)
+            : client.one('one', 'x').then(({ code }) => code)
+        await until(() => balancing.find('up')?.addresses[0]?.memory.open === 1)
+        update(targetRows({ [`127.0.0.1:${protocol === 'http' ? targets[0]?.port : grpc.port}`]: 1 }))
+        expect(await status).to.equal(protocol === 'http' ? 200 : 0)
+      } finally {
+        client.close()
+        await Promise.all([deaf.stop(), grpc.stop()])
+      }
+    })
+  }
 
   it('finds the new address of a target whose probes fail', async () => {
     await moveTarget({ healthchecks: { active: { healthy: { interval: 0.02 } } } })

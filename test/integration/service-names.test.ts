@@ -4,6 +4,7 @@ import http from 'node:http'
 import http2 from 'node:http2'
 import net, { type AddressInfo, type Server, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
+import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
 import { parseUpstreamUrl } from '../../src/kong08/entities/upstream-url.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
@@ -13,6 +14,7 @@ import { HttpOutbound, type HttpOutboundOptions } from '../../src/proxy/outbound
 import type { StreamReceiver, StreamRequest } from '../../src/proxy/outbound/outbound.ts'
 import { RetryBudget, retryBudgetBuffer } from '../../src/proxy/outbound/retry-budget.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
+import { deafServer } from '../support/deaf-server.ts'
 import { DnsServer } from '../support/dns-server.ts'
 import { until } from '../support/log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
@@ -185,6 +187,29 @@ describe('names of services', () => {
         await serve(two)
         clock.advance(11_000)
         while ((await send()) !== two) clock.advance(100)
+      })
+
+      it('leaves an address that drops packets once the name has another, without using up a retry @slow', async () => {
+        const deaf = await deafServer(three)
+        try {
+          port = deaf.port
+          await serve(two)
+          name([three], 600)
+          await resolver.resolve('api.test')
+          const result = send(0)
+          for (const answer of [[three], [], [two]]) {
+            await setImmediate()
+            name(answer, 600)
+            const before = lookups()
+            clock.advance(1000)
+            await until(() => lookups() > before)
+            await resolver.resolve('api.test').catch(() => [])
+          }
+          expect(await result).equal(two)
+          expect(counters.get('upstreamNotOpened')).equal(1)
+        } finally {
+          await deaf.stop()
+        }
       })
 
       if (each === 'TCP') return

@@ -10,17 +10,17 @@ export interface DeafServer {
 }
 
 /** Its program accepts nothing, and the system's small queue is full. */
-export async function deafServer(): Promise<DeafServer> {
+export async function deafServer(host = '127.0.0.1'): Promise<DeafServer> {
   const script = `
     const { parentPort } = require('node:worker_threads')
     const server = require('node:net').createServer()
-    server.listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () => {
+    server.listen({ port: 0, host: '${host}', backlog: 1 }, () => {
       parentPort.postMessage(server.address().port)
       setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))
     })`
   const worker = new Worker(script, { eval: true })
   const [port] = (await once(worker, 'message')) as [number]
-  const waiting = await fill(port)
+  const waiting = await fill(host, port)
   return {
     port,
     async stop() {
@@ -31,10 +31,10 @@ export async function deafServer(): Promise<DeafServer> {
 }
 
 /** Connects until a connection is not taken any more. */
-async function fill(port: number): Promise<Socket[]> {
+async function fill(host: string, port: number): Promise<Socket[]> {
   const sockets: Socket[] = []
   for (let taken = true; taken && sockets.length < 50; ) {
-    const socket = net.connect(port, '127.0.0.1')
+    const socket = net.connect(port, host)
     socket.on('error', () => {})
     sockets.push(socket)
     taken = await Promise.race([

@@ -4,6 +4,7 @@ import type { LookupFunction } from 'node:net'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { preferredAddresses } from '../../base/net/preferred-addresses.ts'
 import { briefWaitMs, type HostResolver, lookupBy } from './host-resolver.ts'
+import { StalledConnections } from './stalled-connections.ts'
 import { sweepMsMax } from './timeouts.ts'
 
 type Resolver = Pick<HostResolver, 'resolve' | 'expiryOf' | 'askAgain'>
@@ -22,6 +23,7 @@ export class AddressRotation {
   answerCount = 0
   /** The number of good responses, while the name has several addresses. */
   served = 0
+  readonly stalled: StalledConnections
   /** The value of `served` after the last good response of each address. */
   readonly #servedAt = new Map<string, number>()
   readonly #host: string
@@ -43,6 +45,7 @@ export class AddressRotation {
     this.#host = host
     this.#resolver = resolver
     this.#clock = clock
+    this.stalled = new StalledConnections(clock, () => this.#lookUpAgain())
   }
 
   /** For `net.connect`. Gives the address whose turn it is first, and failed addresses last. */
@@ -114,6 +117,12 @@ export class AddressRotation {
   /** True if the address has served nothing since `served` was `before`, while other addresses have. */
   isSilentAlone(address: string, before: number): boolean {
     return this.served > before && (this.#servedAt.get(address) ?? 0) <= before
+  }
+
+  async #lookUpAgain(): Promise<readonly string[]> {
+    this.#resolver.askAgain(this.#host)
+    await this.refresh()
+    return this.#addresses.map(({ address }) => address)
   }
 
   /** The resolver takes longer than its brief wait only if it has no address to fall back on. */

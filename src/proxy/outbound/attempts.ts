@@ -1,7 +1,7 @@
 // Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure decides whether to
 // try again (Kong 3's `retries`).
 import { isIP } from 'node:net'
-import { describeError } from '../../base/errors.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
@@ -11,6 +11,7 @@ import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
 import type { Exchange, FailureReceiver, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import { RequestBody } from './request-body.ts'
 import type { RetryBudget } from './retry-budget.ts'
+import { addressGoneCode } from './stalled-connections.ts'
 import type { Timeouts } from './timeouts.ts'
 
 /** Shared by all requests of an outbound. */
@@ -281,7 +282,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (error.reason === 'busy' && this.#balanced?.isTrial) return this.body?.canBeSent !== false
     if (!repeatable || own.has(error.reason) || this.body?.canBeSent === false) return false
     if (repeatable === 'idempotent' && !isIdempotent(method)) return false
-    if (isHarmless && this.#harmless++ < harmlessMax) return true
+    // The gateway gave up that connection before its time-out, so the request must not pay with a retry.
+    const isAbandoned = codeOf(error.cause) === addressGoneCode
+    if ((isHarmless || isAbandoned) && this.#harmless++ < harmlessMax) return true
     // An API has no `retries`, but follows a server that has moved.
     if (!upstream.service && error.reason === 'refused' && this.failed?.length === 1)
       return this.#context.isAskingAgain(upstream)

@@ -47,13 +47,14 @@ export function atAddress<E extends Endpoint>(endpoint: E, address: string): E {
   return { ...endpoint, lookup: lookupBy(async () => [{ address, family: isIP(address) }]) }
 }
 
-/** Tells `onAttempt` each address of a name that a new socket tries, and tells the rotation which of them fail. */
+/** Tells `onAttempt` each address of a name that a new socket tries, and tells the rotation which of them fail or stall. */
 export function followAttempts(
   socket: Socket,
   { rotation }: Endpoint,
   onAttempt: (address: string) => void,
 ): void {
   if (!rotation) return
+  rotation.stalled.watch(socket)
   socket.on('connectionAttempt', onAttempt)
   socket.on('connectionAttemptFailed', rotation.onUnreachable)
   socket.on('connectionAttemptTimeout', rotation.onUnreachable)

@@ -192,6 +192,8 @@ export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, 
       this.#fail('busy', `no connection to the upstream was free within ${connectMs} ms`)
     } else if (this.#waiting === 'connect' && waited >= connectMs) {
       this.#fail('connect-timeout', `the upstream accepted no connection within ${connectMs} ms`, 'all')
+    } else if (this.#waiting === 'connect' && this.#request.upstream.target?.memory.isGone) {
+      this.#fail('refused', 'the target was removed', 'all')
     } else if (this.#waiting === 'send' && waited >= sendMs) {
       this.#fail(
         'send-timeout',

@@ -130,6 +130,8 @@ export class Http2Exchange implements Attempt, BodySink {
     const waited = now - this.#since
     if (!connection && waited >= connectMs) {
       this.#fail('connect-timeout', `the upstream took no connection within ${connectMs} ms`, 'all')
+    } else if (!connection && this.#request.upstream.target?.memory.isGone) {
+      this.#fail('refused', 'the target was removed', 'all')
     } else if (connection && waited >= readMs) {
       this.#fail(
         'read-timeout',
