@@ -17,6 +17,7 @@ import { UpstreamTlsContext } from '../../src/proxy/outbound/upstream-tls-contex
 import { type Counter, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate } from '../support/certificate.ts'
+import { deafServer } from '../support/deaf-server.ts'
 import { fairClock } from '../support/fair-clock.ts'
 import { freePort } from '../support/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../support/gateway.ts'
@@ -245,6 +246,23 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       expect([count('upstreamOpened'), count('upstreamReused')]).deep.equal([1, 19])
       expect([count('upstreamOpen'), count('upstreamInUse')]).deep.equal([1, 0])
       await until(() => count('upstreamOpen') === 0)
+    })
+
+    it('closes an idle connection although the server never closes its side', async () => {
+      await restart({ outbound: { idleMs: 100, timeouts: { sendMs: 100 } } })
+      const relay = await TcpProxy.to('127.0.0.1', server.port)
+      forward({ url: `grpc://127.0.0.1:${relay.port}` })
+      expect(await client.one('one', 'x')).include({ code: status.OK })
+      relay.blackHole()
+      await until(() => count('upstreamOpen') === 0).finally(() => relay.stop())
+    })
+
+    it('closes a connection that the server has not accepted in time @slow', async () => {
+      await restart({ outbound: { timeouts: { connectMs: 100 } } })
+      const deaf = await deafServer()
+      forward({ url: `grpc://127.0.0.1:${deaf.port}` })
+      expect(await client.one('one', 'x')).include({ code: status.DEADLINE_EXCEEDED })
+      await until(() => count('upstreamNotOpened') > 0).finally(() => deaf.stop())
     })
 
     it('opens another connection after a silent call, until the server responds @slow', async () => {

@@ -69,6 +69,8 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
     for (const connection of this.#connections) {
       connection.adjustWindow()
       if (connection.isOpening && now - connection.since >= connectMs) connection.destroy()
+      // A retired connection stays open until the server closes its side, which a silent server never does.
+      else if (connection.isIdle && now - connection.idleSince >= 2 * idleMs) connection.destroy()
       else if (connection.isIdle && now - connection.idleSince >= idleMs) connection.retire()
       else if (connection.takesRequests && this.#isSpent(connection, now)) this.#replace(connection, now)
     }

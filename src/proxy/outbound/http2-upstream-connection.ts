@@ -192,6 +192,8 @@ export class Http2UpstreamConnection {
 
   destroy(): void {
     this.#session.destroy()
+    // The session closes its socket only after the socket has connected, and the upstream has read all data.
+    this.#socket.destroy()
   }
 
   #onConnect(initialWindowSize: number): void {
