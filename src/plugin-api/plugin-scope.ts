@@ -47,6 +47,15 @@ export function handOver<T>(work: Promise<T>): Promise<T> {
   })
 }
 
+/** Returns a signal whose listeners run in the scope of the calling plugin. They would otherwise run in the scope that aborts `signal`. */
+export function scopedSignal(signal: AbortSignal): AbortSignal {
+  const plugin = scope.getStore()
+  if (plugin === undefined || signal.aborted) return signal
+  const own = new AbortController()
+  signal.addEventListener('abort', () => scope.run(plugin, () => own.abort()), { once: true })
+  return own.signal
+}
+
 /** Calls `open`, and returns phases that run in the scope of the plugin. */
 export function openInScope(plugin: Plugin, open: () => Phases): Phases {
   if (!customPlugins.has(plugin)) return open()

@@ -14,6 +14,7 @@ import type { ConfigOf } from './config-type.ts'
 import type { LuaOptions, PluginHost } from './host.ts'
 import { type ConfigOfSchema, type Definition, definePlugin, type Phases, type Plugin } from './plugin.ts'
 import type { PluginCounters } from './plugin-counters.ts'
+import { scopedSignal } from './plugin-scope.ts'
 import type { LogRecord, PluginRequest } from './request.ts'
 
 /** Every `Plugin` is also one of these, since the added members are optional. */
@@ -125,7 +126,7 @@ export interface NodeRequest extends NotedRequest {
 
 /** Returns a signal that aborts when the client of the request has left, or its response has ended. */
 export function abortSignalOf(request: PluginRequest): AbortSignal {
-  return (request as NodeRequest).abortSignal
+  return scopedSignal((request as NodeRequest).abortSignal)
 }
 
 /** Calls `NodeRequest.endOnHalfClose` of the request that a phase has got. */

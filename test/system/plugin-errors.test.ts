@@ -9,7 +9,7 @@ import { NodeProcess } from '../support/node-process.ts'
 const careless = `
   import { existsSync } from 'node:fs'
   import { isMainThread, parentPort } from 'node:worker_threads'
-  import { definePlugin, HttpClient } from 'troop'
+  import { abortSignalOf, definePlugin, HttpClient } from 'troop'
   // This file keeps a new worker from listening, and a running one in its loop.
   const isHeld = () => existsSync(new URL('held', import.meta.url))
   while (!isMainThread && isHeld()) await new Promise((done) => setTimeout(done, 10))
@@ -25,8 +25,9 @@ const careless = `
     adminRoutes: [{ method: 'get', path: '/careless', summary: 'Forgets', handle: (_, host) => (forget(host), { status: 200, body: {} }) }],
     backgroundJob: async (host) => forget(host),
     open: (host) => ({
-      access({ headers }) {
-        const ask = headers.get('x-do')
+      access(request) {
+        const ask = request.headers.get('x-do')
+        if (ask === 'listen') abortSignalOf(request).addEventListener('abort', () => forget(host))
         if (ask === 'forget') forget(host)
         if (ask === 'exit') process.exit(1)
         if (ask === 'turn') while (isHeld()) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
@@ -61,6 +62,7 @@ describe('node with a careless plugin @slow', () => {
 
   const places: Record<string, () => Promise<unknown>> = {
     'a phase': () => call('forget'),
+    "a listener of a request's signal": () => call('listen'),
     'an Admin route': () => node.askGateway('GET', '/careless'),
     'a background job': () => node.askGateway('POST', '/plugins', { name: 'careless' }),
   }
