@@ -47,6 +47,7 @@ describe('calls of plugins to a server that hangs', () => {
 
   const counts = () => plugin.gateway.pluginCounters.all()
   const openRequests = () => new ProxyCounters(plugin.gateway.counters).get('open')
+  const connectedClients = () => new ProxyCounters(plugin.gateway.counters).get('active')
   const times = <T>(length: number, act: (i: number) => T) => Array.from({ length }, (_, i) => act(i))
 
   /** Sends a request, and returns a function by which its client leaves. */
@@ -64,25 +65,32 @@ describe('calls of plugins to a server that hangs', () => {
     ])
   }
 
-  const failingOpen = (call: string) => ({ access: [`pcall(function() ${call} end)`] })
-  const httpCall = (method: string) =>
-    `require("resty.http").new():request_uri("http://127.0.0.1:${port}", { method = "${method}" })`
-  const callers: Record<string, () => JsonObject> = {
-    'forward-auth': () => ({ uri: `http://127.0.0.1:${port}` }),
-    'pre-function': () => failingOpen(httpCall('GET')),
+  const httpCall = () => `require("resty.http").new():request_uri("http://127.0.0.1:${port}")`
+
+  /** Opens as many calls as the server may hold, and returns the functions by which their clients leave. */
+  async function reachBound(): Promise<(() => void)[]> {
+    const clients = times(4, () => visit())
+    await until(() => sockets.size === 4)
+    const { status, headers } = await plugin.send('/')
+    expect([status, headers['retry-after']]).deep.equal([503, '1'])
+    expect(counts()).include({ callsOpen: 4, callsRefused: 1 })
+    return clients
   }
-  for (const [name, configOf] of Object.entries(callers))
-    it(`get 503 at the bound, and end with their clients, for ${name}`, async () => {
-      await start(name, configOf())
-      const clients = times(4, () => visit())
-      await until(() => sockets.size === 4)
-      const { status, headers } = await plugin.send('/')
-      expect([status, headers['retry-after']]).deep.equal([503, '1'])
-      expect(counts()).include({ callsOpen: 4, callsRefused: 1 })
-      for (const leave of clients) leave()
-      await until(() => sockets.size === 0)
-      await expectNoTrace()
-    })
+
+  it('get 503 at the bound, and end with their clients, for forward-auth', async () => {
+    await start('forward-auth', { uri: `http://127.0.0.1:${port}` })
+    for (const leave of await reachBound()) leave()
+    await until(() => sockets.size === 0)
+    await expectNoTrace()
+  })
+
+  it('get 503 at the bound, even if Lua catches errors', async () => {
+    await start('pre-function', { access: [`pcall(function() ${httpCall()} end)`] })
+    for (const leave of await reachBound()) leave()
+    await until(() => connectedClients() === 0)
+    clock.advance(60_000)
+    await expectNoTrace()
+  })
 
   it('leave room for the calls to another server', async () => {
     await start('forward-auth', { uri: `http://127.0.0.1:${port}` })
@@ -97,15 +105,23 @@ describe('calls of plugins to a server that hangs', () => {
     }
   })
 
-  it('outlast their client if Lua sends a POST', async () => {
-    await start('pre-function', failingOpen(httpCall('POST')))
+  it('outlast their client in Lua, whose code goes on and releases its lock', async () => {
+    const code = `
+      local isLocked = false
+      return function()
+        if kong.request.get_path() == "/lock" then return kong.response.exit(isLocked and 423 or 200) end
+        isLocked = true
+        ${httpCall()}
+        isLocked = false
+      end`
+    await start('pre-function', { access: [code] })
     const leave = visit()
     await until(() => sockets.size === 1)
     leave()
-    await until(() => new ProxyCounters(plugin.gateway.counters).get('active') === 0)
-    expect(counts().callsOpen).equal(1)
+    await until(() => connectedClients() === 0)
     clock.advance(60_000)
     await expectNoTrace()
+    expect((await plugin.send('/lock')).status).equal(200)
   })
 
   describe('of ldap-auth', () => {

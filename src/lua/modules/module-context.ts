@@ -16,8 +16,6 @@ export interface ModuleContext {
   readonly host: ModuleHost
   /** False in the phases in which Kong forbids calls to the network. */
   readonly mayWait: boolean
-  /** Aborts when the client has left. Undefined after `access`, and outside of a request. */
-  readonly abortSignal?: AbortSignal | undefined
   /** If `access` runs again, a call receives the promise of the equal call in the first run. */
   once<T>(call: CallIdentity, act: () => Promise<T>): Promise<T>
 }

@@ -5,7 +5,6 @@ import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import { memoize } from '../../base/memoize.ts'
 import { unbracketed } from '../../base/net/address.ts'
-import { ClientLeft } from '../../plugin-kit/client-wait.ts'
 import {
   BodyTooLarge,
   HttpTransport,
@@ -234,22 +233,16 @@ async function send(call: HttpCall, context: ModuleContext): Promise<HostResult>
   const content = `resty.http ${JSON.stringify(call)}`
   const effect = repeatableMethods.has(call.method) ? undefined : `${call.method} ${call.host}:${call.port}`
   const { host } = context
-  // A call with an effect runs to its end, since Lua may have to store its result, such as a new token.
-  const signal = effect === undefined ? context.abortSignal : undefined
   return context.once({ content, effect }, () =>
-    withinBound(host, `${call.host}:${call.port}`, () => exchange(call, host, signal)),
+    withinBound(host, `${call.host}:${call.port}`, () => exchange(call, host)),
   )
 }
 
 /**
- * Lua gets the response, or nil and the reason of the failure.
- * @throws {ClientLeft} which ends the run of Lua, so that it cannot take the abort for an outage and cache a verdict
+ * Never rejects: Lua gets the response, or nil and the reason of the failure. As in Kong, the call outlasts its client, since the code
+ * after it may have to release a lock or fill a cache for other requests.
  */
-async function exchange(
-  call: HttpCall,
-  host: ModuleHost,
-  signal: AbortSignal | undefined,
-): Promise<HostResult> {
+async function exchange(call: HttpCall, host: ModuleHost): Promise<HostResult> {
   const { port, method, target: path, headers, keepsAlive } = call
   const bodyBytesMax = host.lua?.heldBytesMax ?? defaultBodyBytesMax
   try {
@@ -259,13 +252,11 @@ async function exchange(
       tls: tlsOf(call, host),
       isRepeatable: repeatableMethods.has(method),
       keepsAlive,
-      signal,
       timeout: { connectMs: call.connectTimeoutMs, silenceMs: call.readTimeoutMs },
       bodyBytesMax,
     })
     return results(head.statusCode, head.statusMessage, head.rawHeaders, body)
   } catch (error) {
-    if (error instanceof ClientLeft) throw error
     if (error instanceof BodyTooLarge)
       return results(undefined, `the response is larger than ${bodyBytesMax} bytes (proxy.held_body_max)`)
     return results(undefined, error instanceof ServerLate ? 'timeout' : describeSocketError(error))

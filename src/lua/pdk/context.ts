@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { SharedDictionary } from '../../base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../plugin-api/host.ts'
-import { abortSignalOf, type NodeHost } from '../../plugin-api/shipped.ts'
+import type { NodeHost } from '../../plugin-api/shipped.ts'
 import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { HostFunction } from '../runtime/library.ts'
@@ -79,10 +79,6 @@ export class PdkContext implements ModuleContext {
     return this.phase === 'response'
       ? this.state?.response.isHeld === true
       : beforeUpstream.includes(this.phase)
-  }
-
-  get abortSignal(): AbortSignal | undefined {
-    return this.state && beforeUpstream.includes(this.phase) ? abortSignalOf(this.state.request) : undefined
   }
 
   /** Returns a promise only in the phases that can wait. */
