@@ -8,6 +8,22 @@ export class ClientLeft extends Refusal {
   }
 }
 
+/**
+ * Waits for `work`, which goes on if the client leaves.
+ * @throws {ClientLeft} once `signal` aborts
+ */
+export function whileClientWaits<T>(work: Promise<T>, signal: AbortSignal, onLeft?: () => void): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const leave = () => {
+      reject(new ClientLeft())
+      onLeft?.()
+    }
+    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', leave))
+    if (signal.aborted) leave()
+    else signal.addEventListener('abort', leave, { once: true })
+  })
+}
+
 /** A call that several requests wait for. It is aborted when the last of their clients has left. */
 export class SharedCall<T> {
   readonly #ending = new AbortController()
@@ -26,14 +42,8 @@ export class SharedCall<T> {
   /** @throws {ClientLeft} once `signal` aborts */
   join(signal: AbortSignal): Promise<T> {
     this.#waiting++
-    return new Promise((resolve, reject) => {
-      const leave = () => {
-        reject(new ClientLeft())
-        if (--this.#waiting === 0) this.#ending.abort()
-      }
-      this.result.then(resolve, reject).finally(() => signal.removeEventListener('abort', leave))
-      if (signal.aborted) leave()
-      else signal.addEventListener('abort', leave, { once: true })
+    return whileClientWaits(this.result, signal, () => {
+      if (--this.#waiting === 0) this.#ending.abort()
     })
   }
 }

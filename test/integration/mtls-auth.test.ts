@@ -10,6 +10,7 @@ import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { bits, hexOf, integer, partAt, readElement, sequence } from '../../src/base/net/der.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
+import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { rootCertificate } from '../support/certificate.ts'
 import { fairClock } from '../support/fair-clock.ts'
@@ -17,6 +18,7 @@ import { TestGateway } from '../support/gateway.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { beginHttp2 } from '../support/http2-client.ts'
 import { type Issued, Issuing, isAuthority } from '../support/issuing.ts'
+import { until } from '../support/log.ts'
 import { route } from '../support/models.ts'
 import { requireProgram } from '../support/program.ts'
 import { answeredTo, ask, type RawRequest, type RawResponse } from '../support/raw-http.ts'
@@ -542,8 +544,8 @@ describe('mtls-auth', () => {
       expect([await send(listed), await send(alice)]).deep.equal(['alice', 'alice'])
     })
 
-    it('ends a call with its client, and does not keep that as an outage of the issuer', async () => {
-      await configure({ revocation_check_mode: 'IGNORE_CA_ERROR' })
+    /** Resolves with the responder's end of a call whose only client has left. */
+    async function abandonCall(): Promise<Socket> {
       const { answer } = issuer
       const call = new Promise<Socket>((resolve) => {
         issuer.answer = ({ socket }) => resolve(socket)
@@ -552,9 +554,34 @@ describe('mtls-auth', () => {
       const socket = await call
       issuer.answer = answer
       agent.destroy()
-      await new Promise((resolve) => socket.once('close', resolve))
+      expect(await left).equal('left')
+      await until(() => new ProxyCounters(gateway.counters).get('open') === 0)
+      return socket
+    }
+
+    it('does not take a client that leaves for an outage of the issuer', async () => {
+      await configure({ revocation_check_mode: 'IGNORE_CA_ERROR' })
+      const socket = await abandonCall()
       reply = () => issuing.list(root, [asked])
-      expect([await left, await send(asked)]).deep.equal(['left', failed])
+      const next = send(asked)
+      socket.destroy()
+      expect(await next).equal(failed)
+    })
+
+    it('learns of an outage although its clients give up before http_timeout', async () => {
+      await configure({ revocation_check_mode: 'IGNORE_CA_ERROR', cert_cache_ttl: 60_000 })
+      const socket = await abandonCall()
+      const { answer } = issuer
+      const methods: unknown[] = []
+      issuer.answer = ({ method }, response) => {
+        methods.push(method)
+        response.writeHead(503).end()
+      }
+      socket.destroy()
+      const outcome = await send(asked)
+      issuer.answer = answer
+      // The responder, which takes a POST, is not asked again.
+      expect([outcome, methods]).deep.equal(['alice', ['GET']])
     })
 
     it('asks no issuer with SKIP, or for a certificate that is not trusted', async () => {

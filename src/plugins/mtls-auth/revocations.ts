@@ -8,7 +8,7 @@ import type { PluginHost } from '../../plugin-api/host.ts'
 import { Refusal } from '../../plugin-api/plugin.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import { abortSignalOf } from '../../plugin-api/shipped.ts'
-import { SharedCall } from '../../plugin-kit/client-wait.ts'
+import { whileClientWaits } from '../../plugin-kit/client-wait.ts'
 import { FailureLog } from '../../plugin-kit/failure-log.ts'
 import { type HttpCall, HttpClient } from '../../plugin-kit/http-client.ts'
 import type { Chain } from './chain.ts'
@@ -40,7 +40,7 @@ export class Revocations {
   readonly #http: HttpClient
   readonly #failures: FailureLog
   readonly #statuses = new QuickLRU<string, Cached<Status>>({ maxSize: statusesMax })
-  readonly #calls = new Map<string, SharedCall<Status>>()
+  readonly #calls = new Map<string, Promise<Status>>()
   readonly #lists = new QuickLRU<string, Cached<Promise<RevocationList>>>({ maxSize: listsMax })
 
   constructor(host: PluginHost) {
@@ -50,45 +50,40 @@ export class Revocations {
     this.#failures = new FailureLog(host, sentence, (calls) => ({ calls }))
   }
 
-  /** @throws {Refusal} if the call cannot be sent or the client has left. Such a status is not kept, since `unknown` can pass. */
+  /** @throws {Refusal} if the client has left, or if the call cannot be sent. No status is kept then, since `unknown` can pass. */
   statusOf({ chain }: Client, config: RevocationConfig, request: PluginRequest): Status | Promise<Status> {
     const key = keyOf(chain)
     const known = this.#statuses.get(key)
     if (known && this.#isFresh(known, config)) return known.value
-    const open = this.#calls.get(key)
-    const call = open && !open.isAbandoned ? open : this.#start(key, chain, config)
-    return call.join(abortSignalOf(request))
+    const call = this.#calls.get(key) ?? this.#refresh(key, chain, config)
+    this.#calls.set(key, call)
+    return whileClientWaits(call, abortSignalOf(request))
   }
 
   close(): void {
     this.#http.close()
   }
 
-  #start(key: string, chain: Chain, config: RevocationConfig): SharedCall<Status> {
+  /** Outlasts its clients. If they give up before `http_timeout`, a silent responder would otherwise never count as away. */
+  async #refresh(key: string, chain: Chain, config: RevocationConfig): Promise<Status> {
     const wasRevoked = this.#statuses.get(key)?.value === 'revoked'
-    const call: SharedCall<Status> = new SharedCall(async (signal) => {
-      const status = await this.#ask(chain, config, signal).finally(() => {
-        if (this.#calls.get(key) === call) this.#calls.delete(key)
-      })
-      // An outage of the issuer must not bring a revoked certificate back.
-      const value = status === 'unknown' && wasRevoked ? 'revoked' : status
-      this.#statuses.set(key, { value, atMs: this.#host.clock.monotonic() })
-      return value
-    })
-    this.#calls.set(key, call)
-    return call
+    const status = await this.#ask(chain, config).finally(() => this.#calls.delete(key))
+    // An outage of the issuer must not bring a revoked certificate back.
+    const value = status === 'unknown' && wasRevoked ? 'revoked' : status
+    this.#statuses.set(key, { value, atMs: this.#host.clock.monotonic() })
+    return value
   }
 
   #isFresh({ atMs }: Cached<unknown>, config: RevocationConfig): boolean {
     return this.#host.clock.monotonic() - atMs < config.cert_cache_ttl
   }
 
-  async #ask(chain: Chain, config: RevocationConfig, signal: AbortSignal): Promise<Status> {
+  async #ask(chain: Chain, config: RevocationConfig): Promise<Status> {
     try {
       const responders = responderUrlsOf(chain[0]).filter(isHttp)
       const lists = listUrlsOf(chain[0]).filter(isHttp)
       const isRevoked =
-        (await this.#firstAnswer(responders, (url) => this.#askResponder(url, chain, config, signal))) ??
+        (await this.#firstAnswer(responders, (url) => this.#askResponder(url, chain, config))) ??
         (await this.#firstAnswer(lists, (url) => this.#searchList(url, chain, config)))
       if (isRevoked !== undefined) return isRevoked ? 'revoked' : 'good'
     } catch (error) {
@@ -113,23 +108,12 @@ export class Revocations {
     return undefined
   }
 
-  async #askResponder(
-    url: string,
-    chain: Chain,
-    config: RevocationConfig,
-    signal: AbortSignal,
-  ): Promise<boolean> {
+  async #askResponder(url: string, chain: Chain, config: RevocationConfig): Promise<boolean> {
     const headers = { 'content-type': 'application/ocsp-request' }
-    const response = await this.#fetch(url, config, {
-      method: 'POST',
-      headers,
-      body: ocspRequest(chain),
-      signal,
-    })
+    const response = await this.#fetch(url, config, { method: 'POST', headers, body: ocspRequest(chain) })
     return saysRevoked(response, chain, this.#host.clock.now())
   }
 
-  /** A list serves all certificates of its issuer, so its download outlasts the client. */
   async #searchList(url: string, [own, issuer]: Chain, config: RevocationConfig): Promise<boolean> {
     const { clock } = this.#host
     const key = `${issuer.fingerprint256} ${url}`
