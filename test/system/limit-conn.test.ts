@@ -19,7 +19,7 @@ const fragile = `
     name: 'fragile',
     phases: {
       headers(_response, _config, request) {
-        if (request.headers.has('x-die')) setTimeout(() => { throw new Error('died as asked') })
+        if (request.headers.has('x-die')) setTimeout(() => process.exit(1))
       },
     },
   })`
