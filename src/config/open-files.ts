@@ -11,8 +11,8 @@ export const connectionsFew = 1024
 const reserveMost = 8192
 
 /**
- * Number of connections that a worker accepts beyond `connectionsMax`, until others have made room. These connections need no
- * descriptor for an upstream. An eighth of the limit always fits into the descriptors that the node keeps for itself.
+ * Number of connections that a worker accepts beyond `connectionsMax`, until others have made room. Few of these connections
+ * need a descriptor for an upstream. If no descriptors are unused, an eighth of the limit comes from those that the node keeps for itself.
  * @param room  the result of `roomForConnections`
  */
 export function reserveForConnections(room: number, connectionsMax: number): number {

@@ -24,7 +24,7 @@ import { type GatewayResponse, http2Version, type IncomingRequest } from './http
 import { parseTarget, type Target, upstreamTarget } from './http/url.ts'
 import { maskedConfig } from './masked-config.ts'
 import type { Outbound } from './outbound/outbound.ts'
-import type { Admission, FairShare } from './pipeline/fair-share.ts'
+import { type Admission, type FairShare, http2ConnectionOf } from './pipeline/fair-share.ts'
 import type { Match } from './pipeline/match.ts'
 import { PluginChains, type PluginStep } from './pipeline/plugin-chains.ts'
 import type { ProxyRequest } from './pipeline/proxy-request.ts'
@@ -79,7 +79,7 @@ export async function explainRequest(
   )
   const incoming = incomingRequest(question, clock.now())
   const position = catalog.position()
-  const admission = new AdmissionForecast(fairShare)
+  const admission = new AdmissionForecast(fairShare, http2ConnectionOf(incoming))
   const resolution = await resolver.resolve(
     incoming,
     { abortSignal: new AbortController().signal },
@@ -120,13 +120,17 @@ export async function explainRequest(
 class AdmissionForecast implements Admission {
   crowdedBy: Holder | undefined
   readonly #fairShare: FairShare
+  readonly #http2Connection: object | undefined
 
-  constructor(fairShare: FairShare) {
+  constructor(fairShare: FairShare, http2Connection: object | undefined) {
     this.#fairShare = fairShare
+    this.#http2Connection = http2Connection
   }
 
   admit(_kind: Holder['kind'], row: Row): boolean {
-    this.crowdedBy = this.#fairShare.hasRoomFor(row) ? undefined : this.#fairShare.largest
+    this.crowdedBy = this.#fairShare.hasRoomFor(row, this.#http2Connection)
+      ? undefined
+      : this.#fairShare.largest
     return this.crowdedBy === undefined
   }
 }

@@ -136,7 +136,12 @@ export class DataPlane {
     this.places = new NodePlaces(loneNode, pluginClock)
     this.gateway = createProxy({
       subjects,
-      fairShare: new FairShare({ places: connectionsMax, counters: new ProxyCounters(counters), subjects }),
+      fairShare: new FairShare({
+        places: connectionsMax,
+        reserve: this.connectionLimit.reserve,
+        counters: new ProxyCounters(counters),
+        subjects,
+      }),
       catalog: this.catalog,
       routes: this.routes,
       routePlugins: routePlugins(plugins),

@@ -80,6 +80,22 @@ describe('a worker that is nearly full', () => {
     return String((await once(socket, 'data'))[0])
   }
 
+  function streamEvents(): void {
+    upstream.answer = ({ url }, response) => void (url === '/well' ? response.end() : response.write('event'))
+  }
+
+  /** Opens event streams of the sick service on one HTTP/2 connection. */
+  async function openStreams(streams: number) {
+    streamEvents()
+    const session = await connectHttp2(gateway.port, null)
+    cleanups.push(() => session.destroy())
+    for (let i = 0; i < streams; i++) {
+      const stream = session.request({ ':path': '/sick' }).on('error', () => {})
+      expect((await once(stream, 'response'))[0]).to.include({ ':status': 200 })
+    }
+    return session
+  }
+
   async function openStreamListener(isEncrypted: boolean): Promise<number> {
     const { connectionLimit, counters } = gateway
     const inbound = new StreamInbound({
@@ -132,9 +148,23 @@ describe('a worker that is nearly full', () => {
 
     it('a service with open streams only when no place is free', async () => {
       await start(4)
-      upstream.answer = (_request, response) => void response.write('event')
+      streamEvents()
       for (let i = 0; i < 4; i++) expect(await askOn(await open(), get('/sick'))).to.match(/^HTTP\/1.1 200 /)
-      expect((await ask(gateway.port, '/well')).status).to.equal(503)
+      expect((await ask(gateway.port, '/sick')).status).to.equal(503)
+      expect((await ask(gateway.port, '/well')).status).to.equal(200)
+    })
+
+    it('a service whose HTTP/2 streams take all places, and no other service', async () => {
+      await start(4)
+      const session = await openStreams(4)
+      expect(await askHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
+      expect(await askHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
+    })
+
+    it('nothing while neither the connections nor the HTTP/2 streams are at the limit', async () => {
+      await start(4)
+      await openStreams(3)
+      for (let i = 0; i < 3; i++) expect(await askOn(await open(), get('/sick'))).to.match(/^HTTP\/1.1 200 /)
     })
 
     it('nothing because of connections that have sent no request', async () => {
@@ -278,6 +308,19 @@ describe('a worker that is nearly full', () => {
       expect(count('accepted')).to.equal(1 + handshakesMax + 3)
       stalled[0]?.destroy()
       expect((await response).status).to.equal(503)
+    })
+
+    it('without closing a silent connection of a stream route', async () => {
+      await start(1)
+      const port = await openStreamListener(false)
+      const service = gateway.add('services', { protocol: 'tcp', host: '127.0.0.1', port: upstream.port })
+      gateway.add('routes', { protocols: ['tcp'], destinations: [{ port }], service: service.id as string })
+      const silent = await open('', port)
+      await until(() => gateway.subjects.service.of('').requests.responding === 1)
+      const unused = await open()
+      becomeIdle()
+      await once(unused, 'close')
+      expect(await askOn(silent)).to.match(/^HTTP\/1.1 200 /)
     })
 
     const unfinished: Record<string, () => Promise<Socket>> = {

@@ -131,8 +131,10 @@ class ProxyWorker implements WorkerMethods {
           new Float64Array(stats.subjects[kind]),
         ),
     )
+    const connectionLimit = createConnectionLimit(config, this.#counters, logger)
     this.#fairShare = new FairShare({
       places: config['proxy.connections_max'],
+      reserve: connectionLimit.reserve,
       counters: new ProxyCounters(this.#counters),
       subjects: this.#subjects,
     })
@@ -170,7 +172,7 @@ class ProxyWorker implements WorkerMethods {
       product: responseHeaders(config.headers).server ? `troop/${version}` : undefined,
       counters: this.#counters,
       limits: clientLimits(config),
-      connectionLimit: connectionLimit(config, this.#counters, logger),
+      connectionLimit,
       fastLane: config['proxy.fast_lane'],
       http2: config['proxy.http2'],
       reusePort,
@@ -369,7 +371,11 @@ class ProxyWorker implements WorkerMethods {
   }
 }
 
-function connectionLimit(config: PublicConfig, counters: Float64Array, logger: Logger): ConnectionLimit {
+function createConnectionLimit(
+  config: PublicConfig,
+  counters: Float64Array,
+  logger: Logger,
+): ConnectionLimit {
   const connectionsMax = config['proxy.connections_max']
   const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
   const reserve = reserveForConnections(room, connectionsMax)

@@ -64,6 +64,10 @@ export class ConnectionLimit {
     return place
   }
 
+  get reserve(): number {
+    return this.#options.reserve ?? 0
+  }
+
   get isExceeded(): boolean {
     return this.#places.taken > this.#options.connectionsMax
   }

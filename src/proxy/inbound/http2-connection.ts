@@ -151,7 +151,7 @@ export class Http2Connection {
   }
 
   #onStream(stream: ServerHttp2Stream, raw: readonly string[]): void {
-    const { clock, limits, counters, handler, open } = this.#deps
+    const { clock, limits, connectionLimit, counters, handler, open } = this.#deps
     // Without a listener, an error would end the process.
     stream.on('error', ignore)
     // Clients can reset a stream at once.
@@ -159,8 +159,8 @@ export class Http2Connection {
       this.#logUnserved(raw, clientClosedRequest)
       return
     }
-    // A request can take a connection to an upstream, as over HTTP/1.1, so the same limit applies.
-    if (open.requests >= limits.connectionsMax) {
+    // The fair share sheds requests before this bound, but it does not see the requests without a route.
+    if (open.requests >= limits.connectionsMax + connectionLimit.reserve) {
       stream.close(constants.NGHTTP2_REFUSED_STREAM)
       this.#logUnserved(raw, 503)
       return

@@ -55,7 +55,7 @@ import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subje
 import type { BusiestCounts } from '../stats/traffic-counts.ts'
 import { BufferedResponse } from './buffered-response.ts'
 import type { Ending } from './ending.ts'
-import { Claim, type FairShare } from './fair-share.ts'
+import { Claim, type FairShare, http2ConnectionOf } from './fair-share.ts'
 import { isLooping } from './forwarding-loop.ts'
 import type { Dialect, Match, ResponseContext, Routing } from './match.ts'
 import { MutableResponse } from './mutable-response.ts'
@@ -139,7 +139,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     this.#deps = deps
     this.#incoming = incoming
     this.#reply = reply
-    this.#claim = new Claim(deps.fairShare)
+    this.#claim = new Claim(deps.fairShare, http2ConnectionOf(incoming))
     this.#startedAt = deps.clock.monotonic()
     reply.observer = this
   }

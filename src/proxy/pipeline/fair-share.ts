@@ -1,6 +1,7 @@
 // Gives each service a fair share of a worker, by the dynamic threshold that switches use for their buffers (Choudhury and Hahne,
 // 1998): the fewer places are free, the fewer requests of one service may wait. See docs/overload.md "Connections and a fair share".
 import type { Row } from '../../base/json.ts'
+import { http2Version, type IncomingRequest } from '../http/request.ts'
 import type { Holder } from '../stats/holder.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
@@ -11,8 +12,14 @@ import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subje
  */
 const waitingPerFreePlace = 3
 
+/**
+ * A service with few open requests gets in even when no place is free: it may have one request for this many unused spare places.
+ * With 4, each further service that hangs takes a fifth of the remaining ones.
+ */
+const sparePlacesPerRequest = 4
+
 /** Shares without requests are kept, so that a request allocates none. They are dropped when there are this many more. */
-const spareSharesMax = 1000
+const unusedSharesMax = 1000
 
 interface Share extends Holder {
   row: Row
@@ -27,6 +34,8 @@ interface Share extends Holder {
 export interface FairShareOptions {
   /** `proxy.connections_max`. Only requests take places here, since connections without a request make room. */
   readonly places: number
+  /** Connections that the worker accepts beyond `places`. Default 0. */
+  readonly reserve?: number
   readonly counters: ProxyCounters
   readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
 }
@@ -36,11 +45,20 @@ export class FairShare {
   readonly #options: FairShareOptions
   /** By the id of the holder. */
   readonly #shares = new Map<string, Share>()
-  #sharesMax = spareSharesMax
-  #taken = 0
+  #sharesMax = unusedSharesMax
+  /** Places beyond the limit, for services with few open requests. */
+  readonly #sparePlaces: number
+  /** Connections with an open request. */
+  #connections = 0
+  /** Open HTTP/2 requests. They have as many places again, since a few connections can carry them all. */
+  #http2Requests = 0
+  readonly #requestsByHttp2Connection = new WeakMap<object, number>()
 
   constructor(options: FairShareOptions) {
+    const { places, reserve = 0 } = options
     this.#options = options
+    // Half of the reserve stays for new connections, which must send their request to get a place or a 503.
+    this.#sparePlaces = Math.floor(Math.min(places / 4, reserve / 2))
   }
 
   /** The holder with the most open requests. Only a request that is shed pays for the search. */
@@ -51,31 +69,44 @@ export class FairShare {
   }
 
   /** True if a request for this row would get a place now. */
-  hasRoomFor(row: Row): boolean {
-    return this.#allows(this.#shares.get(row.id as string)?.waiting ?? 0)
+  hasRoomFor(row: Row, http2Connection: object | undefined): boolean {
+    return this.#allows(this.#shares.get(row.id as string) ?? { open: 0, waiting: 0 }, http2Connection)
   }
 
   /** Takes a place for a waiting request. Returns undefined if the request has to be shed. */
-  take(kind: SubjectKind, row: Row): Share | undefined {
+  take(kind: SubjectKind, row: Row, http2Connection: object | undefined): Share | undefined {
     const share = this.#shareOf(kind, row)
-    if (!this.#allows(share.waiting)) {
+    if (!this.#allows(share, http2Connection)) {
       this.#options.counters.add('shed', 1)
       share.counts.countShed()
       return undefined
     }
-    this.change(share, 1, 1)
+    this.countInShare(share, 1, 1)
+    this.countInWorker(1, http2Connection)
     return share
   }
 
-  change(share: Share, open: number, waiting: number): void {
-    this.#taken += open
+  countInWorker(open: 1 | -1, http2Connection: object | undefined): void {
+    if (!http2Connection) {
+      this.#connections += open
+      return
+    }
+    const before = this.#requestsByHttp2Connection.get(http2Connection) ?? 0
+    this.#requestsByHttp2Connection.set(http2Connection, before + open)
+    this.#http2Requests += open
+    if (before === 0 || before + open === 0) this.#connections += open
+  }
+
+  countInShare(share: Share, open: number, waiting: number): void {
     share.open += open
     share.waiting += waiting
     share.counts.addRequests(open, waiting)
   }
 
-  #allows(waiting: number): boolean {
-    return waiting < waitingPerFreePlace * (this.#options.places - this.#taken)
+  #allows({ open, waiting }: Pick<Share, 'open' | 'waiting'>, http2Connection: object | undefined): boolean {
+    const taken = http2Connection ? Math.max(this.#connections, this.#http2Requests) : this.#connections
+    const free = this.#options.places - taken
+    return waiting < waitingPerFreePlace * free || open * sparePlacesPerRequest < free + this.#sparePlaces
   }
 
   #shareOf(kind: SubjectKind, row: Row): Share {
@@ -95,11 +126,16 @@ export class FairShare {
   #add(id: string, share: Share): Share {
     if (this.#shares.size >= this.#sharesMax) {
       for (const [id, { open }] of this.#shares) if (open === 0) this.#shares.delete(id)
-      this.#sharesMax = this.#shares.size + spareSharesMax
+      this.#sharesMax = this.#shares.size + unusedSharesMax
     }
     this.#shares.set(id, share)
     return share
   }
+}
+
+/** Returns undefined for a request that has its connection to itself. */
+export function http2ConnectionOf({ httpVersion, connection }: IncomingRequest): object | undefined {
+  return httpVersion === http2Version ? connection : undefined
 }
 
 /** Decides whether a request that has its match may go on. */
@@ -113,17 +149,19 @@ export class Claim implements Admission {
   /** Set if the request was shed: the holder that had most of the worker then. */
   crowdedBy: Holder | undefined = undefined
   readonly #fairShare: FairShare
+  readonly #http2Connection: object | undefined
   #share: Share | undefined = undefined
   #isWaiting = false
 
-  constructor(fairShare: FairShare) {
+  constructor(fairShare: FairShare, http2Connection?: object) {
     this.#fairShare = fairShare
+    this.#http2Connection = http2Connection
   }
 
   admit(kind: SubjectKind, row: Row): boolean {
     if (this.#share && this.#share.row.id === row.id) return true
     this.release()
-    this.#share = this.#fairShare.take(kind, row)
+    this.#share = this.#fairShare.take(kind, row, this.#http2Connection)
     this.#isWaiting = this.#share !== undefined
     this.crowdedBy = this.#share ? undefined : this.#fairShare.largest
     return this.#isWaiting
@@ -131,12 +169,14 @@ export class Claim implements Admission {
 
   /** The response has begun. The request keeps its place, but no longer counts against its service. */
   endWait(): void {
-    if (this.#share && this.#isWaiting) this.#fairShare.change(this.#share, 0, -1)
+    if (this.#share && this.#isWaiting) this.#fairShare.countInShare(this.#share, 0, -1)
     this.#isWaiting = false
   }
 
   release(): void {
-    if (this.#share) this.#fairShare.change(this.#share, -1, this.#isWaiting ? -1 : 0)
+    if (!this.#share) return
+    this.#fairShare.countInShare(this.#share, -1, this.#isWaiting ? -1 : 0)
+    this.#fairShare.countInWorker(-1, this.#http2Connection)
     this.#share = undefined
   }
 }

@@ -12,18 +12,18 @@ describe('the fair share of 1,000 places', () => {
 
   beforeEach(() => {
     const subjects = forEachKind(() => new SubjectCounters())
-    fairShare = new FairShare({ places: 1000, counters: new ProxyCounters(), subjects })
+    fairShare = new FairShare({ places: 1000, reserve: 8192, counters: new ProxyCounters(), subjects })
   })
 
-  function claim(name: string): Claim {
-    const made = new Claim(fairShare)
+  function claim(name: string, http2Connection?: object): Claim {
+    const made = new Claim(fairShare, http2Connection)
     made.admit('service', { id: name, name })
     return made
   }
 
   /** Sends requests to the services in turn, and returns the claims that got a place. */
   function send(rounds: number, ...names: string[]): Claim[] {
-    const claims = Array.from({ length: rounds }, () => names.map(claim)).flat()
+    const claims = Array.from({ length: rounds }, () => names.map((name) => claim(name))).flat()
     return claims.filter(({ crowdedBy }) => !crowdedBy)
   }
 
@@ -34,6 +34,32 @@ describe('the fair share of 1,000 places', () => {
   it('leaves room for a healthy service while ten services hang', () => {
     expect(send(1000, ...'abcdefghij')).to.have.length(968)
     expect(send(20, 'healthy')).to.have.length(20)
+  })
+
+  it('leaves room for a healthy service while ten services begin to hang one after the other', () => {
+    for (const name of 'abcdefghij') send(1000, name)
+    expect(send(10, 'healthy')).to.have.length(10)
+  })
+
+  it('keeps the spare places from a service whose streams fill the worker', () => {
+    for (let i = 0; i < 2000; i++) claim('streams').endWait()
+    expect(send(1, 'streams')).to.have.length(0)
+    expect(send(1000, 'healthy')).to.have.length(50)
+  })
+
+  it('has a quarter more places at most, however many services hang', () => {
+    const names = Array.from({ length: 2000 }, (_, i) => `service-${i}`)
+    expect(send(1, ...names)).to.have.length(1250)
+  })
+
+  it('counts an HTTP/2 connection as one place until its last request ends', () => {
+    const connections = Array.from({ length: 200 }, () => ({}))
+    const [first, second] = [1, 2].map(() => connections.map((connection) => claim('calls', connection)))
+    for (const call of first ?? []) call.release()
+    const beside = send(1000, 'a')
+    expect(beside).to.have.length(600)
+    for (const ended of [...beside, ...(second ?? [])]) ended.release()
+    expect(send(1000, 'a')).to.have.length(750)
   })
 
   it('counts open streams as taken places, but not against their service', () => {
@@ -57,7 +83,7 @@ describe('the fair share of 1,000 places', () => {
     const ended = send(600, 'recovered')
     for (const stream of send(300, 'streams')) stream.endWait()
     for (const one of ended) one.release()
-    for (let i = 0; i < 700; i++) claim(`other-${i}`)
+    for (let i = 0; i < 950; i++) claim(`other-${i}`)
     const refusals = new RecentRefusals()
     const incoming = { receivedAt: 1, method: 'GET', target: '/', headers: new Headers() } as IncomingRequest
     const unknown = { id: undefined, route: null, consumer: null, attempt: undefined }
