@@ -86,6 +86,13 @@ describe('limit-conn', () => {
     expect((await third).status).equal(200)
   })
 
+  it('waits briefly for a place that is being released, even without a burst', async () => {
+    await plugin.configure({ conn: 1 })
+    await hold()
+    expect(await statusOf()).equal(503)
+    expect(plugin.gateway.places.counts.refused).include({ timeout: 1, full: 0 })
+  })
+
   it('ends a wait with the configured refusal', async () => {
     await plugin.configure({ conn: 1, burst: 1, queue_timeout: 5, rejected_code: 429, rejected_msg: 'Busy' })
     await hold()

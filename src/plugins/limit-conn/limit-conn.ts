@@ -19,6 +19,9 @@ const usualMessage = 'Too many concurrent requests'
 /** More than the connections of a large cluster. */
 const requestsMax = 10_000_000
 
+/** Time for the release of a place to reach the deciding node. A longer one delays the refusals of a plugin without `burst`. */
+const releaseMs = 50
+
 export const limitConn = defineShippedPlugin({
   name: 'limit-conn',
   priority: 905,
@@ -64,7 +67,7 @@ export const limitConn = defineShippedPlugin({
   },
   open: ({ places }) => ({
     access(request, config, tools) {
-      const { conn, burst, policy, queue_timeout: waitMs } = config
+      const { conn, policy } = config
       if (tools.explain) {
         const where = policy === 'local' ? 'on this node' : 'in the cluster'
         tools.explain(`needs one of ${conn} places for its ${config.limit_by} ${where}`, 'unknown')
@@ -72,7 +75,8 @@ export const limitConn = defineShippedPlugin({
       }
       if (!places) throw new TypeError('limit-conn runs only in a node')
       const key = keyOf(tools.plugin, subjectOf(request, config.limit_by, config.header_name))
-      const { outcome } = claimOnce(places, { key, conn, burst, policy, waitMs }, request, tools)
+      const queue = queueOf(conn, config.burst, config.queue_timeout)
+      const { outcome } = claimOnce(places, { key, conn, policy, ...queue }, request, tools)
       return outcome.then((outcome) => {
         if (outcome === 'granted') return undefined
         throw new Refusal(config.rejected_code, config.rejected_msg ?? usualMessage, { 'Retry-After': '1' })
@@ -80,6 +84,11 @@ export const limitConn = defineShippedPlugin({
     },
   }),
 })
+
+/** A client's next request can overtake the release of its last place. So there is a short queue even without `burst`. */
+function queueOf(conn: number, burst: number, waitMs: number): Pick<PlaceAsk, 'burst' | 'waitMs'> {
+  return burst > 0 ? { burst, waitMs } : { burst: conn, waitMs: Math.min(waitMs, releaseMs) }
+}
 
 /** The prefix of a header keeps its sender from taking the places of an address. */
 function subjectOf(
