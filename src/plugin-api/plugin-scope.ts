@@ -18,8 +18,8 @@ const ownRoot = new URL('..', import.meta.url).href
 /** The folders with the tools that plugins call. These keep no configuration. */
 const toolFolders: readonly string[] = ['base', 'plugin-api', 'plugin-kit']
 
-/** The failures of lookups, of `writer` and of `counters`, which plugins are meant to get. */
-const expectedCodes: readonly unknown[] = ['unknown', 'write-failed', 'counters-away']
+/** The failures of lookups, of `writer`, of `counters` and of `readBody`, which plugins are meant to get. */
+const expectedCodes: readonly unknown[] = ['unknown', 'write-failed', 'counters-away', 'body-budget']
 
 /** Calls `load`, whose module can start timers, in the scope of `name`. */
 export async function loadInScope(name: string, load: () => Promise<unknown>): Promise<unknown> {

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { TroopError } from '../../../src/base/errors.ts'
+import { BodyBudgetSpent } from '../../../src/plugin-api/body-hold.ts'
 import { definePlugin } from '../../../src/plugin-api/plugin.ts'
 import { culpritOf, handOver, loadInScope, runInScope } from '../../../src/plugin-api/plugin-scope.ts'
 
@@ -23,6 +24,7 @@ describe('an unhandled error', () => {
       thrownAt('node:internal/deps/undici', '/plugins/node_modules/library/index.js'),
       thrownAt(own('plugin-kit/http-transport.ts')),
       Object.assign(new TroopError('unknown', 'x'), { stack: thrownAt(own('catalog/view.ts')).stack }),
+      Object.assign(new BodyBudgetSpent(), { stack: thrownAt(own('proxy/http/body-account.ts')).stack }),
       given,
       'text',
     ]
