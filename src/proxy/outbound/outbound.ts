@@ -25,8 +25,8 @@ export interface OutboundRequest {
    * `proxy.held_body_max` go in chunks.
    */
   readonly needsLength?: boolean
-  /** Counts a body that is read ahead or kept for a retry. */
-  readonly bodyHolder?: BodyHolder
+  /** Counts a body that is read ahead or kept for a retry. Undefined if its memory is counted already. */
+  readonly bodyHolder?: BodyHolder | undefined
   /** Names and values in turn. Called once `body` has ended. */
   readonly trailers: () => readonly string[]
   /** The protocol that the client asks for. */

@@ -830,7 +830,7 @@ function outboundRequest(match: Match, request: ProxyRequest, upstream: Upstream
     headers: match.dialect.upstreamHeaders(request),
     body: request.takeBody(),
     needsLength: match.buffersRequest === true,
-    bodyHolder: request,
+    bodyHolder: request.isBodyHeld ? undefined : request,
     trailers: () => passableTrailers(request.trailers()),
     upgrade: incoming.upgrade,
     connection: incoming.connection,

@@ -179,6 +179,11 @@ export class ProxyRequest implements NodeRequest {
     return this.#pipes !== undefined
   }
 
+  /** True if `takeBody` returns bytes that are in memory, and counted, already. */
+  get isBodyHeld(): boolean {
+    return !this.#pipes && (this.#newBody !== undefined || this.#buffered?.isWhole === true)
+  }
+
   setBody(body: Uint8Array): void {
     this.#pipes = undefined
     this.#newBody = Buffer.from(body)
