@@ -1,4 +1,5 @@
 // Each holder of a body against the worker's budget, on real sockets. The clock stands still unless a test moves it.
+import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import net, { type AddressInfo } from 'node:net'
@@ -8,9 +9,10 @@ import fc from 'fast-check'
 import type { JsonObject } from '../../src/base/json.ts'
 import { causeOf } from '../../src/page/words/request-failure.ts'
 import { definePlugin } from '../../src/plugin-api/plugin.ts'
-import { roomWaitMs } from '../../src/proxy/http/body-account.ts'
+import { standstillMs } from '../../src/proxy/http/body-queue.ts'
 import { type Counter, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
+import { fairClock } from '../support/fair-clock.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { until } from '../support/log.ts'
 import { luaOptions } from '../support/lua-gateway.ts'
@@ -79,7 +81,7 @@ forEachProtocol('the budget for bodies', (way) => {
     let left: number[] = []
     await until(() => {
       // A paused connection does not show that its client has left.
-      if (count('bodiesWaiting') > 0) clock.advance(roomWaitMs)
+      if (count('bodiesWaiting') > 0) clock.advance(standstillMs)
       left = [count('heldBodyBytes'), count('bodiesWaiting')]
       return count('open') === 0
     })
@@ -136,7 +138,7 @@ forEachProtocol('the budget for bodies', (way) => {
 
   async function afterTheWait<T>(answer: Promise<T>): Promise<T> {
     await until(() => count('bodiesWaiting') === 1)
-    clock.advance(roomWaitMs)
+    clock.advance(standstillMs)
     return answer
   }
 
@@ -191,6 +193,50 @@ forEachProtocol('the budget for bodies', (way) => {
       expect(upstream.seen.at(-1)?.headers).include({ 'content-length': '1000000' })
       await until(() => count('open') === 0)
     }
+  })
+
+  it('sends a body that a plugin has read with its length, and again, without further room', async () => {
+    await addRoute('/read', { reads: {} })
+    await stall('/read', 1)
+    const answer = upstream.answer
+    upstream.answer = (request) => {
+      upstream.answer = answer
+      request.resume().on('end', () => request.socket.destroy())
+    }
+    expect(await ask('/read', { method: 'PUT', body: [body] })).include({ status: 200 })
+    expect(upstream.seen.at(-1)?.headers).include({ 'content-length': String(body.length) })
+    expect(count('bodiesNotHeld')).equal(0)
+  })
+
+  it('lets no request past a guard whose body finds no room @slow', async () => {
+    const anonymous = gateway.add('consumers', { username: 'bob' }).id as string
+    gateway.add('hmacauth_credentials', { consumer: anonymous, username: 'bob', secret: 'secret' })
+    const guards: Record<string, JsonObject> = {
+      'key-auth': { key_in_body: true, anonymous },
+      'hmac-auth': { validate_request_body: true, anonymous },
+      'pre-function': { access: ['pcall(kong.request.get_body) pcall(ngx.req.read_body)'] },
+      'post-function': { access: ['xpcall(kong.request.get_raw_body, tostring)'] },
+    }
+    const date = new Date(fairClock.now()).toUTCString()
+    const signature = createHmac('sha256', 'secret').update(`date: ${date}`).digest('base64')
+    const authorization = `hmac username="bob", algorithm="hmac-sha256", headers="date", signature="${signature}"`
+    const headers = Object.entries({
+      host: 'test',
+      'content-type': 'application/json',
+      date,
+      authorization,
+    }).flat()
+    const asked = { method: 'POST', body: [body], headers }
+    for (const [name, config] of Object.entries(guards)) {
+      await addRoute(`/${name}`, { [name]: config })
+      for (const bytes of [1, 2, 3].map((uploads) => uploads * body.length)) {
+        begin(`/${name}`, { ...asked, isOpen: true })
+        await until(() => count('heldBodyBytes') === bytes)
+      }
+      expect(await afterTheWait(ask(`/${name}`, asked)), name).include({ status: 503 })
+      await abandonAll()
+    }
+    expect(upstream.requests).equal(0)
   })
 
   it('does not retry a body that it had no room to keep', async () => {

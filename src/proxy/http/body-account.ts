@@ -2,9 +2,10 @@
 // think of every ending.
 import { BodyBudgetSpent, type BodyHold, smallBodyBytes } from '../../plugin-api/body-hold.ts'
 import type { Balance, BodyBudget, Urgency } from './body-budget.ts'
+import type { Waiter } from './body-queue.ts'
 
-/** Time that a request may wait for room, in all. Longer lets more of a burst pass, and delays the 503 of a stalled route. */
-export const roomWaitMs = 5000
+/** Time that a request may wait for room in all, while the queue moves. Many clients give up after this time. */
+export const roomWaitMs = 30_000
 
 export class BodyAccount implements Balance {
   readonly budget: BodyBudget
@@ -33,10 +34,11 @@ export class BodyAccount implements Balance {
   }
 }
 
-interface Wait {
+interface Wait extends Waiter {
   bytes: number
+  /** True if the request no longer needs the room, so that the end of the wait is no refusal. */
+  isWithdrawn: boolean
   readonly promise: Promise<void>
-  readonly end: (hasRoom: boolean) => void
 }
 
 class Hold implements BodyHold {
@@ -58,9 +60,9 @@ class Hold implements BodyHold {
   need(bytes: number): Promise<void> | undefined {
     if (this.#wait) this.#wait.bytes = bytes
     else if (this.#resize(bytes, 'needed')) return undefined
-    else if (this.#account.isClosed) return Promise.reject(new BodyBudgetSpent())
-    this.#wait ??= this.#beginWait(bytes)
-    return this.#wait.promise
+    else if (this.#mayWait) this.#wait = this.#beginWait(bytes)
+    else this.#record('bodiesRefused')
+    return this.#wait?.promise ?? Promise.reject(new BodyBudgetSpent())
   }
 
   needNow(bytes: number): boolean {
@@ -77,8 +79,16 @@ class Hold implements BodyHold {
   }
 
   release(): void {
-    this.#wait?.end(false)
+    if (this.#wait) {
+      this.#wait.isWithdrawn = true
+      this.#account.budget.queue.remove(this.#wait, false)
+    }
     this.count(0)
+  }
+
+  get #mayWait(): boolean {
+    const { isClosed, budget, route } = this.#account
+    return !isClosed && !budget.queue.isFull(route)
   }
 
   #resize(bytes: number, urgency: Urgency): boolean {
@@ -97,24 +107,22 @@ class Hold implements BodyHold {
     const { budget } = account
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const startedAt = budget.clock.monotonic()
-    const retry = () => {
-      if (this.#resize(wait.bytes, 'needed')) end(true)
+    const wait: Wait = {
+      route: account.route,
+      bytes,
+      isWithdrawn: false,
+      promise,
+      retry: () => this.#resize(wait.bytes, 'needed'),
+      onEnd: (hasRoom) => {
+        this.#wait = undefined
+        budget.counters.add('bodiesWaiting', -1)
+        account.waitLeftMs = Math.max(0, account.waitLeftMs - (budget.clock.monotonic() - startedAt))
+        if (hasRoom) return resolve()
+        if (!wait.isWithdrawn) this.#record('bodiesRefused')
+        reject(new BodyBudgetSpent())
+      },
     }
-    const timer = budget.clock.after(account.waitLeftMs, () => {
-      this.#record('bodiesRefused')
-      end(false)
-    })
-    const end = (hasRoom: boolean) => {
-      this.#wait = undefined
-      timer.cancel()
-      budget.removeWaiter(retry)
-      budget.counters.add('bodiesWaiting', -1)
-      account.waitLeftMs = Math.max(0, account.waitLeftMs - (budget.clock.monotonic() - startedAt))
-      if (hasRoom) resolve()
-      else reject(new BodyBudgetSpent())
-    }
-    const wait = { bytes, promise, end }
-    budget.addWaiter(retry)
+    budget.queue.add(wait, account.waitLeftMs)
     budget.counters.add('bodiesWaiting', 1)
     return wait
   }

@@ -6,6 +6,7 @@
 // One request at a time may overdraw: its bodies then count neither for its route nor for the worker. So a body that is larger
 // than the budget passes, and half-read bodies that wait for each other's memory end one after the other.
 import type { Clock } from '../../base/clock.ts'
+import { BodyQueue } from './body-queue.ts'
 
 /** Bytes that a route may hold for each byte that stays free. */
 const heldPerFree = 3
@@ -43,6 +44,7 @@ export type Urgency = 'needed' | 'optional'
 export class BodyBudget {
   readonly clock: Clock
   readonly counters: BodyCounters
+  readonly queue: BodyQueue
   readonly #bytesMax: number
   readonly #routeBytesMax: number
   readonly #bytesByRoute = new Map<string, number>()
@@ -52,14 +54,12 @@ export class BodyBudget {
   #isInBurst = false
   readonly #onBurstEnd: BodyBudgetOptions['onBurstEnd']
   #overdrawn: Balance | undefined
-  /** Oldest first. */
-  readonly #waiters = new Set<() => void>()
-  #isWakeScheduled = false
 
   constructor({ bytesMax, clock, counters, onBurstEnd }: BodyBudgetOptions) {
     this.#onBurstEnd = onBurstEnd
     this.clock = clock
     this.counters = counters
+    this.queue = new BodyQueue(clock, bytesMax)
     this.#bytesMax = bytesMax
     this.#routeBytesMax = Math.floor((bytesMax * heldPerFree) / (heldPerFree + 1))
   }
@@ -81,17 +81,8 @@ export class BodyBudget {
     this.counters.add('heldBodyBytes', bytes)
     if (balance !== this.#overdrawn) this.#addToRoute(balance.route, bytes)
     else if (balance.bytes === 0) this.#overdrawn = undefined
-    if (bytes < 0) this.#scheduleWake()
+    if (bytes < 0) this.queue.wake()
     this.#followBurst()
-  }
-
-  /** Calls `retry` whenever there may be more room, until `removeWaiter`. */
-  addWaiter(retry: () => void): void {
-    this.#waiters.add(retry)
-  }
-
-  removeWaiter(retry: () => void): void {
-    this.#waiters.delete(retry)
   }
 
   #fits(route: string, bytes: number, urgency: Urgency): boolean {
@@ -107,7 +98,7 @@ export class BodyBudget {
     if (before) this.#addToRoute(before.route, before.bytes)
     this.#overdrawn = balance
     this.#addToRoute(balance.route, -balance.bytes)
-    this.#scheduleWake()
+    this.queue.wake()
     return true
   }
 
@@ -124,15 +115,5 @@ export class BodyBudget {
     if (!this.#isInBurst || this.#heldBytes > 0) return
     this.#isInBurst = false
     this.#onBurstEnd?.()
-  }
-
-  /** Waiters run later, so that none of them changes the budget in the middle of another change. */
-  #scheduleWake(): void {
-    if (this.#isWakeScheduled || this.#waiters.size === 0) return
-    this.#isWakeScheduled = true
-    queueMicrotask(() => {
-      this.#isWakeScheduled = false
-      for (const retry of this.#waiters) retry()
-    })
   }
 }

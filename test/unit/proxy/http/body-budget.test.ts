@@ -4,6 +4,7 @@ import { defaultBodyBudget } from '../../../../src/config/body-budget.ts'
 import { appendChunk, type BodyHold, smallBodyBytes } from '../../../../src/plugin-api/body-hold.ts'
 import { BodyAccount, roomWaitMs } from '../../../../src/proxy/http/body-account.ts'
 import { BodyBudget } from '../../../../src/proxy/http/body-budget.ts'
+import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 
@@ -98,20 +99,55 @@ describe('the budget for bodies', () => {
     const outcomes = [1, 2].map(() => outcomeOf(worker.account().hold().need(mb)))
     first?.release()
     expect(await outcomes[0]).equal('waited')
-    worker.clock.advance(roomWaitMs)
+    worker.clock.advance(standstillMs)
     expect(await outcomes[1]).equal('body-budget')
   })
 
-  it('bounds the sum of the waits of one body', async () => {
-    const [first] = worker.fill('a')
-    const hold = worker.account().hold()
-    const room = hold.need(mb)
-    worker.clock.advance(roomWaitMs - 1)
+  it('lets bodies wait while the queue of their route moves, up to a bound', async () => {
+    const holds = worker.fill('a').slice(0, 10)
+    const outcomes = holds.map(() => outcomeOf(worker.account().hold().need(mb)))
+    for (const hold of holds) {
+      worker.clock.advance(standstillMs - 1)
+      hold.release()
+      await undefined
+    }
+    const served = roomWaitMs / standstillMs
+    expect(await Promise.all(outcomes)).deep.equal([
+      ...Array(served).fill('waited'),
+      ...Array(10 - served).fill('body-budget'),
+    ])
+  })
+
+  it('refuses the bodies of a stalled route while the queue of another route moves', async () => {
+    worker.fill('a')
+    const [first] = worker.fill('b')
+    const outcomes = [...'ab'].map((route) => outcomeOf(worker.account(route).hold().need(mb)))
+    worker.clock.advance(standstillMs - 1)
     first?.release()
-    await room
-    const outcome = outcomeOf(hold.need(2 * mb))
+    expect(await outcomes[1]).equal('waited')
     worker.clock.advance(1)
-    expect(await outcome).equal('body-budget')
+    expect(await outcomes[0]).equal('body-budget')
+  })
+
+  it('bounds the sum of the waits of one body', async () => {
+    const hold = worker.account().hold()
+    const outcomes: unknown[] = []
+    for (const other of worker.fill('a').slice(0, roomWaitMs / standstillMs + 1)) {
+      const outcome = outcomeOf(hold.need((outcomes.length + 1) * mb))
+      worker.clock.advance(standstillMs - 1)
+      other.release()
+      outcomes.push(await outcome)
+    }
+    expect(outcomes.slice(-2)).deep.equal(['waited', 'body-budget'])
+  })
+
+  it('refuses a body at once if too many of its route wait', () => {
+    for (const route of 'ab') worker.fill(route)
+    for (const route of `${'a'.repeat(513)}b`) outcomeOf(worker.account(route).hold().need(mb))
+    expect([worker.counters.get('bodiesWaiting'), worker.counters.get('bodiesRefused')]).deep.equal([
+      512 + 1,
+      2 + 1,
+    ])
   })
 
   it('ends half-read bodies that together exceed it, without a time-out', async () => {
@@ -141,7 +177,7 @@ describe('the budget for bodies', () => {
       for (const { act, hold: i, bytes } of steps) {
         const hold = holds[i] as BodyHold
         if (act === 'close') accounts[i >> 1]?.close()
-        else if (act === 'wait') worker.clock.advance(roomWaitMs / 2)
+        else if (act === 'wait') worker.clock.advance(standstillMs / 2)
         else if (act === 'need') outcomes.push(outcomeOf(hold.need(bytes)))
         else hold[act](bytes)
         await undefined

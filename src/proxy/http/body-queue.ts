@@ -1,0 +1,82 @@
+// The bodies that wait for room in a worker's budget. A burst of quick uploads keeps the queue of its route moving, and is served.
+// Behind stalled uploads the queue stands still, and its bodies are refused soon.
+import type { Clock, Timer } from '../../base/clock.ts'
+import { smallBodyBytes } from '../../plugin-api/body-hold.ts'
+
+/** A body is refused when no body of its route has got room for this long. Longer delays the 503 of a stalled route. */
+export const standstillMs = 5000
+
+/** A waiting body has read up to this much, which no hold counts. */
+const waiterBytes = 2 * smallBodyBytes
+
+/** The least bound on the waiting bodies of a route. An HTTP/2 connection can bring 100 at once. */
+const waitersMin = 128
+
+export interface Waiter {
+  /** Id of the route or API. */
+  readonly route: string
+  /** Returns true if the body has got its room. */
+  retry(): boolean
+  /** Called once, when the body has left the queue. */
+  onEnd(hasRoom: boolean): void
+}
+
+interface RouteQueue {
+  length: number
+  /** When a body last got its room. */
+  movedAt: number
+}
+
+export class BodyQueue {
+  readonly #clock: Clock
+  readonly #routeLengthMax: number
+  readonly #routes = new Map<string, RouteQueue>()
+  /** Oldest first, each with the timer that refuses it. */
+  readonly #waiters = new Map<Waiter, Timer>()
+  #isWakeScheduled = false
+
+  /** @param budgetBytes  the waiting bodies of a route may take as much memory again */
+  constructor(clock: Clock, budgetBytes: number) {
+    this.#clock = clock
+    this.#routeLengthMax = Math.max(waitersMin, budgetBytes / waiterBytes)
+  }
+
+  isFull(route: string): boolean {
+    return (this.#routes.get(route)?.length ?? 0) >= this.#routeLengthMax
+  }
+
+  /** @param ms  longest wait, even if the queue moves */
+  add(waiter: Waiter, ms: number): void {
+    const now = this.#clock.monotonic()
+    const queue = this.#routes.get(waiter.route) ?? { length: 0, movedAt: now }
+    this.#routes.set(waiter.route, queue)
+    queue.length++
+    const waitUntil = (at: number) =>
+      this.#waiters.set(waiter, this.#clock.after(Math.min(at, now + ms) - this.#clock.monotonic(), check))
+    const check = () => {
+      const endsAt = Math.min(queue.movedAt + standstillMs, now + ms)
+      if (endsAt > this.#clock.monotonic()) waitUntil(endsAt)
+      else this.remove(waiter, false)
+    }
+    waitUntil(now + standstillMs)
+  }
+
+  remove(waiter: Waiter, hasRoom: boolean): void {
+    this.#waiters.get(waiter)?.cancel()
+    this.#waiters.delete(waiter)
+    const queue = this.#routes.get(waiter.route) as RouteQueue
+    if (hasRoom) queue.movedAt = this.#clock.monotonic()
+    if (--queue.length === 0) this.#routes.delete(waiter.route)
+    waiter.onEnd(hasRoom)
+  }
+
+  /** The bodies ask for room later, so that none of them changes the budget in the middle of another change. */
+  wake(): void {
+    if (this.#isWakeScheduled || this.#waiters.size === 0) return
+    this.#isWakeScheduled = true
+    queueMicrotask(() => {
+      this.#isWakeScheduled = false
+      for (const waiter of this.#waiters.keys()) if (waiter.retry()) this.remove(waiter, true)
+    })
+  }
+}
