@@ -106,6 +106,21 @@ describe('a worker that is nearly full', () => {
     return (await inbound.start({ host: '127.0.0.1', port: 0 })).port
   }
 
+  /** Returns the port of a listener that leads to the upstream. */
+  async function addStreamRoute(protocol: 'tcp' | 'tls'): Promise<number> {
+    const port = await openStreamListener(protocol === 'tls')
+    const service = gateway.add('services', { protocol: 'tcp', host: '127.0.0.1', port: upstream.port })
+    gateway.add('routes', { protocols: [protocol], destinations: [{ port }], service: service.id as string })
+    return port
+  }
+
+  function openWebSocket(): Promise<Socket> {
+    const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n'
+    upstream.answer = (_request, { socket }) =>
+      void socket?.write(`HTTP/1.1 101 Switching Protocols\r\n${upgrade}\r\n`)
+    return open(`GET /sick HTTP/1.1\r\nHost: test\r\n${upgrade}\r\n`)
+  }
+
   /** A plugin whose `access` and `preread` wait until the test ends. */
   function hangingPlugin() {
     const { promise, resolve } = Promise.withResolvers<undefined>()
@@ -310,18 +325,23 @@ describe('a worker that is nearly full', () => {
       expect((await response).status).to.equal(503)
     })
 
-    it('without closing a silent connection of a stream route', async () => {
-      await start(1)
-      const port = await openStreamListener(false)
-      const service = gateway.add('services', { protocol: 'tcp', host: '127.0.0.1', port: upstream.port })
-      gateway.add('routes', { protocols: ['tcp'], destinations: [{ port }], service: service.id as string })
-      const silent = await open('', port)
-      await until(() => gateway.subjects.service.of('').requests.responding === 1)
-      const unused = await open()
-      becomeIdle()
-      await once(unused, 'close')
-      expect(await askOn(silent)).to.match(/^HTTP\/1.1 200 /)
-    })
+    const established: Record<string, () => Promise<unknown>> = {
+      'a silent connection of a stream route': async () => open('', await addStreamRoute('tcp')),
+      'a silent TLS connection of a stream route': async () =>
+        keep(await connectTls(await addStreamRoute('tls'))),
+      'an HTTP/2 connection with a silent stream': () => openStreams(1),
+      'a silent WebSocket': () => openWebSocket(),
+    }
+    for (const [kind, establish] of Object.entries(established))
+      it(`without closing ${kind}, which does not count as waiting`, async () => {
+        await start(1)
+        await establish()
+        await until(() => gateway.subjects.service.of('').requests.responding === 1)
+        const unused = await open()
+        becomeIdle()
+        await once(unused, 'close')
+        expect(gateway.subjects.service.of('').requests).to.eql({ waiting: 0, responding: 1 })
+      })
 
     const unfinished: Record<string, () => Promise<Socket>> = {
       'has sent nothing': () => open(),
