@@ -29,11 +29,6 @@ export type EndedReport = z.infer<typeof endedReport>
 
 export const endTimeoutsMs = { default: 5000, min: 1000, max: 60_000 }
 
-export function sumEnded(parts: readonly EndedCounts[]): EndedCounts {
-  const sum = (kind: keyof EndedCounts) => parts.reduce((total, part) => total + part[kind], 0)
-  return { requests: sum('requests'), websockets: sum('websockets'), connections: sum('connections') }
-}
-
 export function hasEnded({ requests, websockets, connections }: EndedCounts): boolean {
   return requests + websockets + connections > 0
 }

@@ -4,12 +4,12 @@ import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
+import { sumEnded } from '../../proxy/pipeline/ending.ts'
 import {
   type EndedReport,
   endedCounts,
   type RequestOwner,
   requestOwner,
-  sumEnded,
 } from '../../reports/ended-requests.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
 

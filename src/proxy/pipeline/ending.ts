@@ -62,3 +62,8 @@ export class Ending {
     return counts
   }
 }
+
+export function sumEnded(parts: readonly EndedCounts[]): EndedCounts {
+  const sum = (kind: keyof EndedCounts) => parts.reduce((total, part) => total + part[kind], 0)
+  return { requests: sum('requests'), websockets: sum('websockets'), connections: sum('connections') }
+}
