@@ -33,7 +33,7 @@ async function cellsOf(contender: Contender, fault: Fault, rounds: number, secon
   const troubled: Probed[] = []
   for (let round = 0; round < rounds; round++) {
     calm.push(await probe(port, seconds))
-    await using _clients = startSickClients(port, fault, sickClients)
+    await using _clients = await startSickClients(port, fault, sickClients)
     troubled.push(await probe(port, seconds))
   }
   const [usualMs, p99Ms] = [p99Of(calm), p99Of(troubled)]

@@ -1,6 +1,7 @@
 // The clients of the sick service, in a process of their own: `node sick-clients.ts <port> <fault> <count>`. They wait as long as a
 // request takes. After a response or a closed connection, each comes back in about a second.
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { Agent, type ClientRequest, request } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -23,10 +24,12 @@ export const faultNames = Object.keys(faults) as Fault[]
 
 const pauseMs = 1000
 
-export function startSickClients(port: number, fault: Fault, count: number): AsyncDisposable {
+/** Resolves once the process has loaded its code, which would delay the probe on the same core. */
+export async function startSickClients(port: number, fault: Fault, count: number): Promise<AsyncDisposable> {
   const child = spawn(process.execPath, [import.meta.filename, `${port}`, fault, `${count}`], {
-    stdio: 'inherit',
+    stdio: ['ignore', 'pipe', 'inherit'],
   })
+  await once(child.stdout, 'data')
   return { [Symbol.asyncDispose]: () => end(child) }
 }
 
@@ -50,4 +53,5 @@ async function runClient(port: number, fault: Fault): Promise<never> {
 if (import.meta.main) {
   const [port, fault, count] = process.argv.slice(2)
   for (let n = 0; n < Number(count); n++) void runClient(Number(port), fault as Fault)
+  process.stdout.write('started\n')
 }
