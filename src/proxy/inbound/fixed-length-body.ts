@@ -34,6 +34,11 @@ export class FixedLengthBody extends Readable implements RequestStream {
     return this.destroyed || this.readableLength < this.readableHighWaterMark
   }
 
+  /** True if the stream flows without a reader, as after an early response. Its bytes then need no copy. */
+  get #isDropped(): boolean {
+    return this.readableFlowing === true && this.listenerCount('data') === 0
+  }
+
   /**
    * Reads the body's part of `chunk`, and returns the index of its end.
    * @param isLent  true if `chunk` is a buffer that will be overwritten
@@ -48,7 +53,7 @@ export class FixedLengthBody extends Readable implements RequestStream {
       this.#text = latin1(own)
       return end
     }
-    if (end > from) this.push(isLent ? Buffer.from(own) : own)
+    if (end > from && !this.#isDropped) this.push(isLent ? Buffer.from(own) : own)
     if (this.#bytesLeft === 0) this.push(null)
     return end
   }

@@ -6,6 +6,7 @@ import { isBodilessStatus } from '../http/response-encoding.ts'
 import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, textMax } from './head.ts'
 import type { Reply } from './inbound.ts'
 import type { Place } from './place.ts'
+import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import { type ReplyContext, SocketReply } from './socket-reply.ts'
 
 export class HttpReply extends SocketReply implements Reply {
@@ -172,6 +173,7 @@ export class HttpReply extends SocketReply implements Reply {
     // The system may not have all of the response yet when a request without a body ends.
     this.#request.once('close', () => this.socket.destroySoon())
     this.#request.resume()
+    if (this.socket instanceof SharedBufferSocket && !this.socket.writableNeedDrain) this.socket.dropInput()
     this.socket.end(() => {
       this.#place.markLingering()
       this.#close(this.socket.writableFinished)

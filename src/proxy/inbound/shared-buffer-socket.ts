@@ -32,6 +32,13 @@ export class SharedBufferSocket extends Socket {
     if (unread) own.unshift(unread)
     return own
   }
+
+  /** Drops all that the client still sends. Copies of it would cause a full garbage collection for every few megabytes. */
+  dropInput(): void {
+    this.onRead = () => {}
+    // node:http reads the connection past this socket until there is such a listener.
+    this.on('data', () => {})
+  }
 }
 
 /** Called on the socket. False pauses it until the stream is read. */
