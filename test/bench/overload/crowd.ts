@@ -21,7 +21,7 @@ const recoveryMs = 2000
 export async function measureCrowd(contenders: readonly Contender[], seconds: number): Promise<string> {
   const head = ['Proxy', 'Peak, 200s/s', 'With the crowd, % of it', 'Worst second, %', 'Most memory, MB']
   const rows = [
-    [...head, 'Healthy route: lost with the crowd', 'p99 before; 2 s after, ms', '200s/s after, %'],
+    [...head, 'Healthy route: failed; over 5 s; all', 'p99 before; 2 s after, ms', '200s/s after, %'],
   ]
   await using releases = new AsyncDisposableStack()
   const through = await limitMemory(memoryBytes, releases)
@@ -53,7 +53,7 @@ async function cellsOf(contender: Contender, through: readonly string[] = [], se
     percent(mean(crowded) / peak),
     percent(Math.min(...crowded) / peak),
     await mostMemory(pid),
-    `${during.lost} of ${during.tookMs.length}`,
+    `${during.lost - during.late}; ${during.late}; ${during.tookMs.length}`,
     `${p99Of(before)}; ${p99Of(after)}`,
     percent(rateAfter / (fitting[0] as number)),
   ]
