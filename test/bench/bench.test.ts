@@ -14,6 +14,7 @@ const left = [
   'everyday',
   'far',
   'files',
+  'fleet',
   'flood',
   'footprint',
   'memory',

@@ -31,6 +31,8 @@ export interface Answer {
 export interface Launch {
   /** Checkout that contains the program. Default: this one. */
   readonly checkout?: string
+  /** File that `node` runs, e.g. a bundle. Default: the program of `checkout`. */
+  readonly program?: string
   /** Command and arguments that execute the program, e.g. `nice`. */
   readonly through?: readonly string[]
   /** Overrides environment variables of the tests. */
@@ -164,7 +166,7 @@ export class NodeProcess {
   async launch(openFilesMax?: number): Promise<void> {
     const { checkout } = this.how
     const program = checkout === undefined ? troopProgram : join(checkout, 'src', 'bin.ts')
-    const args = [program, 'start', '--foreground', '-c', this.configPath]
+    const args = [this.how.program ?? program, 'start', '--foreground', '-c', this.configPath]
     const limit = openFilesMax === undefined ? '' : `ulimit -n ${openFilesMax}; `
     // One pipe keeps log lines and messages in order.
     const words = [

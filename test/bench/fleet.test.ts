@@ -1,0 +1,24 @@
+import { expect } from 'chai'
+import { type Acknowledged, judge, Ledger } from './fleet/ledger.ts'
+
+describe("the fleet benchmark's check for stale responses", () => {
+  const route: Acknowledged = { kind: 'route', name: 'first', lagging: [] }
+  const revocation: Acknowledged = { kind: 'revocation', name: 'key', lagging: ['b'] }
+
+  it('holds a node to the newest write that did not name it', () => {
+    const ledger = new Ledger()
+    const newer = { ...route, name: 'second', lagging: ['b'] }
+    ledger.writes.push(route, newer, revocation)
+    expect(ledger.owedBy('a', 'route')).to.equal(newer)
+    expect(ledger.owedBy('b', 'route')).to.equal(route)
+    expect(ledger.owedBy('a', 'revocation')).to.equal(revocation)
+    expect(ledger.owedBy('b', 'revocation')).to.equal(undefined)
+  })
+
+  it('tells the state from before a write from the new state and from a failure', () => {
+    const outcomes = (write: Acknowledged) =>
+      [204, 401, 404, 503, undefined].map((status) => judge(write, status))
+    expect(outcomes(route)).to.deep.equal(['right', 'failed', 'stale', 'failed', 'failed'])
+    expect(outcomes(revocation)).to.deep.equal(['stale', 'right', 'failed', 'failed', 'failed'])
+  })
+})

@@ -1,0 +1,28 @@
+// The acknowledged writes, and what each of them promises about the responses of a node.
+
+export interface Acknowledged {
+  /** A route was created, or a key was revoked. */
+  readonly kind: 'route' | 'revocation'
+  /** The name of the route, or the key. */
+  readonly name: string
+  /** The nodes that the response named in `X-Troop-Lagging`. */
+  readonly lagging: readonly string[]
+}
+
+/** The status that a request for the write's subject gets before the write, and after it. */
+const statuses = { route: { before: 404, after: 204 }, revocation: { before: 204, after: 401 } }
+
+export class Ledger {
+  readonly writes: Acknowledged[] = []
+
+  /** Returns the newest write of `kind` that the node must serve, since the write's response did not name it. */
+  owedBy(node: string, kind: Acknowledged['kind']): Acknowledged | undefined {
+    return this.writes.findLast((write) => write.kind === kind && !write.lagging.includes(node))
+  }
+}
+
+/** Judges the response to a request that was sent after the write was acknowledged. */
+export function judge({ kind }: Acknowledged, status: number | undefined): 'right' | 'stale' | 'failed' {
+  if (status === statuses[kind].after) return 'right'
+  return status === statuses[kind].before ? 'stale' : 'failed'
+}

@@ -1,0 +1,47 @@
+// Counts false verdicts of failure in the logs of the nodes: one for each time that a node calls a running member failed.
+import type { NodeProcess } from '../../support/node-process.ts'
+
+const registration = /"life":(\d+),"msg":"registered"/g
+const verdict = /"life":(\d+),"msg":"member failed"/g
+
+export class Verdicts {
+  /** The number of characters of each node's output that have been read. */
+  readonly #read = new Map<NodeProcess, number>()
+  readonly #endedLives = new Set<string | undefined>()
+  #false = 0
+
+  /** Begins to read the output of a node that has just been launched. */
+  watch(node: NodeProcess): void {
+    this.#read.set(node, 0)
+  }
+
+  /** Reads the rest of the output of a node that has ended. */
+  unwatch(node: NodeProcess): void {
+    this.#readOutputs()
+    this.#read.delete(node)
+  }
+
+  /** From now on, a verdict on the present life of one of `nodes` is right. */
+  expectEnd(nodes: readonly NodeProcess[]): void {
+    this.#readOutputs()
+    for (const { output } of nodes)
+      for (const [, life] of output.matchAll(registration)) this.#endedLives.add(life)
+  }
+
+  /** Returns the number of false verdicts since the last call. */
+  takeFalse(): number {
+    this.#readOutputs()
+    const count = this.#false
+    this.#false = 0
+    return count
+  }
+
+  #readOutputs(): void {
+    for (const [node, from] of this.#read) {
+      const to = node.output.lastIndexOf('\n') + 1
+      for (const [, life] of node.output.slice(from, to).matchAll(verdict))
+        if (!this.#endedLives.has(life)) this.#false++
+      this.#read.set(node, to)
+    }
+  }
+}
