@@ -4,7 +4,7 @@ import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { Connection } from './connection.ts'
-import { DatastoreAway, DatastoreError, LoginRefused } from './errors.ts'
+import { DatastoreAway, DatastoreError, LoginRefused, NoFreeConnection } from './errors.ts'
 import { toDatastoreError } from './failure.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
@@ -75,7 +75,7 @@ export class ConnectionPool implements PostgresPool {
     if (this.#ended.signal.aborted) throw new DatastoreError('the connection pool is closed')
     const { waiting } = this.#pool.use
     if (waiting >= this.#waitersMax)
-      throw new DatastoreError(`the queue for datastore connections is full (${waiting} waiting)`)
+      throw new NoFreeConnection(`the queue for datastore connections is full (${waiting} waiting)`)
     if (systemClock.monotonic() - this.#serverFullAtMs > serverFullMs) this.#pool.max = this.#max
     const answersBefore = this.#answers
     for (let attempts = 1; ; attempts++) {
@@ -131,7 +131,7 @@ export class ConnectionPool implements PostgresPool {
   #toError(error: unknown, answered: boolean): DatastoreAway | DatastoreError {
     if (!(error instanceof WaitTimeout)) return toDatastoreError(error, true)
     return answered
-      ? new DatastoreError('no datastore connection was free in time', error)
+      ? new NoFreeConnection('no datastore connection was free in time', error)
       : new DatastoreAway(error)
   }
 }

@@ -66,6 +66,26 @@ export class DatastoreError extends TroopError {
   }
 }
 
+/** The server answers, but all connections of this node are in use. */
+export class NoFreeConnection extends DatastoreError {}
+
+/** SQLSTATEs of a server that has too much to do, or of a node that was too slow for it. */
+const busyStates: ReadonlySet<string | undefined> = new Set([
+  '57014', // query_canceled: statement_timeout
+  '25P03', // idle_in_transaction_session_timeout
+  '25P04', // transaction_timeout
+  '40P01', // deadlock_detected
+  '53000', // insufficient_resources
+  '53200', // out_of_memory
+])
+
+/** Returns true if the server answers, but a statement got no connection or no result in time. */
+export function isBusy(error: unknown): error is DatastoreError {
+  return (
+    error instanceof NoFreeConnection || (error instanceof DatastoreError && busyStates.has(error.sqlState))
+  )
+}
+
 /** Whether a statement had a character that the encoding of the database lacks. */
 export function isUntranslatable(error: unknown): boolean {
   return error instanceof DatastoreError && error.sqlState === '22P05'

@@ -1,10 +1,12 @@
 // Follows the log: applies every transaction once and in order, or performs a full reload if that is impossible.
+
 import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
+import { isBusy } from '../database/errors.ts'
 import { extendsChain } from './digest.ts'
 import { NotReached } from './errors.ts'
 import { isReset, type LogEvent, transactionsOf } from './event.ts'
@@ -33,6 +35,9 @@ const beforeFirstLoad: Stamp = Object.freeze({ position: -1, digest: '' })
 /** Backoff while the datastore is unreachable. Any sign of its return, such as a successful heartbeat, ends the wait. */
 const retry: BackoffOptions = { initialMs: 50, maxMs: 5000 }
 
+/** Backoff between full reloads that a busy datastore has not finished. */
+const busyRetry: BackoffOptions = { initialMs: 1000, maxMs: 5000 }
+
 /** Limit of known heads beyond `applied`. Few reads are ahead at a time, and the newest heads are enough. */
 const aheadMax = 64
 
@@ -55,6 +60,7 @@ export class Follower {
   #wake: AbortController | undefined
   /** True if something happened during the current step. Then no wait follows it. */
   #isWoken = false
+  readonly #stopping = new AbortController()
   #failure: unknown
   /** Digests of heads beyond `applied`, compared when their position is applied. */
   readonly #expectedDigests = new Map<Position, string>()
@@ -204,6 +210,7 @@ export class Follower {
   /** Stops applying. The result of a running read is ignored. */
   stop(): void {
     this.#state = 'stopped'
+    this.#stopping.abort()
     this.#wakeUp()
     this.#caughtUp.resolve()
   }
@@ -253,7 +260,9 @@ export class Follower {
       } catch (error) {
         this.#failure = error
         this.#report(error, setbacks)
-        await this.#pause(setbacks++)
+        // Every push and notification ends a pause, and would make a busy datastore repeat its most expensive read.
+        if (this.#loadReason !== undefined && isBusy(error)) await this.#rest(setbacks++)
+        else await this.#pause(setbacks++)
       }
     }
     // Must follow the loop's condition synchronously, or a request in between would be lost.
@@ -383,6 +392,12 @@ export class Follower {
     this.#wake = new AbortController()
     await clock.sleep(pauseMs, this.#wake.signal)
     this.#wake = undefined
+  }
+
+  /** Only a stop ends this wait early. */
+  #rest(setbacks: number): Promise<void> {
+    const { clock, random } = this.#deps
+    return clock.sleep(backoffMs(setbacks, busyRetry, random), this.#stopping.signal)
   }
 
   #wakeUp(): void {

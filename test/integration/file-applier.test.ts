@@ -233,6 +233,18 @@ describe('files that a node applies', () => {
     expect([count, await names()]).to.deep.equal([2, ['a']])
   })
 
+  it('delay the start while the datastore is away or busy, if the node may wait', async () => {
+    const timeout = new DatastoreError('canceling statement', undefined, '57014')
+    const failures = [new DatastoreAway(new Error('refused')), ...Array(5).fill(timeout)]
+    const own = new PostgresStore(database)
+    own.write = (...args) => (failures.length > 0 ? Promise.reject(failures.shift()) : store.write(...args))
+    const { applier } = await prepare('one', fileOf('a'), own)
+    const waits: string[] = []
+    await applier.start(async (error) => void waits.push((error as Error).message))
+    expect(waits).to.deep.equal(['the datastore cannot be reached', 'the datastore is too busy'])
+    expect(await names()).to.deep.equal(['a'])
+  })
+
   it('delay the start until this node has them', async () => {
     let count = 0
     const { applier, logger } = await prepare('one', fileOf('a'), store, () => {

@@ -4,6 +4,7 @@ import { isJoin, nodeChanges } from '../../src/cluster/membership/joins.ts'
 import { PostgresRegistry } from '../../src/cluster/membership/postgres-registry.ts'
 import type { NodeIdentity } from '../../src/cluster/membership/registry.ts'
 import type { Database } from '../../src/database/database.ts'
+import { NoFreeConnection } from '../../src/database/errors.ts'
 import type { Page } from '../../src/event-log/event-log.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import { openDatabase } from '../support/log.ts'
@@ -51,6 +52,20 @@ describe('node registry', () => {
   }
   const grow = (name: string, by: string) =>
     test.query(`update nodes set last_seen = last_seen - $2::interval where name = $1`, [name, by])
+
+  it('takes a busy server for no other one', async () => {
+    await registry.settle()
+    const busy = new NoFreeConnection('no datastore connection was free in time')
+    const primary = database.primary.withPlugin({
+      transformQuery: ({ node }) => {
+        if (JSON.stringify(node).includes('pg_control_system')) throw busy
+        return node
+      },
+      transformResult: async ({ result }) => result,
+    })
+    const starved = new PostgresRegistry({ primary } as Database)
+    expect(await starved.isSettled().catch((error) => error)).to.equal(busy)
+  })
 
   it("uses the position of the registration's event as generation, so that later ones are higher", async () => {
     const life = await register(node)

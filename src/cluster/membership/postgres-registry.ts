@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../database/database.ts'
-import { DatastoreError } from '../../database/errors.ts'
+import { DatastoreError, isBusy } from '../../database/errors.ts'
 import type { Credentials, HeartbeatResult, NodeIdentity, RegisteredNode, Registry } from './registry.ts'
 
 /** Actor of registration events. */
@@ -164,7 +164,8 @@ export class PostgresRegistry implements Registry {
     try {
       return (await query.execute(this.#database.primary)).rows[0]?.id ?? ''
     } catch (error) {
-      if (error instanceof DatastoreError) return ''
+      // A busy server must not pass for another one, whose datastore would count as a copy.
+      if (error instanceof DatastoreError && !isBusy(error)) return ''
       throw error
     }
   }

@@ -5,7 +5,7 @@ import { type Health, readyPaths } from '../../admin/server/routes/information.t
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
-import { DatastoreUnusable, LoginRefused } from '../../database/errors.ts'
+import { DatastoreUnusable, isBusy, LoginRefused } from '../../database/errors.ts'
 import type { KeyPair } from '../../plugin-api/plugin.ts'
 import type { Delay } from '../agent/startup.ts'
 import type { SystemServices } from '../host/datastore.ts'
@@ -37,6 +37,7 @@ export class WaitingRoom {
   readonly #options: WaitingRoomOptions
   readonly #servers = new CleanupStack()
   readonly #sinceMs: number
+  #opened: Promise<void> | undefined
   #reason: string | undefined
   /** Probes need no token, so they learn no address and no user of Postgres. */
   #publicReason: string | undefined
@@ -67,9 +68,12 @@ export class WaitingRoom {
     await this.#announce(error, obstacle)
   }
 
-  /** Records that Postgres has gone away during the first load. @throws the reason, if the start is strict */
+  /**
+   * Records that Postgres is away or busy during the first load.
+   * @throws the reason, if Postgres is away and the start is strict
+   */
   async waitForLoad(error: unknown): Promise<void> {
-    if (this.#options.config.strict_start) throw error
+    if (this.#options.config.strict_start && !isBusy(error)) throw error
     await this.#announce(error)
   }
 
@@ -81,7 +85,8 @@ export class WaitingRoom {
     this.#reason = describeError(failure)
     this.#publicReason = `the node waits for Postgres${obstacle ? `, since ${obstacle}` : ''}`
     if (before === this.#reason) return
-    if (before === undefined) await this.#listen().then(onOpen)
+    this.#opened ??= this.#listen().then(onOpen)
+    await this.#opened
     const hint = failure instanceof TroopError ? failure.hint : undefined
     services.logger.scope('node').warn('waiting for the datastore', { reason: this.#reason, hint })
     report(`Waiting for Postgres: ${this.#reason}`)

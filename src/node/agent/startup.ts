@@ -8,7 +8,8 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Registry } from '../../cluster/membership/registry.ts'
-import { asRefusalOfWrites } from '../../database/gate.ts'
+import { isBusy } from '../../database/errors.ts'
+import { asOutage } from '../../database/outage.ts'
 import type { Follower } from '../../event-log/follower.ts'
 import type { HeadPoller } from '../../event-log/head-poller.ts'
 import { StartInterrupted } from '../host/errors.ts'
@@ -17,7 +18,7 @@ import type { LostChanges } from './lost-changes.ts'
 import type { Resumed, Resumption } from './resumption.ts'
 
 export interface StartSteps {
-  /** Checks and migrates the schema before a registration. It is repeated while it throws {DatastoreAway}. */
+  /** Checks and migrates the schema before a registration. It is repeated while Postgres is away or busy. */
   readonly prepare?: () => Promise<void>
   /**
    * Takes the place of `prepare` after a start from the copy, and is repeated while it throws. It must not migrate: the
@@ -26,7 +27,7 @@ export interface StartSteps {
   readonly checkSchema?: () => Promise<void>
   /** Called after each attempt that has failed. The start ends if it throws. Default: throws the error. */
   readonly onWaiting?: (delay: Delay) => void | Promise<void>
-  /** Called repeatedly while Postgres is away between the registration and the end of the first load. */
+  /** Called repeatedly while Postgres is away or busy between the registration and the end of the first load. */
   readonly onLoadStalled?: (error: unknown) => Promise<void>
   /** Called after a start from the copy, once Postgres is back and the node has registered again. */
   readonly onReturned?: () => void
@@ -59,8 +60,6 @@ export interface StartupDeps {
 /** Each attempt opens one connection to Postgres. */
 const retryMs = 500
 
-const outageCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'outcome-unknown'])
-
 export class Startup {
   readonly #deps: StartupDeps
   readonly #stopping = new AbortController()
@@ -85,8 +84,8 @@ export class Startup {
       try {
         return await this.#join(resources, steps)
       } catch (thrown) {
-        const error = asRefusalOfWrites(thrown) ?? thrown
-        if (!outageCodes.has(codeOf(error))) throw error
+        const error = asOutage(thrown)
+        if (!error) throw thrown
         this.#requireRunning()
         const found = await this.#deps.resumption?.load()
         this.#requireRunning()
@@ -128,7 +127,8 @@ export class Startup {
       isLoaded = true
     })
     while (!isLoaded) {
-      if (outageCodes.has(codeOf(follower.failure))) await onLoadStalled?.(follower.failure)
+      const { failure } = follower
+      if (isAwayOrBusy(failure)) await onLoadStalled?.(failure)
       await waitAtMost(clock, retryMs, loading)
     }
   }
@@ -199,7 +199,7 @@ export class Startup {
       } catch (error) {
         const code = codeOf(error)
         if (code === 'datastore-too-new') throw error
-        if (outageCodes.has(code) || code === 'not-reached' || logged === describeError(error)) continue
+        if (isAwayOrBusy(error) || code === 'not-reached' || logged === describeError(error)) continue
         logged = describeError(error)
         this.#deps.logger.error('the start from the local copy cannot be completed', { error })
       }
@@ -220,4 +220,9 @@ export class Startup {
   #requireRunning(): void {
     if (this.#stopping.signal.aborted) throw new StartInterrupted()
   }
+}
+
+function isAwayOrBusy(error: unknown): boolean {
+  const code = codeOf(error)
+  return code === 'datastore-away' || code === 'outcome-unknown' || isBusy(error)
 }

@@ -4,6 +4,7 @@ import type { LogView } from '../../admin/server/log-view.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
+import { asOutage } from '../../database/outage.ts'
 import { readAppliedFile } from '../../declarative/applied-file.ts'
 import { charactersOf, createRun, type RunApart } from '../../declarative/configuration-service.ts'
 import { describeFault } from '../../declarative/errors.ts'
@@ -75,17 +76,27 @@ export class FileApplier {
 
   /**
    * Applies the files, and goes on doing so when they change.
+   * @param onOutage  called after each attempt that found the datastore away or busy; the start ends if it throws
    * @returns  what was left out, for whoever starts the node
    * @throws {FilesRefused} with all errors
-   * @throws {DatastoreAway}
+   * @throws {DatastoreAway} without `onOutage`
    */
-  async start(): Promise<readonly string[]> {
+  async start(onOutage?: (error: unknown) => Promise<void>): Promise<readonly string[]> {
     const { signal } = this.#stopping
     const files = await this.#watch.next(signal)
-    if (!files) return []
-    const omitted = await this.#apply(files)
-    this.follow()
-    return omitted
+    while (files && !signal.aborted) {
+      try {
+        const omitted = await this.#apply(files)
+        this.follow()
+        return omitted
+      } catch (error) {
+        const outage = asOutage(error)
+        if (!outage || !onOutage || signal.aborted) throw error
+        await onOutage(outage)
+        await this.#options.services.clock.sleep(retryMs, signal)
+      }
+    }
+    return []
   }
 
   /** Takes the place of `start` in a node that serves already: errors in the files are only logged. */

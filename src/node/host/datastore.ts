@@ -11,6 +11,7 @@ import { recordAgreement } from '../../database/agreement.ts'
 import { Database, type DatabaseOptions } from '../../database/database.ts'
 import { addressesOf, primaryOf } from '../../database/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
+import { isBusy } from '../../database/errors.ts'
 import { asRefusalOfWrites } from '../../database/gate.ts'
 import { inspect } from '../../database/inspection.ts'
 import {
@@ -41,6 +42,9 @@ export interface Datastore {
 
 /** A migration may rewrite tables. */
 const migrationStatementMs = 30 * 60_000
+
+/** A read of the records can be in a deadlock with another node's migration. */
+const deadlockDetected = '40P01'
 
 /** In the order of migration. */
 export function migrationModules(plugins: readonly Plugin[]): readonly MigrationModule[] {
@@ -150,7 +154,9 @@ export async function migrateDatastore(
       await inspectBeforeMigrating(database.ungated, modules, clock, progress, signal),
     )
     if (schema === null) await createSchema(database.ungated, placement)
-    await runMigrations(database, modules, services, progress, signal)
+    // Of the nodes that start together, all but the first find the work done, and need no further connection.
+    if (await mayHavePending(database, modules))
+      await runMigrations(database, modules, services, progress, signal)
   }
   await reportKongTables(database, placement, logger, report)
 }
@@ -158,11 +164,13 @@ export async function migrateDatastore(
 /**
  * The check can fail while another node changes the schema. Then it is repeated under the lock.
  * @throws {DatastoreUnusable} if the records are locked, which no migration does
+ * @throws {DatastoreError} if the datastore is busy, since the lock and its inspection would add to the load
  */
 function mayHavePending(database: Database, modules: readonly MigrationModule[]): Promise<boolean> {
   return hasPendingMigrations(database.ungated, modules).catch((error) => {
     const locked = asRefusalOfWrites(error)
     if (locked) throw locked
+    if (isBusy(error) && error.sqlState !== deadlockDetected) throw error
     return true
   })
 }

@@ -11,7 +11,7 @@ export interface WithFiles extends Joined {
 }
 
 export async function applyFiles(joined: Joined): Promise<WithFiles> {
-  const { options, setup, life, later, agent } = joined
+  const { options, setup, life, later, agent, waitingRoom } = joined
   const configurationProcesses = life.resources.use('configuration processes', createProcesses(joined))
   const node = { ...joined, configurationProcesses }
   const names = appliedNames(setup.config)
@@ -20,7 +20,9 @@ export async function applyFiles(joined: Joined): Promise<WithFiles> {
   // A node that has started from its copy applies them when Postgres returns.
   if (agent.copyState.resumedMs !== undefined) return node
   options.report(`Applying ${names.join(' and ')}`)
-  for (const omission of await later.files.start()) options.report(omission)
+  const wait = (error: unknown) => waitingRoom.wait({ error, obstacle: undefined, isCatchingUp: false })
+  for (const omission of await later.files.start(wait)) options.report(omission)
+  waitingRoom.endWait()
   return node
 }
 

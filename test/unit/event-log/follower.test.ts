@@ -3,10 +3,11 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'
 import { type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
 import { LoadOvertaken } from '../../../src/catalog/errors.ts'
-import { DatastoreAway } from '../../../src/database/errors.ts'
+import { DatastoreAway, NoFreeConnection } from '../../../src/database/errors.ts'
 import type { LogEvent } from '../../../src/event-log/event.ts'
 import { Follower } from '../../../src/event-log/follower.ts'
 import { MemoryLog, parts, Recorder, until } from '../../support/log.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
 
 describe('the follower', () => {
   const followers: Follower[] = []
@@ -291,6 +292,26 @@ describe('the follower', () => {
     await follower.start()
     expect(subscriber.loads).to.deep.equal(['start', 'start', 'start', 'start'])
     expect(follower.applied()).to.deep.equal(log.at(0))
+  })
+
+  it('lets no notification hasten a load that a busy datastore has not finished', async () => {
+    const [log, clock] = [new MemoryLog(), new ManualClock()]
+    const subscriber = new Recorder(log)
+    const follower = new Follower({ ...parts, clock, log, subscriber })
+    followers.push(follower)
+    subscriber.onLoad = () => {
+      throw new NoFreeConnection('no datastore connection was free in time')
+    }
+    const started = follower.start()
+    for (let i = 0; i < 10; i++) {
+      await new Promise(setImmediate)
+      follower.requestPull(log.append('update').position, 'notify')
+    }
+    expect(subscriber.loads).to.have.length(1)
+    subscriber.onLoad = () => {}
+    clock.advance(1000)
+    await started
+    expect(subscriber.loads).to.have.length(2)
   })
 
   it('logs no error for a load that was overtaken by another, but for all other failures', async () => {
