@@ -5,6 +5,8 @@
 //   2. If no ack comes, helpers probe the member for this node (indirect probes), for as long again.
 //   3. If there is still no ack, the member is suspected. It has failed unless it refutes that in time (suspicions.ts).
 //
+// A member that has had to refute lately gets more time in each step (slow-members.ts).
+//
 // A member that refuses connections is suspected at once. It has failed when it refuses a second node too, the witness
 // (witnesses.ts).
 //
@@ -15,6 +17,7 @@ import type { Position } from '../../base/stamp.ts'
 import { LocalHealth } from './local-health.ts'
 import { expectedConfirmations, type Profile } from './profile.ts'
 import { shuffle } from './shuffle.ts'
+import { SlowMembers } from './slow-members.ts'
 import { Suspicions } from './suspicions.ts'
 import { type SendAction, send, Witnesses } from './witnesses.ts'
 
@@ -72,6 +75,7 @@ export class FailureDetector {
   readonly #random: Random
   readonly #members: MemberSource
   readonly #health: LocalHealth
+  readonly #slowMembers = new SlowMembers()
   readonly #suspicions: Suspicions
   readonly #witnesses: Witnesses
   /** Both maps are keyed by sequence number, the only thing that an ack contains. A target has at most one probe. */
@@ -135,7 +139,8 @@ export class FailureDetector {
   /** Probes `target` now, unless a probe of it is running. */
   probe(target: string, now: number): DetectorAction[] {
     if (this.#sequenceOf(target) !== undefined) return []
-    const timeoutMs = this.#profile.probeTimeoutMs * this.timeoutMultiplier
+    const multiplier = Math.max(this.timeoutMultiplier, this.#slowMembers.patienceWith(target, now))
+    const timeoutMs = this.#profile.probeTimeoutMs * multiplier
     const sequence = this.#nextSequence++
     this.#probes.set(sequence, {
       target,
@@ -240,7 +245,7 @@ export class FailureDetector {
    */
   suspect(name: string, by: string, mayProbe: boolean, now: number): DetectorAction[] {
     const isNew = !this.#suspicions.has(name)
-    this.#suspicions.add(name, by, now)
+    this.#suspicions.add(name, by, now, this.#slowMembers.patienceWith(name, now))
     if (!isNew || !mayProbe) return []
     const members = this.#members.size()
     // Twice as many members probe as have to confirm, since some are late. More would flood `name` in a large cluster.
@@ -254,6 +259,16 @@ export class FailureDetector {
     this.#witnesses.clear(name)
     const sequence = this.#sequenceOf(name)
     if (sequence !== undefined) this.#probes.delete(sequence)
+  }
+
+  /** Records that a member has refuted a suspicion or a verdict. */
+  onRefuted(name: string, now: number): void {
+    this.#slowMembers.recordRefutation(name, now)
+  }
+
+  /** Forgets how slow a member was, since its process is gone. */
+  forget(name: string): void {
+    this.#slowMembers.delete(name)
   }
 
   onSelfSuspected(): void {

@@ -466,6 +466,7 @@ export class MembershipState {
     this.#gossip.delete(name)
     this.#redials.delete(name)
     this.#detector.clearSuspicion(name)
+    this.#detector.forget(name)
   }
 
   #onChange(change: MemberChange | undefined, now: number): void {
@@ -474,6 +475,8 @@ export class MembershipState {
     const { name, state, confirmed } = after
     if (confirmed) this.#gossip.enqueue(name)
     if (before?.life !== after.life || state !== 'suspect') this.#detector.clearSuspicion(name)
+    if (before?.life !== after.life) this.#detector.forget(name)
+    else if (before.confirmed && after.incarnation > before.incarnation) this.#detector.onRefuted(name, now)
     if (state === 'suspect') {
       this.#carryOut(this.#detector.suspect(name, after.by, after.by !== this.#name, now), now)
     }

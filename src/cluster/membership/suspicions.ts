@@ -5,6 +5,8 @@ interface Suspicion {
   /** Moved by pauses of this node, during which it could not receive a refutation. */
   startedAt: number
   readonly accusers: Set<string>
+  /** See `SlowMembers`. */
+  readonly patience: number
 }
 
 export class Suspicions {
@@ -26,10 +28,10 @@ export class Suspicions {
     return accusers.has(by) || accusers.size > expectedConfirmations(this.#profile, members)
   }
 
-  add(name: string, by: string, now: number): void {
+  add(name: string, by: string, now: number, patience: number): void {
     const suspicion = this.#suspicions.get(name)
     if (suspicion) suspicion.accusers.add(by)
-    else this.#suspicions.set(name, { startedAt: now, accusers: new Set([by]) })
+    else this.#suspicions.set(name, { startedAt: now, accusers: new Set([by]), patience })
   }
 
   clear(name: string): void {
@@ -51,7 +53,9 @@ export class Suspicions {
     return Math.min(...deadlines)
   }
 
-  #deadline({ startedAt, accusers }: Suspicion, members: number, stretch: number): number {
-    return startedAt + suspicionTimeoutMs(this.#profile, members, accusers.size - 1) * stretch
+  #deadline({ startedAt, accusers, patience }: Suspicion, members: number, stretch: number): number {
+    return (
+      startedAt + suspicionTimeoutMs(this.#profile, members, accusers.size - 1) * Math.max(stretch, patience)
+    )
   }
 }

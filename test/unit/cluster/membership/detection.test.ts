@@ -101,6 +101,28 @@ describe('failure detection', () => {
     })
   })
 
+  it('stops calling a starved member failed, and still finds it at once when it is killed', () => {
+    forSeeds(3, (seed) => {
+      const world = starved(seed)
+      expect(failures(world).filter(({ by }) => by === 'n0').length).to.be.at.most(3)
+      world.seen.length = 0
+      expect(Math.max(...failureDelays(world, 'n1', () => world.kill('n1'), 3000))).to.be.below(100)
+    })
+  })
+
+  it('finds the hang of a starved member within 21 s, and as soon as ever once it has recovered', () => {
+    for (const [recoveryMs, limitMs] of [
+      [0, 21_000],
+      [30_000, 3000],
+    ] as const) {
+      const world = starved(1)
+      world.run(recoveryMs)
+      world.seen.length = 0
+      const delays = failureDelays(world, 'n1', () => world.pause('n1', 60_000), 25_000)
+      expect(Math.max(...delays)).to.be.below(limitMs)
+    }
+  })
+
   it('suspects no member after its own pause, however long', () => {
     forSeeds(30, (seed) => {
       const world = cluster(10, { seed })
@@ -200,4 +222,12 @@ function failures(world: World) {
   return world.seen.flatMap(({ at, by, event }) =>
     event.kind === 'failed' ? [{ at, by, event: event satisfies Failed }] : [],
   )
+}
+
+/** Five members, of which n1 has just stood still eight times for three seconds. */
+function starved(seed: number): World {
+  const world = cluster(5, { seed })
+  for (let i = 0; i < 8; i++) world.at(4000 * i, () => world.pause('n1', 3000))
+  world.run(32_000)
+  return world
 }
