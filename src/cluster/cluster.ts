@@ -35,8 +35,9 @@ import { RecentTransactions } from './delivery/recent-transactions.ts'
 import { TransportStopped } from './errors.ts'
 import { separateCopy } from './membership/copied-datastore.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
+import { JoinBatcher } from './membership/join-batcher.ts'
 import { isJoin, nodeChanges } from './membership/joins.ts'
-import type { Member } from './membership/member.ts'
+import type { Member, Place } from './membership/member.ts'
 import { Membership, membershipMethod } from './membership/membership.ts'
 import type { MembershipCounters } from './membership/membership-state.ts'
 import type { Progress } from './membership/message.ts'
@@ -54,6 +55,7 @@ import {
   renewalReasons,
 } from './membership/registry.ts'
 import { RegistrySync } from './membership/registry-sync.ts'
+import { ReturnRecorder } from './membership/return-recorder.ts'
 import { makeKey } from './transport/keys.ts'
 import type { Peer, Transport, TransportStats } from './transport/transport.ts'
 
@@ -82,6 +84,8 @@ export interface ClusterOptions {
   readonly autoJoin: boolean
   /** Joins after which this node revalidates its cache: those of all nodes, or only its own. */
   readonly purgeOnJoin: 'all' | 'self'
+  /** Revalidates this node's cache. */
+  readonly revalidate: () => void
   /** See `ClusterQueryDeps`. */
   readonly assumesNoLag?: boolean
   /**
@@ -120,8 +124,6 @@ export interface ClusterStats {
 const unknownNodeWaitMs = 10_000
 /** Longer than for discovered nodes, since a user asked for it. */
 const joinTimeoutMs = 5000
-/** Limits cache revalidations caused by a member that fails and returns repeatedly. */
-const rejoinIntervalMs = 30_000
 /** So many fit into one block of the receipt. One that answers is enough, since it introduces the others. */
 const savedPeersMax = 16
 /** After these errors, a write has certainly not happened. */
@@ -148,6 +150,8 @@ export class Cluster {
   readonly #membership: Membership
   readonly #registrar: NodeRegistrar
   readonly #registrySync: RegistrySync
+  readonly #joins: JoinBatcher
+  readonly #returns: ReturnRecorder
   readonly #tracker = new RegistrationTracker()
   /** Undefined before the registration. */
   #heartbeat: Heartbeat | undefined
@@ -174,6 +178,9 @@ export class Cluster {
     this.#membership = this.#makeMembership()
     this.#registrar = new NodeRegistrar({ registry, transport, rename, clock, logger })
     this.#registrySync = this.#makeRegistrySync()
+    const place = () => this.#place()
+    this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
+    this.#returns = new ReturnRecorder({ registry, self: () => this.name, place, clock, logger })
     this.propagation = new Propagation(clock)
     this.#pusher = new ChangePusher({
       applier,
@@ -324,11 +331,8 @@ export class Cluster {
     }
   }
 
-  /**
-   * Records an applied transaction.
-   * @returns true if it contains a join after which this node must revalidate its cache
-   */
-  onApplied(events: readonly LogEvent[], path: DeliveryPath): boolean {
+  /** Records an applied transaction. A join in it makes this node revalidate its cache. */
+  onApplied(events: readonly LogEvent[], path: DeliveryPath): void {
     this.#recent.add(events)
     this.#freshness.applied(events.at(-1) as LogEvent)
     this.propagation.record(events, path)
@@ -339,8 +343,10 @@ export class Cluster {
       this.#setLease(undefined)
       this.#heartbeat?.writeSoon()
     }
-    const all = this.#options.purgeOnJoin === 'all'
-    return changes.some((change) => isJoin(change) && (all || change.new?.name === this.name))
+    this.#returns.onApplied(changes)
+    const joins = changes.filter(isJoin)
+    if (joins.some((join) => join.new?.name === this.name)) this.#joins.onOwnJoin()
+    else if (joins.length > 0 && this.#options.purgeOnJoin === 'all') this.#joins.onJoin()
   }
 
   /** The last applied transactions, oldest first and without gaps. */
@@ -353,6 +359,7 @@ export class Cluster {
     this.#recent.clear()
     this.#freshness.clear()
     this.#progress.clear()
+    this.#joins.cancel()
     this.#head = 0
   }
 
@@ -484,7 +491,9 @@ export class Cluster {
       onPeer: (name) => {
         for (const watcher of this.#peerWatchers) watcher(name)
       },
-      onReturned: ({ name, life }) => void this.#rejoin(name, life),
+      onReturned: (member) => {
+        if (this.#options.purgeOnJoin === 'all') this.#returns.onReturned(member)
+      },
     })
   }
 
@@ -665,19 +674,17 @@ export class Cluster {
     }
   }
 
-  /** After a member failed and returned, all nodes revalidate their caches, as after a join. */
-  async #rejoin(name: string, life: Position): Promise<void> {
-    const { purgeOnJoin, logger } = this.#options
-    if (purgeOnJoin === 'self') return
-    await this.#registry.rejoin(name, life, rejoinIntervalMs).catch((error) => {
-      logger.warn('return of member not recorded', { member: name, error })
-    })
+  #place(): Place {
+    const names = this.members().flatMap(({ name, status }) => (status === 'left' ? [] : name))
+    return { members: names.length, rank: Math.max(0, names.indexOf(this.name)) }
   }
 
   async #leave(): Promise<void> {
     const departure = await this.depart()
     await this.#heartbeat?.stop()
     this.#membership.stop(departure)
+    this.#returns.stop()
+    this.#joins.stop()
     if (departure === 'left') await this.#recordLeave('left')
     await this.#options.receipts?.stop()
     this.#heartbeat = undefined

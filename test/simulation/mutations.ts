@@ -275,8 +275,8 @@ export const mutations: readonly Mutation[] = [
   one(
     'a join does not make nodes revalidate their caches',
     'src/node/agent/agent.ts',
-    'if (this.cluster.onApplied(events, path)) this.catalog.revalidate()',
-    'this.cluster.onApplied(events, path)',
+    'revalidate: () => this.catalog.revalidate(),',
+    'revalidate: () => {},',
   ),
   one(
     'the APIs are not read again after a join',

@@ -22,6 +22,9 @@ export function nodeChanges(events: readonly LogEvent[]): NodeChange[] {
  * return is the only update that changes neither `life` nor `status`.
  */
 export function isJoin({ old, new: row }: Pick<NodeChange, 'old' | 'new'>): boolean {
-  if (row === null || row.status !== 'alive') return false
-  return row.life === null || (old !== null && old.status === 'alive' && old.life === row.life)
+  return (row?.status === 'alive' && row.life === null) || isReturn({ old, new: row })
+}
+
+export function isReturn({ old, new: row }: Pick<NodeChange, 'old' | 'new'>): boolean {
+  return row?.status === 'alive' && old?.status === 'alive' && row.life !== null && old.life === row.life
 }

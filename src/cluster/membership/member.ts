@@ -66,3 +66,11 @@ export function supersedes(
 function rank(state: MemberState): number {
   return memberStates.indexOf(state)
 }
+
+/** A node's place among the members that have not left. Nodes take turns by it, without a message. */
+export interface Place {
+  /** With this node. */
+  readonly members: number
+  /** From 0, by name. */
+  readonly rank: number
+}

@@ -133,6 +133,7 @@ export class Agent {
         settle: () => this.#settle(),
       },
       isAway: () => this.#pull.isAway(),
+      revalidate: () => this.catalog.revalidate(),
       verify: (limitMs) => this.catalog.verify(limitMs),
       copyState: () => this.copyState,
       clock,
@@ -162,7 +163,7 @@ export class Agent {
         this.#resumption?.check(events)
         this.catalog.apply(events)
         this.#resumption?.onApplied(this.catalog.applied)
-        if (this.cluster.onApplied(events, path)) this.catalog.revalidate()
+        this.cluster.onApplied(events, path)
         this.events.apply(events)
       },
       prepare: (events) => this.catalog.prepare(events),
