@@ -751,7 +751,7 @@ export const settings = {
     default: 10,
     minimum: 2,
     maximum: 1000,
-    help: 'Connections per node, plus one for notifications. More handle more changes and cache misses at once. Nodes × this must stay below `max_connections` of the server. A quiet node keeps up to four open, also to the read replica, so that requests need not wait for new ones. It keeps only one if three quarters of `max_connections` are in use.',
+    help: 'Limit of connections per node, and of those to the read replica. More handle more changes and cache misses at once. An idle node holds one, or up to four with `cluster.profile: wan` ([connections](postgres.md#connections)).',
   },
   'postgres.connect_timeout': {
     type: 'duration',

@@ -1,15 +1,15 @@
 // A pool of connections to one server, with a limited queue.
 import type { PostgresPool } from 'kysely'
 import { systemClock } from '../base/clock.ts'
-import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { Connection } from './connection.ts'
-import { DatastoreAway, DatastoreError, LoginRefused, NoFreeConnection } from './errors.ts'
-import { toDatastoreError } from './failure.ts'
+import { DatastoreAway, DatastoreError, NoFreeConnection } from './errors.ts'
+import { isServerFull, toDatastoreError } from './failure.ts'
+import { ListeningClient } from './listening-client.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
 import { Session, type SessionConfig } from './session.ts'
-import { type PoolUse, SessionPool, WaitTimeout } from './session-pool.ts'
+import { type PoolUse, SessionPool, type Thrift, WaitTimeout } from './session-pool.ts'
 
 export type { PoolUse }
 
@@ -19,11 +19,11 @@ export type { PoolUse }
  */
 const waitersPerConnection = 64
 
-/** Time for which the pool stays smaller after the server ran out of connections. */
-const serverFullMs = 1000
-
-/** too_many_connections, and PgBouncer's protocol_violation. */
-const serverFullStates = ['53300', '08P01']
+/**
+ * The patience outlasts the few statements that a write causes on each node. A surplus connection closes between two
+ * rounds of any periodic work, so that only load keeps it open.
+ */
+const thrift: Thrift = { patienceMs: 100, surplusMs: 1000 }
 
 /** No connection is lent that has been silent for longer. Lower finds dead connections sooner, with more tests. */
 const idleMs = 10_000
@@ -38,7 +38,6 @@ export class ConnectionPool implements PostgresPool {
   readonly #pool: SessionPool
   readonly #max: number
   readonly #waitersMax: number
-  #serverFullAtMs = 0
   /** Responses of the server on all connections. */
   #answers = 0
   readonly #ended = new AbortController()
@@ -49,8 +48,13 @@ export class ConnectionPool implements PostgresPool {
       create: () => new Session({ ...config, link: servers.link() }),
       max: config.max,
       waitMs: config.connectionTimeoutMillis ?? 3000,
+      fullWaitMs: config.query_timeout ?? 0,
       idleMs,
       onIdleLost: (error) => logger.debug('idle connection lost', { error }),
+      onNotOpened: (error) => {
+        logger.debug('no further connection opened', { error })
+        if (!isServerFull(error)) servers.doubt()
+      },
     })
     this.#max = config.max
     this.#waitersMax = config.max * waitersPerConnection
@@ -62,48 +66,56 @@ export class ConnectionPool implements PostgresPool {
 
   /** Keeps some connections open until `end`; see pool-warmer.ts. */
   keepWarm(): void {
+    this.#keepOpen(this.#max)
+  }
+
+  /** Keeps one connection open until `end`, and opens others only for callers that have waited. */
+  keepOne(): void {
+    this.#pool.thrift = thrift
+    this.#keepOpen(1)
+  }
+
+  #keepOpen(countMax: number): void {
     const warmed = {
       size: () => this.#pool.size,
       readLoad: () => this.#readLoad(),
       keepWarm: (count: number) => this.#pool.keepWarm(count),
     }
-    void keepPoolWarm(warmed, this.#max, systemClock, this.#ended.signal)
+    void keepPoolWarm(warmed, countMax, systemClock, this.#ended.signal)
   }
 
   async connect(): Promise<Connection> {
+    return this.#connectionOf(await this.#take())
+  }
+
+  /** Returns a client on one of the pool's connections. Other callers can use that again after `share`. */
+  async listeningClient(): Promise<ListeningClient> {
+    return new ListeningClient(await this.#take(), {
+      pool: this.#pool,
+      connectionOf: (session) => this.#connectionOf(session),
+      doubtServer: () => this.servers.doubt(),
+    })
+  }
+
+  async #take(): Promise<Session> {
     if (!this.servers.current) await this.servers.find()
     if (this.#ended.signal.aborted) throw new DatastoreError('the connection pool is closed')
     const { waiting } = this.#pool.use
     if (waiting >= this.#waitersMax)
       throw new NoFreeConnection(`the queue for datastore connections is full (${waiting} waiting)`)
-    if (systemClock.monotonic() - this.#serverFullAtMs > serverFullMs) this.#pool.max = this.#max
     const answersBefore = this.#answers
-    for (let attempts = 1; ; attempts++) {
+    for (;;) {
       const route = this.servers.current
       try {
-        return await this.#checkOut()
+        return await this.#pool.take()
       } catch (error) {
         const failure = this.#toError(error, this.#answers > answersBefore)
-        // The other connections of the pool may be attempts that fail as well, so the callers must give up at some point.
-        if (attempts <= this.#max && !(failure instanceof LoginRefused) && this.#shrink(error)) continue
         if (!(failure instanceof DatastoreAway && (await this.servers.replaces(route, error)))) throw failure
       }
     }
   }
 
-  /**
-   * Returns true if the server has no connection left but the pool has some. Each such error shrinks the pool by one,
-   * until callers wait for existing connections.
-   */
-  #shrink(error: unknown): boolean {
-    if (!serverFullStates.includes(codeOf(error) ?? '') || this.#pool.size === 0) return false
-    this.#serverFullAtMs = systemClock.monotonic()
-    this.#pool.max = Math.max(1, this.#pool.max - 1)
-    return true
-  }
-
-  async #checkOut(): Promise<Connection> {
-    const session = await this.#pool.take()
+  #connectionOf(session: Session): Connection {
     const giveBack = (isBroken: boolean) => {
       this.#pool.giveBack(session, isBroken)
       if (isBroken) this.servers.doubt()

@@ -17,7 +17,7 @@ export interface DatabaseOptions {
   readonly schema?: string | undefined
   /**
    * Connections per pool. Default 10. Higher runs more reads and writes at once, and uses more of the server's
-   * `max_connections`: nodes × (poolSize + 1), and as many on a replica.
+   * `max_connections`: up to nodes × poolSize, and as many on a replica.
    */
   readonly poolSize?: number | undefined
   /** Time to connect, or to wait for a free connection. Default 3000. */

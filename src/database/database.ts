@@ -15,6 +15,7 @@ import { refusesStatement } from './failure.ts'
 import { asRefusalOfWrites, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
 import type { NeededMigrations } from './inspection.ts'
+import type { ListeningClient } from './listening-client.ts'
 import type { Placement } from './placement.ts'
 import { clientConfig } from './route.ts'
 import { ServerFinder } from './server-finder.ts'
@@ -23,7 +24,7 @@ import { probeSharing } from './shared-sessions.ts'
 import { createKysely, type Tables } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
 
-export type { DatabaseOptions }
+export type { DatabaseOptions, ListeningClient }
 
 export interface Committed<T> {
   readonly value: T
@@ -108,6 +109,16 @@ export class Database {
     for (const pool of new Set([this.#pool, this.#replicaPool])) pool.keepWarm()
   }
 
+  /** Keeps one connection to the primary and one to the replica open until `stop`. Others are open only under load. */
+  keepOne(): void {
+    for (const pool of new Set([this.#pool, this.#replicaPool])) pool.keepOne()
+  }
+
+  /** Returns a client for notifications, on a connection of the primary's pool. */
+  listeningClient(): Promise<ListeningClient> {
+    return this.#pool.listeningClient()
+  }
+
   get options(): DatabaseOptions {
     return this.#options
   }
@@ -137,7 +148,7 @@ export class Database {
   }
 
   /**
-   * Returns the result of `make`: a connection to the primary outside the pool, e.g. a listener. A query must have
+   * Returns the result of `make`: a connection to the primary outside the pool, e.g. to build an index. A query must have
    * found the primary before.
    * @param purpose  follows the application's name in pg_stat_activity
    * @param make     receives a pg client configuration without server-side limits, and the socket that it will use

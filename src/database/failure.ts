@@ -56,6 +56,12 @@ export function isUnavailable(error: unknown): boolean {
   return awayStates.has(code) || (isConnectionLoss(error) && !code.startsWith('ERR_'))
 }
 
+/** Returns true if a login has failed for a limit of the server, the database, the role or a pooler. */
+export function isServerFull(error: unknown): boolean {
+  const sqlState = sqlStateOf(error)
+  return sqlState === '53300' || (sqlState === '08P01' && !poolerLoginTexts.test(describeError(error)))
+}
+
 /** Returns true if the connection must not be used again. */
 export function endsConnection(error: unknown): boolean {
   // 25006: a demoted primary still answers reads. A new connection may reach the new primary.

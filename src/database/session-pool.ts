@@ -2,7 +2,11 @@
 //
 // Opening a session takes up to seven round trips, and a statement takes one. So a caller gets the first session that
 // becomes free, whichever was opened for it. pg's own pool makes it wait for the new one.
+//
+// The invariant: while the pool has a session, the server's refusal of another one is passed to no caller.
 import { systemClock, type Timer } from '../base/clock.ts'
+import { nextTurn } from '../base/event-loop.ts'
+import { isServerFull } from './failure.ts'
 import type { Session } from './session.ts'
 
 export interface SessionPoolOptions {
@@ -10,9 +14,13 @@ export interface SessionPoolOptions {
   readonly max: number
   /** Time that a caller waits for a session. */
   readonly waitMs: number
+  /** Time that a caller waits in addition if the server is full: as long as a statement may take. Default 0. */
+  readonly fullWaitMs?: number
   /** A session that is unused for this long is closed, or tested if it is to stay warm. */
   readonly idleMs: number
   readonly onIdleLost: (error: unknown) => void
+  /** Called when a further session did not open, and its caller waits for an existing one. */
+  readonly onNotOpened?: (error: unknown) => void
 }
 
 export interface PoolUse {
@@ -20,6 +28,29 @@ export interface PoolUse {
   readonly idle: number
   readonly waiting: number
 }
+
+/** Keeps a pool small, at the price of a short wait when load begins. */
+export interface Thrift {
+  /** The pool doubles each time that its queue has not been empty for this long. */
+  readonly patienceMs: number
+  /** Replaces `idleMs` for all sessions but one. */
+  readonly surplusMs: number
+}
+
+/** Receives notifications on a session, which the pool keeps open and still lends to others. */
+export interface SessionListener {
+  readonly session: Session
+  /** Called each `busyMs` while one caller holds the session. Postgres delivers no notification meanwhile. */
+  onBusy(times: number): void
+  /** @param error  undefined if the pool has closed the session, e.g. after a statement that failed */
+  onClosed(error: unknown): void
+}
+
+/** Bounds how long a slow statement hides a notification. Lower opens more sessions to a server that is slow already. */
+const busyMs = 1000
+
+/** Time for which no further session is opened after one has failed to open. Each attempt costs the server a process. */
+const openingPauseMs = 1000
 
 /** No session was free in time, or opening one took too long. */
 export class WaitTimeout extends Error {
@@ -31,12 +62,12 @@ export class WaitTimeout extends Error {
 interface Waiter {
   readonly resolve: (session: Session) => void
   readonly reject: (error: unknown) => void
-  readonly timer: Timer
+  timer: Timer
 }
 
 export class SessionPool {
-  /** Limit of sessions. Lowering it closes no session. */
-  max: number
+  /** Without it, a session is opened at once for each caller that finds none free. */
+  thrift: Thrift | undefined
   readonly #options: SessionPoolOptions
   /** Includes sessions that are opening. */
   readonly #sessions = new Set<Session>()
@@ -45,12 +76,21 @@ export class SessionPool {
   /** The last one is lent first, so that surplus sessions stay unused and are closed. */
   readonly #idle: { readonly session: Session; readonly timer: Timer }[] = []
   readonly #waiters = new Set<Waiter>()
+  readonly #listeners = new Set<SessionListener>()
+  /** For each listening session that is lent. */
+  readonly #busyTimers = new Map<Session, Timer>()
+  /** Sessions that are closed when they come back. */
+  readonly #retired = new WeakSet<Session>()
+  /** Runs while a thrifty pool has a queue. */
+  #patience: Timer | undefined
+  #pausedUntilMs = Number.NEGATIVE_INFINITY
+  /** When the server last refused a session because it was full. */
+  #refusedAtMs = Number.NEGATIVE_INFINITY
   #warm = 0
   #ended: PromiseWithResolvers<void> | undefined
 
   constructor(options: SessionPoolOptions) {
     this.#options = options
-    this.max = options.max
   }
 
   get size(): number {
@@ -65,21 +105,45 @@ export class SessionPool {
 
   /** @throws {WaitTimeout} or the error of pg if the session that was opened for this caller fails */
   async take(): Promise<Session> {
-    const idle = this.#idle.pop()
-    idle?.timer.cancel()
-    return idle?.session ?? this.#wait()
+    const session = this.#idle.at(-1)?.session
+    return session ? this.#lend(session) : this.#wait()
   }
 
-  /** @param isBroken  closes the idle sessions, too: they probably have the same fault, and each would cost a timeout */
+  /** Takes a certain session. Returns false if it is not idle. */
+  takeIfIdle(session: Session): boolean {
+    const isIdle = this.#isIdle(session)
+    if (isIdle) this.#lend(session)
+    return isIdle
+  }
+
+  /**
+   * @param isBroken  closes the idle sessions, too: they probably have the same fault, and each would cost a timeout.
+   *                  A listening session is tested instead, since a full server would not replace it.
+   */
   giveBack(session: Session, isBroken: boolean): void {
-    if (isBroken) this.#close(session, ...this.#idle.map((idle) => idle.session))
+    if (isBroken) this.#discard(session)
     else this.#offer(session)
+  }
+
+  /** The caller must hold the listener's session. */
+  addListener(listener: SessionListener): void {
+    this.#listeners.add(listener)
+    this.#unwatchBusy(listener.session)
+    this.#lend(listener.session)
+  }
+
+  /** Closes the session as soon as it is free, since the server would go on sending notifications. */
+  removeListener(listener: SessionListener): void {
+    const { session } = listener
+    if (!this.#listeners.delete(listener) || this.#listens(session)) return
+    this.#retired.add(session)
+    if (this.#isIdle(session)) this.#close(session)
   }
 
   /** Keeps `count` sessions open while they are unused. Opens missing ones once; a failure shows in `size`. */
   keepWarm(count: number): void {
     this.#warm = count
-    while (!this.#ended && this.size < Math.min(count, this.max)) void this.#open(undefined)
+    while (!this.#ended && this.size < Math.min(count, this.#options.max)) void this.#open(undefined)
   }
 
   /** Serves the callers that wait, and resolves when all sessions are closed. */
@@ -91,10 +155,16 @@ export class SessionPool {
 
   #wait(): Promise<Session> {
     const { promise, resolve, reject } = Promise.withResolvers<Session>()
-    const timer = systemClock.after(this.#options.waitMs, () => {
+    const { waitMs, fullWaitMs = 0 } = this.#options
+    const giveUp = () => {
       this.#dismiss(waiter)
       reject(new WaitTimeout())
       this.#proceed()
+    }
+    const timer = systemClock.after(waitMs, () => {
+      const isFull = systemClock.monotonic() - this.#refusedAtMs < waitMs + fullWaitMs
+      if (isFull) waiter.timer = systemClock.after(fullWaitMs, giveUp)
+      else giveUp()
     })
     const waiter = { resolve, reject, timer }
     this.#waiters.add(waiter)
@@ -105,6 +175,9 @@ export class SessionPool {
   #dismiss(waiter: Waiter): void {
     waiter.timer.cancel()
     this.#waiters.delete(waiter)
+    if (this.#waiters.size > 0) return
+    this.#patience?.cancel()
+    this.#patience = undefined
   }
 
   #waitersWithOpening(): ReadonlySet<Waiter | undefined> {
@@ -113,14 +186,32 @@ export class SessionPool {
 
   /** Opens a session for each caller as far as there is room, or completes `end`. */
   #proceed(): void {
-    const withOpening = this.#waitersWithOpening()
-    for (const waiter of this.#waiters) {
-      if (this.size >= this.max) break
-      if (!withOpening.has(waiter)) void this.#open(waiter)
-    }
+    this.#openUpTo(this.thrift ? 1 : this.#options.max)
+    if (this.thrift && this.#waiters.size > 0) this.#patience ??= this.#growLater(this.thrift)
     if (!this.#ended || this.#waiters.size > 0) return
     for (const session of this.#opening.keys()) session.connection.stream.destroy()
     if (this.size === 0) this.#ended.resolve()
+  }
+
+  #growLater({ patienceMs }: Thrift): Timer {
+    const timer = systemClock.after(patienceMs, async () => {
+      // If this process was the slow one, the answer is in the socket already.
+      await nextTurn()
+      if (this.#patience !== timer) return
+      this.#patience = undefined
+      this.#openUpTo(2 * (this.size - this.#opening.size))
+      this.#proceed()
+    })
+    return timer
+  }
+
+  #openUpTo(size: number): void {
+    const limit = systemClock.monotonic() < this.#pausedUntilMs ? 1 : Math.min(size, this.#options.max)
+    const withOpening = this.#waitersWithOpening()
+    for (const waiter of this.#waiters) {
+      if (this.size >= limit) break
+      if (!withOpening.has(waiter)) void this.#open(waiter)
+    }
   }
 
   async #open(waiter: Waiter | undefined): Promise<void> {
@@ -135,42 +226,112 @@ export class SessionPool {
     } catch (error) {
       this.#opening.delete(session)
       this.#sessions.delete(session)
-      if (waiter) this.#dismiss(waiter)
-      waiter?.reject(error)
+      this.#onOpeningFailed(error, waiter)
     }
     this.#proceed()
   }
 
+  /** A full server may also reset a login or let it time out, so a thrifty pool relies on its open sessions in any case. */
+  #onOpeningFailed(error: unknown, waiter: Waiter | undefined): void {
+    const isRefused = this.size > 0 && isServerFull(error)
+    if (isRefused) this.#refusedAtMs = systemClock.monotonic()
+    if (isRefused || (this.thrift && this.size > this.#opening.size)) {
+      this.#pausedUntilMs = systemClock.monotonic() + openingPauseMs
+      this.#options.onNotOpened?.(error)
+    } else if (waiter) {
+      this.#dismiss(waiter)
+      waiter.reject(error)
+    }
+  }
+
+  #discard(session: Session): void {
+    const idle = this.#idle.map((one) => one.session)
+    for (const listening of idle.filter((one) => this.#listens(one))) void this.#test(listening)
+    this.#close(session, ...idle.filter((one) => !this.#listens(one)))
+  }
+
   #lose(session: Session, error: unknown): void {
-    if (this.#idle.some((idle) => idle.session === session)) this.#options.onIdleLost(error)
+    if (this.#isIdle(session)) this.#options.onIdleLost(error)
+    this.#endListening(session, error)
     this.#close(session)
+  }
+
+  #lend(session: Session): Session {
+    this.#leaveIdle(session)
+    if (this.#listens(session)) this.#watchBusy(session, 1)
+    return session
+  }
+
+  #watchBusy(session: Session, times: number): void {
+    const timer = systemClock.after(busyMs, () => {
+      this.#watchBusy(session, times + 1)
+      for (const listener of this.#listenersOf(session)) listener.onBusy(times)
+    })
+    this.#busyTimers.set(session, timer)
+  }
+
+  #unwatchBusy(session: Session): void {
+    this.#busyTimers.get(session)?.cancel()
+    this.#busyTimers.delete(session)
   }
 
   #offer(session: Session): void {
     if (!this.#sessions.has(session)) return
+    this.#unwatchBusy(session)
     const [waiter] = this.#waiters
     if (waiter) {
       this.#dismiss(waiter)
-      waiter.resolve(session)
-    } else if (this.#ended) {
+      waiter.resolve(this.#lend(session))
+    } else if (this.#ended || (this.#retired.has(session) && !this.#listens(session))) {
       this.#close(session)
     } else {
-      const timer = systemClock.after(this.#options.idleMs, () => void this.#review(session))
-      this.#idle.push({ session, timer })
+      this.#enterIdle(session)
     }
   }
 
+  /** A thrifty pool lends a listening session first, so that the others close. Any other pool lends it last. */
+  #enterIdle(session: Session): void {
+    const isSurplus = this.size > 1 && !this.#listens(session)
+    const idleMs = this.thrift && isSurplus ? this.thrift.surplusMs : this.#options.idleMs
+    this.#idle.push({ session, timer: systemClock.after(idleMs, () => this.#review(session)) })
+    const rank = (one: Session) => Number(this.#listens(one)) * (this.thrift ? 1 : -1)
+    this.#idle.sort((a, b) => rank(a.session) - rank(b.session))
+  }
+
+  #review(session: Session): void {
+    if (this.size > this.#warm && !this.#listens(session)) this.#close(session)
+    else void this.#test(session)
+  }
+
   /** A firewall or a failover can end a session without a word. A test finds that out before a request does. */
-  async #review(session: Session): Promise<void> {
-    if (this.size > this.#warm) return this.#close(session)
-    this.#leaveIdle(session)
+  async #test(session: Session): Promise<void> {
     try {
-      await session.query('select')
+      await this.#lend(session).query('select')
       this.#offer(session)
     } catch (error) {
       this.#options.onIdleLost(error)
-      this.#close(session)
+      this.#lose(session, error)
     }
+  }
+
+  #listenersOf(session: Session): SessionListener[] {
+    return [...this.#listeners].filter((listener) => listener.session === session)
+  }
+
+  #listens(session: Session): boolean {
+    return this.#listeners.values().some((listener) => listener.session === session)
+  }
+
+  #endListening(session: Session, error?: unknown): void {
+    this.#unwatchBusy(session)
+    for (const listener of this.#listenersOf(session)) {
+      this.#listeners.delete(listener)
+      listener.onClosed(error)
+    }
+  }
+
+  #isIdle(session: Session): boolean {
+    return this.#idle.some((idle) => idle.session === session)
   }
 
   #leaveIdle(session: Session): void {
@@ -181,6 +342,7 @@ export class SessionPool {
   #close(...sessions: readonly Session[]): void {
     for (const session of sessions) {
       this.#leaveIdle(session)
+      this.#endListening(session)
       if (this.#sessions.delete(session)) void session.close()
     }
     this.#proceed()

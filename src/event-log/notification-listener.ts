@@ -9,14 +9,17 @@ import type { Position } from '../base/stamp.ts'
 export interface Subscription {
   /** Resolves when all further notifications will be received; rejects if that fails. */
   readonly listening: Promise<void>
-  /** Rejects with the reason when the connection ends. */
-  readonly ended: Promise<never>
-  /** Closes the connection in any state. Resolves when the server has no session of it any more. */
+  /** Rejects with the reason when the connection is lost. Resolves if this node has closed it, to open another one. */
+  readonly ended: Promise<void>
+  /** Ends the subscription in any state. The connection closes when no statement uses it. */
   close(): Promise<void>
 }
 
-/** Opens a connection and passes every payload to `onPayload`. */
-export type Subscribe = (onPayload: (payload: unknown) => void) => Subscription
+/**
+ * Listens on a connection and passes every payload to `onPayload`.
+ * @param onDelayed  called regularly while a slow statement on that connection holds notifications back
+ */
+export type Subscribe = (onPayload: (payload: unknown) => void, onDelayed?: () => void) => Subscription
 
 export interface NotificationListenerDeps {
   readonly subscribe: Subscribe
@@ -24,8 +27,8 @@ export interface NotificationListenerDeps {
   readonly random: Random
   readonly logger: Logger
   /**
-   * Called with the first position of a transaction. Without one, a connection was opened, and earlier notifications
-   * may be lost.
+   * Called with the first position of a transaction. Without one, notifications may be lost or delayed: a
+   * connection was opened, or is busy.
    */
   readonly onNotify: (position?: Position) => void
 }
@@ -49,7 +52,6 @@ export class NotificationListener {
     return this.#firstAttempt.promise
   }
 
-  /** Resolves when the server has no session of this listener any more. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     await this.#running
@@ -58,14 +60,17 @@ export class NotificationListener {
   async #run(): Promise<void> {
     const { clock, random, logger } = this.#deps
     const { signal } = this.#stopping
+    let hasWarned = false
     for (let attempt = 0; !signal.aborted; attempt++) {
       try {
         await this.#listenOnce(() => {
           attempt = 0
+          hasWarned = false
         })
       } catch (error) {
-        if (attempt === 0) logger.warn('not listening to the datastore', { error })
-        else logger.debug('still not listening to the datastore', { error })
+        if (hasWarned) logger.debug('still not listening to the datastore', { error })
+        else logger.warn('not listening to the datastore', { error })
+        hasWarned = true
       }
       this.#firstAttempt.resolve()
       await clock.sleep(backoffMs(attempt, retry, random), signal)
@@ -80,9 +85,13 @@ export class NotificationListener {
   async #listenOnce(onListening: () => void): Promise<void> {
     const { signal } = this.#stopping
     const { promise: stopped, resolve: stop } = Promise.withResolvers<void>()
-    signal.addEventListener('abort', () => stop(), { once: true })
+    const onAbort = () => stop()
+    signal.addEventListener('abort', onAbort)
     if (signal.aborted) stop()
-    const subscription = this.#deps.subscribe((payload) => this.#onPayload(payload))
+    const subscription = this.#deps.subscribe(
+      (payload) => this.#onPayload(payload),
+      () => this.#deps.onNotify(),
+    )
     try {
       await Promise.race([subscription.listening, subscription.ended, stopped])
       if (signal.aborted) return
@@ -91,6 +100,7 @@ export class NotificationListener {
       this.#deps.onNotify()
       await Promise.race([subscription.ended, stopped])
     } finally {
+      signal.removeEventListener('abort', onAbort)
       await subscription.close()
     }
   }

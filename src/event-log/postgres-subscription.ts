@@ -1,20 +1,14 @@
-// Listens to Postgres on a separate connection, with pg-listen.
-import type { Socket } from 'node:net'
+// Listens to Postgres with pg-listen, on a connection that runs the node's statements too.
+import assert from 'node:assert'
 import { sql } from 'kysely'
+import pg from 'pg'
 import pgListen, { type Subscriber } from 'pg-listen'
-import { type Clock, withTimeout } from '../base/clock.ts'
 import { type Logger, silentLogger } from '../base/logs/logger.ts'
-import type { Database } from '../database/database.ts'
+import type { Database, ListeningClient } from '../database/database.ts'
 import type { Subscription } from './notification-listener.ts'
 
-/** Interval of connection checks. A silent connection is detected after this plus `queryTimeoutMs` at most. */
+/** Interval of connection checks. A check is left out if another statement has run since the last one. */
 const checkIntervalMs = 2000
-
-/** Must be below the interval, since pg allows one query at a time per connection. */
-const queryTimeoutMs = 1500
-
-/** Time for an orderly close, after which the socket is destroyed. */
-const closeLimitMs = 500
 
 /**
  * Disables pg-listen's reconnects by `retryLimit: 1`: they give up after seconds, continue after `close`, and do not
@@ -25,32 +19,32 @@ const closeLimitMs = 500
  */
 export function postgresSubscription(
   database: Database,
-  clock: Clock,
   onPayload: (payload: unknown) => void,
+  onDelayed: () => void = () => {},
   logger: Logger = silentLogger,
 ): Subscription {
   let isClosed = false
-  let opened: { subscriber: Subscriber; socket: Socket } | undefined
-  const { promise: ended, reject } = Promise.withResolvers<never>()
+  let subscriber: Subscriber | undefined
+  const { promise: ended, resolve, reject } = Promise.withResolvers<void>()
   const listen = async () => {
     const channel = await channelOf(database)
     if (await database.sharesSessions())
       return logger.info(
         'pooler in transaction mode: changes arrive by push and heartbeat, without notifications',
       )
-    if (isClosed) throw new Error('closed before it was connected')
-    opened = database.connectApart('listener', (config, socket) => ({
-      socket,
-      subscriber: pgListen.default(
-        { ...config, query_timeout: queryTimeoutMs },
-        { retryLimit: 1, paranoidChecking: checkIntervalMs, parse: (payload) => payload },
-      ),
-    }))
-    const { subscriber } = opened
-    subscriber.events.on('error', reject)
-    subscriber.notifications.on(channel, onPayload)
-    await subscriber.connect()
-    await subscriber.listenTo(channel)
+    const client = await database.listeningClient()
+    try {
+      subscriber = subscriberOn(client)
+      if (isClosed) return await subscriber.close()
+      client.on('busy', onDelayed)
+      client.on('closed', (error) => (error === undefined ? resolve() : reject(error)))
+      subscriber.events.on('error', reject)
+      subscriber.notifications.on(channel, onPayload)
+      await subscriber.connect()
+      await subscriber.listenTo(channel)
+    } finally {
+      client.share()
+    }
   }
   const listening = listen()
   // Prevents unhandled rejections if the subscription is closed before it is awaited.
@@ -61,11 +55,27 @@ export function postgresSubscription(
     ended,
     async close() {
       isClosed = true
-      if (!opened) return
-      const noGoodbye = () => new Error('no goodbye')
-      await withTimeout(clock, closeLimitMs, opened.subscriber.close(), noGoodbye).catch(() => undefined)
-      opened.socket.destroy()
+      await subscriber?.close()
     },
+  }
+}
+
+/** pg-listen takes no client, but calls `new pg.Client` at once. So that class is replaced during this one call. */
+function subscriberOn(client: ListeningClient): Subscriber {
+  const { Client } = pg
+  let isTaken = false
+  function standIn(): ListeningClient {
+    isTaken = true
+    return client
+  }
+  Object.assign(pg, { Client: standIn })
+  try {
+    const options = { retryLimit: 1, paranoidChecking: checkIntervalMs, parse: (payload: string) => payload }
+    const subscriber = pgListen.default({}, options)
+    assert(isTaken, 'pg-listen uses another copy of pg')
+    return subscriber
+  } finally {
+    Object.assign(pg, { Client })
   }
 }
 

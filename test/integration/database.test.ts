@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { sql } from 'kysely'
-import { systemClock } from '../../src/base/clock.ts'
 import { codeOf, describeError, type TroopError } from '../../src/base/errors.ts'
 import type { Database } from '../../src/database/database.ts'
 import { LoginRefused } from '../../src/database/errors.ts'
@@ -428,9 +427,9 @@ describe('Postgres database', () => {
       const database = open({ url, connectTimeoutMs: 600_000, queryTimeoutMs: 600_000 })
       proxy.isolate()
       await Promise.all([ping(database), ping(database), ping(database)])
-      const subscription = postgresSubscription(database, systemClock, () => {})
+      const subscription = postgresSubscription(database, () => {})
       await subscription.listening
-      // Only the check of the listener has a time limit.
+      // Only the check of the listener makes the node look for another server.
       next.isolate()
       const hanging = failure(ping(database))
       await failure(subscription.ended)
@@ -552,7 +551,7 @@ function errorResponse(severity: string, sqlState: string): Buffer {
 }
 
 async function listenOnce(database: Database): Promise<void> {
-  const subscription = postgresSubscription(database, systemClock, () => {})
+  const subscription = postgresSubscription(database, () => {})
   await subscription.listening
   await subscription.close()
 }

@@ -35,7 +35,7 @@ export async function startNode(
   const pull = new HeadPoller({ ...parts, log, follower, intervalMs: heartbeatIntervalMs })
   const listener = new NotificationListener({
     ...parts,
-    subscribe: (hear) => postgresSubscription(database, parts.clock, hear),
+    subscribe: (hear, onDelayed) => postgresSubscription(database, hear, onDelayed),
     onNotify: (position) => follower.requestPull(position),
   })
   if (listening) await listener.start()

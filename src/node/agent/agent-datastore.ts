@@ -34,7 +34,7 @@ export function postgresDatastore(
   return {
     log: new PostgresEventLog(database),
     eventPages: new EventPages(database),
-    subscribe: (onPayload) => postgresSubscription(database, clock, onPayload, logger),
+    subscribe: (onPayload, onDelayed) => postgresSubscription(database, onPayload, onDelayed, logger),
     store: new PostgresStore(database, { clock, logger }),
     registry: new PostgresRegistry(database),
     gate: database.gate,

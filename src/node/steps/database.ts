@@ -35,7 +35,9 @@ export async function openDatabase(node: WithStatus): Promise<WithDatabase> {
     needed: () => neededMigrations(migrationModules(setup.plugins)),
   })
   life.resources.defer('database', () => closeDatabase(database, services))
-  database.keepWarm()
+  // Between datacenters, a new connection costs a request too many round trips.
+  if (setup.config['cluster.profile'] === 'wan') database.keepWarm()
+  else database.keepOne()
   // A node that starts may wait for the password. The watcher offers the other secrets again until the node is ready.
   const takeSecrets = (config: Config) => {
     database.changePasswords(passwordsOf(config))

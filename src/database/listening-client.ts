@@ -1,0 +1,91 @@
+// The part of a pg client that pg-listen uses, on a session that stays in its pool.
+//
+// The invariant: a session has one user at a time, so no statement of pg-listen runs in the transaction of another caller.
+import { EventEmitter } from 'node:events'
+import type pg from 'pg'
+import type { Connection } from './connection.ts'
+import type { Session } from './session.ts'
+import type { SessionListener, SessionPool } from './session-pool.ts'
+
+export interface ListeningClientDeps {
+  readonly pool: SessionPool
+  /** Wraps a session that was taken from the pool. */
+  readonly connectionOf: (session: Session) => Connection
+  /** Looks for a failover in the background. */
+  readonly doubtServer: () => void
+}
+
+interface Events {
+  notification: [pg.Notification]
+  /** A slow statement or a transaction holds notifications back. */
+  busy: []
+  /** The error is undefined if the pool has closed the session. */
+  closed: [error: unknown]
+}
+
+export class ListeningClient extends EventEmitter<Events> {
+  readonly #deps: ListeningClientDeps
+  readonly #listener: SessionListener
+  /** Undefined after `share`. */
+  #held: Connection | undefined
+  #hasAnswered = false
+
+  /** @param session  taken from the pool; `share` gives it back */
+  constructor(session: Session, deps: ListeningClientDeps) {
+    super()
+    this.#deps = deps
+    this.#held = deps.connectionOf(session)
+    this.#listener = {
+      session,
+      onBusy: (times) => {
+        // A server that hangs looks like a slow statement.
+        if (times === 1) deps.doubtServer()
+        this.emit('busy')
+      },
+      onClosed: (error) => {
+        if (error !== undefined) deps.doubtServer()
+        this.emit('closed', error)
+      },
+    }
+    deps.pool.addListener(this.#listener)
+    session.on('notification', this.#onNotification).on('drain', this.#onAnswer)
+  }
+
+  /** The session is open already, and only gets its name for pg_stat_activity. */
+  async connect(): Promise<void> {
+    await this.query(
+      `select set_config('application_name', current_setting('application_name') || ' listener', false)`,
+    )
+  }
+
+  /** Lets other callers use the session. */
+  share(): void {
+    this.#held?.release()
+    this.#held = undefined
+  }
+
+  /** After `share`, pg-listen sends only checks. A session that is in use, or has answered since the last one, needs none. */
+  async query(text: string): Promise<void> {
+    if (this.#held) return void (await this.#held.query(text))
+    const { pool, connectionOf } = this.#deps
+    const { session } = this.#listener
+    if (!this.#hasAnswered && pool.takeIfIdle(session)) {
+      const connection = connectionOf(session)
+      await connection.query(text).finally(() => connection.release())
+    }
+    this.#hasAnswered = false
+  }
+
+  async end(): Promise<void> {
+    this.#listener.session.off('notification', this.#onNotification).off('drain', this.#onAnswer)
+    this.#deps.pool.removeListener(this.#listener)
+  }
+
+  readonly #onNotification = (notification: pg.Notification): void => {
+    this.emit('notification', notification)
+  }
+
+  readonly #onAnswer = (): void => {
+    this.#hasAnswered = true
+  }
+}

@@ -1,0 +1,155 @@
+// The pool of a node, which listens and runs statements on one connection.
+import { expect } from 'chai'
+import { sql } from 'kysely'
+import type { Database } from '../../src/database/database.ts'
+import type { Subscription } from '../../src/event-log/notification-listener.ts'
+import { postgresSubscription } from '../../src/event-log/postgres-subscription.ts'
+import { openDatabase, until } from '../support/log.ts'
+import { type TestDatabase, testDatabase } from '../support/postgres.ts'
+
+describe('one connection of a node', () => {
+  let test: TestDatabase
+  let user: string
+  let database: Database
+  let subscription: Subscription
+  let heard: unknown[]
+  let delays: number
+
+  before(async () => {
+    test = await testDatabase()
+    user = `${test.database}_node`
+    await test.query(
+      `create role "${user}" login password 'node'; grant all on all tables in schema public to "${user}"`,
+    )
+  })
+
+  after(async () => {
+    await test.query(`drop owned by "${user}"; drop role "${user}"`)
+    await test.drop()
+  })
+
+  afterEach(async () => {
+    await subscription.close()
+    await database.stop()
+    await until(async () => (await backends()).length === 0)
+  })
+
+  async function listen(connectionsMax: number, connectTimeoutMs = 60_000): Promise<void> {
+    await test.query(`alter role "${user}" connection limit ${connectionsMax}`)
+    database = openDatabase(test, {
+      user,
+      password: 'node',
+      poolSize: 4,
+      connectTimeoutMs,
+      queryTimeoutMs: 60_000,
+    })
+    database.keepOne()
+    heard = []
+    delays = 0
+    subscription = postgresSubscription(
+      database,
+      (payload) => heard.push(payload),
+      () => delays++,
+    )
+    await subscription.listening
+  }
+
+  const backends = () =>
+    test.query('select pid, application_name from pg_stat_activity where usename = $1', [user])
+  const notify = (payload: string) => test.query(`select pg_notify('troop_public', $1)`, [payload])
+  const readPid = async () =>
+    (await sql<{ pid: number }>`select pg_backend_pid() as pid`.execute(database.primary)).rows[0]?.pid
+
+  /** Opens a transaction, and returns the call that ends it. */
+  async function hold(): Promise<() => Promise<unknown>> {
+    const [begun, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const work = () => {
+      begun.resolve()
+      return done.promise
+    }
+    const committed = database.transaction(work, { actor: null })
+    await begun.promise
+    return () => {
+      done.resolve()
+      return committed
+    }
+  }
+
+  it('listens and runs concurrent statements although the server allows no second connection', async () => {
+    await listen(1)
+    const pids = await Promise.all(Array.from({ length: 20 }, readPid))
+    await notify('7')
+    await until(() => heard.length > 0)
+    expect(heard).to.deep.equal(['7'])
+    expect(await backends()).to.deep.equal(
+      [...new Set(pids)].map((pid) => ({ pid, application_name: 'troop listener' })),
+    )
+  })
+
+  it('opens no connection at once for callers that find the connection busy', async () => {
+    await listen(4)
+    await until(() => database.pools().primary?.idle === 1 && database.pools().primary?.inUse === 0)
+    const calls = [readPid(), readPid(), readPid()]
+    // No timer and no answer can come between microtasks.
+    for (let turn = 0; turn < 100; turn++) await Promise.resolve()
+    expect(database.pools().primary).to.deep.equal({ inUse: 1, idle: 0, waiting: 2 })
+    await Promise.all(calls)
+  })
+
+  it('opens a connection beside a long transaction, and closes it although single statements go on @slow', async () => {
+    await listen(4)
+    const commit = await hold()
+    const further = await readPid()
+    await commit()
+    await until(async () => (await readPid()) !== further && (await backends()).length === 1)
+    expect((await backends())[0].application_name).to.equal('troop listener')
+  })
+
+  it('reports that a long transaction holds notifications back, and delivers them afterwards @slow', async () => {
+    await listen(1)
+    const commit = await hold()
+    await notify('8')
+    const before = delays
+    await until(() => delays > before)
+    expect(heard).to.deep.equal([])
+    await commit()
+    await until(() => heard.includes('8'))
+  })
+
+  it('lets callers wait beyond the connect timeout while the server refuses a further connection @slow', async () => {
+    await listen(1, 3000)
+    const commit = await hold()
+    const waiting = Promise.all([readPid(), readPid()])
+    const before = delays
+    await until(() => delays > before + 3)
+    await commit()
+    const [{ pid }] = await backends()
+    expect(await waiting).to.deep.equal([pid, pid])
+  })
+
+  it('lets a caller wait for the open connection if a further login fails for any reason @slow', async () => {
+    await listen(4)
+    await test.query(`alter role "${user}" nologin`)
+    const commit = await hold()
+    const waiting = readPid().catch((error) => error)
+    await until(() => database.pools().primary?.inUse === 1 && delays > 0)
+    await commit()
+    const answer = await waiting
+    await test.query(`alter role "${user}" login`)
+    expect(answer).to.equal((await backends())[0].pid)
+  })
+
+  it('keeps the listening connection when another one breaks @slow', async () => {
+    await listen(4)
+    const commit = await hold()
+    const rollback = await hold()
+    await commit()
+    await test.query(
+      `select pg_terminate_backend(pid, 60000) from pg_stat_activity where usename = $1 and application_name = 'troop'`,
+      [user],
+    )
+    expect(await rollback().catch((error) => error.code)).to.be.oneOf(['datastore-away', 'outcome-unknown'])
+    await notify('9')
+    await until(() => heard.includes('9'))
+  })
+})
