@@ -129,6 +129,25 @@ export const faultSpecs = {
       }
     },
   },
+  'datastore refuses further connections': {
+    forMs: [500, 9000],
+    begin(world, [who, way]) {
+      const { server } = world
+      const calm = world.disturb()
+      // A node that loses its connection meanwhile gets no other one.
+      const excluded = way < 0.4 ? at(world.hosts(), who) : undefined
+      server.crowds++
+      if (excluded) {
+        server.refused.push(excluded)
+        server.breakAll(excluded)
+      }
+      return () => {
+        server.crowds--
+        if (excluded) server.refused.splice(server.refused.indexOf(excluded), 1)
+        calm()
+      }
+    },
+  },
   'listener lost': {
     forMs: [0, 1],
     begin(world, [who, when]) {

@@ -10,6 +10,9 @@ import { routeWeights } from './routes.ts'
 import { targetWeights } from './targets.ts'
 import { type OperationKind, operationWeights } from './workload.ts'
 
+/** A fifth of the seeds have this fault. It is drawn apart, so that it does not change the other seeds. */
+const refusedConnections: FaultKind = 'datastore refuses further connections'
+
 /** Something that goes wrong for a while. What is drawn decides whom it hits, by whoever is there at the time. */
 export interface Fault {
   readonly id: number
@@ -67,6 +70,7 @@ export function planOf(options: PlanOptions): Plan {
     ...someFaults(random, isRefusing),
     ...(copy ? someCopyFaults(chanceFor(seed, 'copy faults')) : []),
     ...someRestoreFaults(chanceFor(seed, 'restore faults'), isRefusing),
+    ...(chanceFor(seed, 'connections').fraction() < 0.2 ? [refusedConnections] : []),
   ]
   // Drawn apart, so that the other seeds stay what they were before there were routes.
   const hasRoutes = chanceFor(seed, 'routes').fraction() < 0.5
@@ -105,7 +109,9 @@ function settingsOf(random: Random, isRefusing: boolean): NodeSettings {
 /** Some kinds of faults and not others, so that what they do together is seen, and what each does alone as well. */
 function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
   const part = pick(random, [0, 0.15, 0.3, 0.6])
-  const possible = possibleFaults(isRefusing).filter((kind) => !needsCopy(kind) && !isOfRestores(kind))
+  const possible = possibleFaults(isRefusing).filter(
+    (kind) => !needsCopy(kind) && !isOfRestores(kind) && kind !== refusedConnections,
+  )
   const chosen = possible.filter(() => random.fraction() < part)
   const ambush = pick(random, possible.filter(isAmbush))
   const isOneMore = part > 0 && random.fraction() < 0.5 && !chosen.includes(ambush)

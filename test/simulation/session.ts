@@ -13,6 +13,7 @@ import { Gate, type Inspection } from '../../src/database/gate.ts'
 import type { Subscribe, Subscription } from '../../src/event-log/notification-listener.ts'
 import type { Datastore, State } from './datastore.ts'
 import type { Network } from './network.ts'
+import { OnlyConnection } from './only-connection.ts'
 import type { Process } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
 
@@ -27,7 +28,7 @@ const slowAnswerMs = 40
 const lockTimeoutMs = 4000
 /** A server ends a transaction whose client says nothing for so long. */
 const idleTimeoutMs = 5000
-/** As src/event-log/postgres-subscription.ts checks its connection. */
+/** Time in which a node notices that its listening connection is silent. */
 const checkMs = 3500
 
 /** The server and its connections: what is up, what is open, who has which lock. */
@@ -45,6 +46,8 @@ export class Server {
   readonly deaf: string[] = []
   /** Machines for which the server is down, each as often as a fault says so. */
   readonly refused: string[] = []
+  /** Above 0, each process has only one connection, since the server refuses further ones. */
+  crowds = 0
   readonly random: Random
   readonly #open = new Map<() => void, string>()
   readonly #subscriptions = new Map<() => void, string>()
@@ -150,21 +153,25 @@ export class Session {
   readonly #replicaGate = new Gate()
   readonly #process: Process
   readonly #host: string
+  readonly #only: OnlyConnection
 
   constructor(server: Server, process: Process, host: string, watcher: SessionWatcher) {
     this.server = server
     this.watcher = watcher
     this.#process = process
     this.#host = host
+    this.#only = new OnlyConnection(process.clock)
   }
 
   /** One statement that writes nothing that is logged, or a transaction of one message. */
   ask<T>(execute: (datastore: Datastore) => T, kind: Kind = 'read'): Promise<T> {
-    return this.#pass<T>(this.gate, kind, (reply) => {
-      const result = execute(this.server.datastore)
-      if (kind === 'commit') this.watcher.commits()
-      reply.resolve(result)
-    })
+    return this.#connected(() =>
+      this.#pass<T>(this.gate, kind, (reply) => {
+        const result = execute(this.server.datastore)
+        if (kind === 'commit') this.watcher.commits()
+        reply.resolve(result)
+      }),
+    )
   }
 
   askReplica<T>(execute: (datastore: Datastore) => T): Promise<T> {
@@ -187,7 +194,15 @@ export class Session {
    * Runs the statements of `work`, then the commit that it returns. Locks are held until then, or until the server ends
    * the transaction because its client stands still or is cut off.
    */
-  async transaction<T>(work: (execute: Statement) => Promise<() => T>): Promise<T> {
+  transaction<T>(work: (execute: Statement) => Promise<() => T>): Promise<T> {
+    return this.#connected(() => this.#transact(work))
+  }
+
+  #connected<T>(work: () => Promise<T>): Promise<T> {
+    return this.server.crowds > 0 ? this.#only.use(work) : work()
+  }
+
+  async #transact<T>(work: (execute: Statement) => Promise<() => T>): Promise<T> {
     const { scheduler, datastore } = this.server
     const holder = {}
     const locks = new Set<string>()
@@ -264,7 +279,10 @@ export class Session {
   }
 
   /** As postgresSubscription: told while it lasts, and nothing of what was told before. */
-  readonly subscribe: Subscribe = (hear) => new SimulatedSubscription(this, this.#process, this.#host, hear)
+  readonly subscribe: Subscribe = (hear) =>
+    new SimulatedSubscription(this, this.#process, this.#host, (payload) =>
+      this.#only.whenFree(() => hear(payload)),
+    )
 
   #pass<T>(gate: Gate, kind: Kind, execute: (reply: Reply<T>) => void): Promise<T> {
     const { datastore } = this.server
