@@ -55,7 +55,7 @@ interface Record {
   /** Names and lives that it held, and from when to when. */
   readonly lives: { readonly name: string; readonly life: Position; readonly fromMs: number; toMs: number }[]
   /** The last join on whose account it must prove what it holds, and when it applied that. */
-  joined: { readonly state: State; readonly atMs: number } | undefined
+  joined: { readonly state: State; readonly dueMs: number } | undefined
   /** What was true when its last read of a key, or of the table of APIs, was carried out. */
   readonly reads: Map<string, State>
   /** The same, of the history that was lost last, where the key was read again since. */
@@ -79,6 +79,8 @@ const catchUpMs = 200
 const renewalMs = 900
 /** Purges of joins that come together are one; then the router is read again. */
 const proofMs = 1100
+/** Above eight members, a node first waits for further joins, and then for its turn. */
+const batchMs = (members: number) => (members > 8 ? 10_000 + 100 * members : 0)
 const reloadMs = 3000
 /** Nodes that can reach each other have met after this. */
 const calmMs = 3000
@@ -575,9 +577,11 @@ export class Oracle {
 
   #noteJoin(node: SimulatedNode, record: Record, state: State): void {
     const { scheduler } = this.#world
-    const joined = { state, atMs: scheduler.now }
+    const waitMs =
+      batchMs(node.agent.cluster.members().filter(({ status }) => status !== 'left').length) + proofMs
+    const joined = { state, dueMs: scheduler.now + waitMs }
     record.joined = joined
-    scheduler.after(proofMs + reloadMs, () => {
+    scheduler.after(waitMs + reloadMs, () => {
       if (!node.serves() || this.#world.isDisturbed(node.host) || record.joined !== joined) return
       if (!isReadSince(record, 'apis')) this.fail('C6', `${node.label} has not read its APIs anew`)
     })
@@ -593,7 +597,7 @@ export class Oracle {
   ): undefined {
     const { joined } = record
     const [state] = states
-    if (states.length > 1 || !state || !joined || startMs < joined.atMs + proofMs) return
+    if (states.length > 1 || !state || !joined || startMs < joined.dueMs) return
     if (this.#world.isDisturbed(node.host)) return
     for (const key of keysFor(state, question)) {
       if (isReadSince(record, key) || wasKnownAbsent(record, key)) continue
