@@ -109,6 +109,7 @@ describe('the repository', () => {
         'LICENSE',
         'README.md',
         'biome.json',
+        'build',
         'commands',
         'docs',
         'migrations',

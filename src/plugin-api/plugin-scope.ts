@@ -2,6 +2,8 @@
 // one must end the thread: if Troop's own code stops halfway through a change, the thread could serve outdated configuration.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { codeOf } from '../base/errors.ts'
+import { packageFile } from '../base/os/version.ts'
+import { sourcePlaces } from '../base/source-places.ts'
 import type { AdminRoute } from './admin.ts'
 import { type Phases, type Plugin, Refusal } from './plugin.ts'
 
@@ -13,7 +15,10 @@ const customPlugins = new WeakSet<object>()
 
 const handedOver = new WeakSet<object>()
 
-const ownRoot = new URL('..', import.meta.url).href
+const ownRoot = packageFile('src/').href
+
+/** A frame remains in the bundle if its source map cannot be read. It then counts as Troop's own, and not as a tool. */
+const bundleRoot = packageFile('dist/').href
 
 /** The folders with the tools that plugins call. These keep no configuration. */
 const toolFolders: readonly string[] = ['base', 'plugin-api', 'plugin-kit']
@@ -98,9 +103,10 @@ export function culpritOf(error: unknown, isRejection: boolean): { readonly plug
 
 /** Returns Troop's folder for each frame of the stack, and undefined for a plugin's file. It leaves out Node and libraries. */
 function foldersOf(error: unknown): (string | undefined)[] {
-  const stack = error instanceof Error ? String(error.stack) : ''
+  const stack = error instanceof Error ? sourcePlaces.inStack(String(error.stack)) : ''
   return [...stack.matchAll(/^ +at (?:async )?(?:.*? \()?((?:file:)?\/.*)$/gm)].flatMap(([, file = '']) => {
     if (file.startsWith(ownRoot)) return [file.slice(ownRoot.length).split('/')[0]]
+    if (file.startsWith(bundleRoot)) return ['dist']
     return file.includes('/node_modules/') ? [] : [undefined]
   })
 }

@@ -1,6 +1,7 @@
 // A logger that passes its lines to a callback.
 import { inspect } from 'node:util'
 import type { LogFields, Logger, LogLevel } from '../base/logs/logger.ts'
+import { sourcePlaces } from '../base/source-places.ts'
 
 export interface Line {
   readonly level: LogLevel
@@ -29,5 +30,5 @@ export function shownLine({ sentence, fields }: Line): string {
   const { error, ...others } = fields
   const told = Object.entries(others).filter(([, value]) => value !== undefined && value !== 0)
   const words = told.map(([name, value]) => `${name} ${typeof value === 'string' ? value : inspect(value)}`)
-  return `${[sentence, ...words].join(', ')}\n${error === undefined ? '' : `${inspect(error)}\n`}`
+  return `${[sentence, ...words].join(', ')}\n${error === undefined ? '' : `${sourcePlaces.inStack(inspect(error))}\n`}`
 }

@@ -3,6 +3,7 @@
 import type { pino } from 'pino'
 import { systemClock } from '../clock.ts'
 import { loadPino } from '../packages.ts'
+import { sourcePlaces } from '../source-places.ts'
 import { BlockingFile } from './blocking-file.ts'
 import { LineSink, type LineSource } from './line-sink.ts'
 import { resolveOutputName, StandardStream } from './standard-stream.ts'
@@ -72,7 +73,9 @@ export function openLog(path: string, level: LogLevel = 'info'): LogFile {
       base: { pid: process.pid },
       timestamp: pino.stdTimeFunctions.isoTime,
       // Errors of workers arrive as plain objects.
-      serializers: { err: (error) => (error instanceof Error ? pino.stdSerializers.err(error) : error) },
+      serializers: {
+        err: (error) => withSources(error instanceof Error ? pino.stdSerializers.err(error) : error),
+      },
     },
     { write },
   )
@@ -89,6 +92,17 @@ export function openLog(path: string, level: LogLevel = 'info'): LogFile {
       }
     },
     flush: () => sink.flush(flushWithinMs).then(reportDropped),
+  }
+}
+
+/** Lets the stack of a serialized error name the source files instead of the bundle. */
+function withSources(error: unknown): unknown {
+  const { stack, aggregateErrors } = (error ?? {}) as { stack?: unknown; aggregateErrors?: unknown }
+  if (typeof stack !== 'string') return error
+  return {
+    ...(error as object),
+    stack: sourcePlaces.inStack(stack),
+    ...(Array.isArray(aggregateErrors) && { aggregateErrors: aggregateErrors.map(withSources) }),
   }
 }
 

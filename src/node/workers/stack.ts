@@ -1,4 +1,5 @@
 // Reads the current stack of a thread from a short CPU profile.
+import { sourcePlaces } from '../../base/source-places.ts'
 
 /** The used part of V8's format. */
 interface Profile {
@@ -25,7 +26,8 @@ export function stackOf(profile: string): readonly string[] {
     if (url === '' || url.startsWith('node:')) continue
     // The line with most samples, since `lineNumber` is where the function starts.
     const busiest = [...(node.positionTicks ?? [])].sort((a, b) => b.ticks - a.ticks)[0]
-    frames.push(`${functionName || 'anonymous'} (${fileOf(url)}:${busiest?.line ?? lineNumber + 1})`)
+    const place = sourcePlaces.of(fileOf(url), busiest?.line ?? lineNumber + 1)
+    frames.push(`${functionName || 'anonymous'} (${place})`)
   }
   return frames
 }

@@ -37,6 +37,7 @@ describe('an unhandled error', () => {
   })
 
   it("is Troop's outside of a plugin's work, except for a rejection in a change of a body", () => {
+    expect(inScope(thrownAt(own('../dist/chunks/without-map.js')))).equal(undefined)
     expect(culpritOf(thrownAt('node:net'), true)).equal(undefined)
     expect(culpritOf(thrownAt(file, own('catalog/apply.ts')), true)).equal(undefined)
     expect(culpritOf(thrownAt(file, own('proxy/pipeline/piped-body.ts')), false)).equal(undefined)

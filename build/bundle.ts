@@ -1,0 +1,138 @@
+// Bundles the program into a few files of JavaScript, which start much faster than its sources. The package, the image
+// and the tests run this bundle. docs/internals/building.md describes it.
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join, posix, relative, sep } from 'node:path'
+import { type BuildOptions, build, type OutputFile, type Plugin } from 'esbuild'
+import { keepClassNames } from './class-names.ts'
+import { licencesOf } from './licences.ts'
+import { packagePatches } from './package-patches.ts'
+
+const root = dirname(import.meta.dirname)
+
+/** Source maps name the sources relative to this folder, wherever the bundle is written. */
+const outdir = join(root, 'dist')
+
+/** Modules that are loaded by their path: by `node`, by oclif, as a thread, as a child process and by plugins. */
+const entryPoints = [
+  'src/bin.ts',
+  'src/kong-bin.ts',
+  'commands/index.ts',
+  'src/node/workers/worker.ts',
+  'src/local-copy/sqlite-thread.ts',
+  'src/node/declarative/configuration-child.ts',
+  'src/plugin-api/module-hooks.ts',
+  'src/index.ts',
+  'src/testing/testing.ts',
+  // Loaded at their first use, by src/lua/parts.ts.
+  'src/lua/check/source-check.ts',
+  'src/lua/fields/expressions.ts',
+  'src/lua/plugins/lua-plugin.ts',
+  'src/lua/plugins/plugin-check.ts',
+  'src/lua/snippets/snippets.ts',
+]
+
+/** The packages of src/base/packages.ts. Each gets its own file, since a thread holds the text of all files that it loads. */
+const lazyPackages = ['luaparse', 'pino', 're2js', 'yaml']
+
+/** These packages look for files of their own, or are CommonJS and loaded by `import()`, which loses their names in a bundle. */
+const external = ['@prometheus-io/client', 'ioredis', 'pg-native', 'protobufjs']
+
+/** The banner has this mark in place of the path from its file to `dist`, which differs between files. */
+const pathMark = '<path to dist>'
+
+/** Packages in CommonJS need `require` for Node's modules, and `keepPlaces` needs `placeInDist`. */
+const banner = `import { createRequire as requireAt } from 'node:module';
+const require = requireAt(import.meta.url);
+const placeInDist = (path) => new URL('${pathMark}/' + path, import.meta.url).href;`
+
+const commonOptions = {
+  absWorkingDir: root,
+  outdir,
+  bundle: true,
+  platform: 'node',
+  target: 'node24',
+  // A linked node_modules must not bring its real path into the maps.
+  preserveSymlinks: true,
+  // The files do not refer to their maps, so Node never loads them. src/base/source-places.ts reads them on demand.
+  sourcemap: 'external',
+  sourcesContent: false,
+  legalComments: 'none',
+  metafile: true,
+  write: false,
+  logLevel: 'error',
+} as const satisfies BuildOptions
+
+/** Writes the bundle, its source maps and the licences of its packages into `dist`. */
+export async function writeBundle(dist: string): Promise<void> {
+  const results = await Promise.all([
+    build({
+      ...commonOptions,
+      entryPoints,
+      outbase: root,
+      chunkNames: 'chunks/[name]-[hash]',
+      splitting: true,
+      format: 'esm',
+      external,
+      define: { __dirname: 'import.meta.dirname' },
+      banner: { js: banner },
+      plugins: [...packagePatches, ownModules],
+    }),
+    build({
+      ...commonOptions,
+      entryPoints: lazyPackages.map((name) => ({ in: name, out: `packages/${name}` })),
+      outExtension: { '.js': '.cjs' },
+      format: 'cjs',
+    }),
+  ])
+  await Promise.all(results.flatMap(({ outputFiles }) => outputFiles).map((file) => writeOutput(dist, file)))
+  const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs))
+  await writeFile(join(dist, 'LICENSES'), await licencesOf(root, inputs))
+}
+
+async function writeOutput(dist: string, { path, text }: OutputFile): Promise<void> {
+  const target = join(dist, relative(outdir, path))
+  await mkdir(dirname(target), { recursive: true })
+  await writeFile(target, toAscii(text.replace(pathMark, portablePath(dirname(path), outdir))), {
+    mode: text.startsWith('#!') ? 0o755 : 0o644,
+  })
+}
+
+/** One other character makes V8 hold a whole file in two bytes per character. esbuild leaves some in comments and patterns. */
+function toAscii(text: string): string {
+  return text.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
+const ownModules: Plugin = {
+  name: 'own-modules',
+  setup(build) {
+    build.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const place = portablePath(root, path).replace(/\.ts$/, '.js')
+      const source = await readFile(path, 'utf8')
+      const located = place === 'src/base/packages.js' ? requireBundledPackages(source) : source
+      return { contents: keepClassNames(keepPlaces(importZodByName(located), place)), loader: 'ts' }
+    })
+  },
+}
+
+/** Modules find other files from their own place, so each is told the place that it would have without a bundle. */
+function keepPlaces(source: string, place: string): string {
+  const url = `placeInDist('${place}')`
+  return source
+    .replaceAll('import.meta.url', url)
+    .replaceAll('import.meta.filename', `require('node:url').fileURLToPath(${url})`)
+}
+
+function requireBundledPackages(source: string): string {
+  return source.replace(/require\('([\w-]+)'\)/g, (call, name) =>
+    lazyPackages.includes(name) ? `require('../../packages/${name}.cjs')` : call,
+  )
+}
+
+/** esbuild omits the unused parts of a namespace, such as zod's translations, but must keep all of the object `z`. */
+function importZodByName(source: string): string {
+  return source.replace(`import { z } from 'zod'`, `import * as z from 'zod'`)
+}
+
+function portablePath(from: string, to: string): string {
+  return relative(from, to).replaceAll(sep, posix.sep)
+}

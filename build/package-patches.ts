@@ -1,0 +1,47 @@
+// Changes that some packages need to work, or to stay small, in a bundle.
+import { readFile } from 'node:fs/promises'
+import type { Plugin } from 'esbuild'
+import { keepClassNames } from './class-names.ts'
+
+/** An import of `node:http` loads Node's web client (src/base/http/http.ts), so packages get the module without one. */
+const importHttpLazily: Plugin = {
+  name: 'import-http-lazily',
+  setup(build) {
+    build.onResolve({ filter: /^(node:)?http$/ }, ({ kind }) =>
+      kind === 'import-statement' ? { path: 'http', namespace: 'builtin' } : undefined,
+    )
+    build.onLoad({ filter: /^http$/, namespace: 'builtin' }, () => ({
+      contents: `export default process.getBuiltinModule('node:http')`,
+    }))
+  },
+}
+
+/** oclif is CommonJS and loaded by `import()`, so a module in front of it lists its names. */
+const listOclifNames: Plugin = {
+  name: 'list-oclif-names',
+  setup(build) {
+    build.onResolve({ filter: /^@oclif\/core$/ }, ({ path, namespace }) =>
+      namespace === 'names' ? undefined : { path, namespace: 'names' },
+    )
+    build.onLoad({ filter: /^@oclif\/core$/, namespace: 'names' }, async ({ path }) => ({
+      contents: `export const { ${Object.keys((await import(path)).default)} } = require('${path}')`,
+      resolveDir: import.meta.dirname,
+    }))
+  },
+}
+
+/** Packages have no folder in a bundle, so they cannot find their files by `__dirname`. */
+const rewriteFiles: Plugin = {
+  name: 'rewrite-files',
+  setup(build) {
+    build.onLoad({ filter: /node_modules.*\.[cm]?js$/ }, async ({ path }) => ({
+      contents: keepClassNames(await readFile(path, 'utf8'))
+        // pg-format
+        .replace(`require(__dirname + '/reserved.js')`, `require('./reserved.js')`)
+        // oclif
+        .replace(`require(path.join(root, 'package.json'))`, `require('../package.json')`),
+    }))
+  },
+}
+
+export const packagePatches: readonly Plugin[] = [importHttpLazily, listOclifNames, rewriteFiles]

@@ -1,0 +1,43 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect } from 'chai'
+import { SourcePlaces } from '../../../src/base/source-places.ts'
+
+/** The first line of the bundled file comes from line 3 of the source, from its column 5 on. The second has no source. */
+const map = { version: 3, sources: ['../src/a.ts'], names: [], mappings: 'AAEI;' }
+
+describe('places in a bundle', () => {
+  let dir: string
+  let url: string
+  let places: SourcePlaces
+
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop places (1) '))
+    url = pathToFileURL(dir).href
+    await mkdir(join(dir, 'dist'))
+    for (const path of ['dist/a.js.map', 'plugin.js.map'])
+      await writeFile(join(dir, path), JSON.stringify(map))
+    places = new SourcePlaces(new URL(`${url}/dist/`))
+  })
+  after(() => rm(dir, { recursive: true }))
+
+  it('become places in the sources, in every form of a frame', () => {
+    const stack = (place: string, commonJs = place) =>
+      `Error: x\n    at act (${place})\n    at async ${place}\n    at new A (${commonJs})\n    at ${commonJs}`
+    expect(places.inStack(stack(`${url}/dist/a.js:1:1`, `${dir}/dist/a.js:1:1`))).to.equal(
+      stack(`${url}/src/a.ts:3:5`),
+    )
+  })
+
+  it('need no column', () => {
+    expect(places.of(`${url}/dist/a.js`, 1)).to.equal(`${url}/src/a.ts:3`)
+  })
+
+  it('stay without a map, without a source, and outside the bundle', () => {
+    const files = ['dist/b.js:1:1', 'dist/a.js:2:1', 'plugin.js:1:1', 'dist/../plugin.js:1:1']
+    const stack = files.map((file) => `    at act (${url}/${file})`).join('\n')
+    expect(places.inStack(stack)).to.equal(stack)
+  })
+})
