@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { SourceMap } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { packageFile } from './os/version.ts'
+import { packageFile } from './package-file.ts'
 
 /** An error that repeats has the same places. These take about 300 kB. */
 const placesKept = 1000

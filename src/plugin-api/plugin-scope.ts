@@ -2,7 +2,7 @@
 // one must end the thread: if Troop's own code stops halfway through a change, the thread could serve outdated configuration.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { codeOf } from '../base/errors.ts'
-import { packageFile } from '../base/os/version.ts'
+import { packageFile } from '../base/package-file.ts'
 import { sourcePlaces } from '../base/source-places.ts'
 import type { AdminRoute } from './admin.ts'
 import { type Phases, type Plugin, Refusal } from './plugin.ts'

@@ -2,7 +2,7 @@
 // word, and a write is on all nodes before its response is sent.
 
 import type Koa from 'koa'
-import { packageFile } from '../../base/os/version.ts'
+import { packageFile } from '../../base/package-file.ts'
 import type { ServiceOptions } from '../../declarative/configuration-service.ts'
 import type { ChangeLog } from '../../history/change-log.ts'
 import { rewindBy } from '../../history/past.ts'
