@@ -99,19 +99,19 @@ export class ChangePusher {
     events: readonly LogEvent[],
     limitMs: number,
   ): Promise<DeliveryReport> {
-    const { receipts, clock, connectedNames, mayAcknowledge } = this.#deps
+    const { receipts, clock, connectedNames, mayAcknowledge, self } = this.#deps
     const acknowledgements = new Acknowledgements(recipients)
     const own = this.#acknowledgeOwn(stamp, acknowledgements, Math.max(limitMs, ownReceiptMs))
     const message = { to: stamp.position, events: fits(events) ? [...events] : [] }
     const deadline = clock.monotonic() + Math.max(limitMs, pullTimeoutMs)
     const isWorthAWait = (name: string) => mayAcknowledge(name) || acknowledgements.lapses(name)
     for (const name of new Set([...acknowledgements.missing, ...connectedNames()])) {
-      void this.#push(name, message, stamp, deadline, acknowledgements)
+      if (name !== self().name) void this.#push(name, message, stamp, deadline, acknowledgements)
     }
     const start = clock.monotonic()
     const end = start + limitMs
     while (clock.monotonic() < end && acknowledgements.missing.some((name) => isWorthAWait(name))) {
-      await Promise.race([clock.sleep(pollIntervalMs), acknowledgements.changed()])
+      await waitAtMost(clock, pollIntervalMs, acknowledgements.changed())
       acknowledgements.removeLapsed(clock.monotonic() - start)
     }
     if (receipts && limitMs === 0) await waitAtMost(clock, ownReceiptMs, own)

@@ -9,6 +9,7 @@ import {
 } from '../../../../src/cluster/delivery/change-pusher.ts'
 import type { LogEvent } from '../../../../src/event-log/event.ts'
 import { until } from '../../../support/log.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
 
 const digest = 'a'.repeat(64)
 const later = 'b'.repeat(64)
@@ -58,6 +59,13 @@ describe('the change pusher', () => {
       of: 2,
       lagging: [],
     })
+  })
+
+  it('sends one push to each other node, and leaves no timer behind', async () => {
+    const clock = new ManualClock()
+    const { push, asked } = make(acknowledging({}), { clock, receipts: { cover: async () => true } })
+    await push.deliver(stamp, recipients, [event], 1000)
+    expect({ pushes: asked.length, timers: clock.pending }).to.deep.equal({ pushes: 1, timers: 0 })
   })
 
   it('names the writer, and acknowledges no push, if the disk has not recorded the change', async () => {
