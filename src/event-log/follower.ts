@@ -32,6 +32,9 @@ export interface FollowerStats {
 /** Precedes every position and equals no digest. */
 const beforeFirstLoad: Stamp = Object.freeze({ position: -1, digest: '' })
 
+/** Stands for the end of the log, wherever it is. */
+const logEnd: Position = Number.POSITIVE_INFINITY
+
 /** Backoff while the datastore is unreachable. Any sign of its return, such as a successful heartbeat, ends the wait. */
 const retry: BackoffOptions = { initialMs: 50, maxMs: 5000 }
 
@@ -51,7 +54,8 @@ export class Follower {
   /** Set while a full reload is due. */
   #loadReason: string | undefined
   #loading = false
-  #pullWanted = false
+  /** Highest position requested since the last read began. The log is read again unless it is applied by then. */
+  #wanted: Position = beforeFirstLoad.position
   /** Reason for the next read; the first request sets it. */
   #pullPath: DeliveryPath = 'pull'
   /** True while `#run` loads or reads. */
@@ -122,14 +126,15 @@ export class Follower {
   }
 
   /**
-   * Reads the log, unless `position` is applied. Requests during a read are combined into one more read.
+   * Reads the log, unless `position` is applied. Requests during a read are combined into one more read, which is
+   * skipped if that read or a push brings their positions.
    * @param path  source of the information
    */
-  requestPull(position?: Position, path: DeliveryPath = 'pull'): void {
+  requestPull(position: Position = logEnd, path: DeliveryPath = 'pull'): void {
     this.#wakeUp()
-    if (position !== undefined && position <= this.#applied.position) return
-    if (!this.#pullWanted) this.#pullPath = path
-    this.#pullWanted = true
+    if (position <= this.#applied.position) return
+    if (!this.#mustPull()) this.#pullPath = path
+    this.#wanted = Math.max(this.#wanted, position)
     this.#activate()
   }
 
@@ -233,6 +238,10 @@ export class Follower {
     return this.#loading || this.#loadReason !== undefined
   }
 
+  #mustPull(): boolean {
+    return this.#wanted > this.#applied.position
+  }
+
   #checkApplied({ position, digest }: LogEvent): 'known' | 'gap' | 'other-history' {
     const known = this.#pastDigests.get(position)
     if (known === undefined) return 'gap'
@@ -249,7 +258,7 @@ export class Follower {
 
   /** The only place that loads and reads, one step at a time. Never rejects. */
   async #run(): Promise<void> {
-    for (let setbacks = 0; this.#state === 'following' && (this.#mustLoad() || this.#pullWanted); ) {
+    for (let setbacks = 0; this.#state === 'following' && (this.#mustLoad() || this.#mustPull()); ) {
       this.#isWoken = false
       try {
         if (this.#loadReason !== undefined) await this.#load(this.#loadReason)
@@ -277,7 +286,7 @@ export class Follower {
       const stamp = await this.#deps.subscriber.load(reason)
       if (this.#state !== 'following') return
       this.#loading = false
-      this.#pullWanted = true
+      this.#wanted = logEnd
       this.#expectedDigests.clear()
       this.#pastDigests.clear()
       this.#counts.loads[reason] = (this.#counts.loads[reason] ?? 0) + 1
@@ -293,12 +302,12 @@ export class Follower {
 
   /** Returns false if the log has another history. */
   async #pull(): Promise<boolean> {
-    this.#pullWanted = false
+    this.#wanted = beforeFirstLoad.position
     const path = this.#pullPath
     const from = this.#applied
     const seen = Math.max(from.position, ...this.#expectedDigests.keys())
     const page = await this.#deps.log.read(from, this.#deps.subscriber.eventsMax?.()).catch((error) => {
-      this.#pullWanted = true
+      this.#wanted = logEnd
       this.#pullPath = path
       throw error
     })
@@ -332,9 +341,11 @@ export class Follower {
       else this.#applyTransaction(transaction, path)
       if (this.#loadReason !== undefined) return
     }
-    if (more) this.#pullPath = path
-    this.#pullWanted ||= more
-    if (!this.#pullWanted) this.#caughtUp.resolve()
+    if (more) {
+      this.#pullPath = path
+      this.#wanted = logEnd
+    }
+    if (!this.#mustPull()) this.#caughtUp.resolve()
   }
 
   #applyTransaction(transaction: readonly LogEvent[], path: DeliveryPath): void {

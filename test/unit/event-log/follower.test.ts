@@ -180,6 +180,16 @@ describe('the follower', () => {
     expect(log.reads).to.equal(before + 2)
   })
 
+  it('reads once for a write and its notification', async () => {
+    const { log, follower } = await following()
+    const before = log.reads
+    const { position } = log.append('update')
+    follower.requestPull(position, 'notify')
+    await follower.waitForPosition(position, 1000, 'write')
+    await new Promise((resolve) => setImmediate(resolve))
+    expect(log.reads).to.equal(before + 1)
+  })
+
   it('does not read for a position that is applied', async () => {
     const { log, follower } = await following()
     const before = log.reads
