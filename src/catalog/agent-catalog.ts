@@ -221,6 +221,11 @@ export class AgentCatalog implements Subscriber {
     return [...this.#tables.rows(name).values()]
   }
 
+  /** Returns true if changes to rows of the entity are events of the log. */
+  isLogged(entity: string): boolean {
+    return this.#entities.get(entity)?.logged ?? true
+  }
+
   /** Adds or replaces entities. The others stay, since workers may still look up their rows. */
   addEntities(entities: readonly Table[]): void {
     const others = [...this.#entities.values()].filter(({ name }) => !entities.some((e) => e.name === name))

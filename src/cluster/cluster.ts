@@ -18,6 +18,7 @@ import type { CopyState } from '../reports/copy-state.ts'
 import type { ClusterPositions, NodeLoad, NodeReachability, NodeReply } from '../reports/node-reports.ts'
 import { type Answers, type AskOptions, ClusterQuery, type NodeReport } from './cluster-query.ts'
 import type { DeliveryReport } from './delivery/acknowledgements.ts'
+import { AnnouncedPushes, announceMethod } from './delivery/announced-pushes.ts'
 import {
   type Applier,
   ChangePusher,
@@ -133,6 +134,7 @@ export class Cluster {
   /** Reads from other nodes while the datastore is unreachable. */
   readonly log: PeerLog
   readonly propagation: Propagation
+  readonly announcedPushes: AnnouncedPushes
   readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
   readonly #options: ClusterOptions
   readonly #registry: Registry
@@ -182,6 +184,7 @@ export class Cluster {
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
     this.#returns = new ReturnRecorder({ registry, self: () => this.name, place, clock, logger })
     this.propagation = new Propagation(clock)
+    this.announcedPushes = new AnnouncedPushes(clock)
     this.#pusher = new ChangePusher({
       applier,
       receipts: options.receipts,
@@ -379,6 +382,15 @@ export class Cluster {
       this.#heartbeat?.forceRenewal('other-history')
   }
 
+  /**
+   * Tells the connected nodes that this node is about to commit a change and push it. Between datacenters, a node may read
+   * the log long before a push can arrive, so it is not asked to wait.
+   */
+  announcePush(): void {
+    if (this.#options.profile === 'wan') return
+    for (const name of this.#membership.connectedNames()) this.peer(name)?.notify(announceMethod, null)
+  }
+
   /** Pushes a committed change to the other nodes; see `ChangePusher.deliver`. Nodes that are gone are skipped. */
   deliver(stamp: Stamp, nodes: readonly RegistrationRef[], limitMs: number): Promise<DeliveryReport> {
     const recipients = nodes.filter((node) => !(node.expired && this.#registrySync.isGone(node)))
@@ -489,6 +501,7 @@ export class Cluster {
         this.#options.receipts?.update()
       },
       onPeer: (name) => {
+        this.announcedPushes.onConnectionChanged(name)
         for (const watcher of this.#peerWatchers) watcher(name)
       },
       onReturned: (member) => {
@@ -506,6 +519,7 @@ export class Cluster {
       handle: (peer, method, params) => this.#handleRequest(peer, method, params),
       receive: (peer, method, params) => {
         if (method === membershipMethod) this.#membership.receive(peer, params)
+        else if (method === announceMethod) this.announcedPushes.onAnnounced(peer.name)
       },
     })
     resources.use('transport', this.#transport)
@@ -611,11 +625,18 @@ export class Cluster {
   }
 
   #handleRequest(peer: Peer, method: string, params: unknown): unknown {
-    if (method === pushMethod) return this.#pusher.receive(params)
+    if (method === pushMethod) return this.#receivePush(peer, params)
     if (method === fetchMethod) return this.log.answer(params)
     const answer = this.#query.handlers.get(method)
     if (answer) return answer(params)
     throw new TypeError(`${peer.name} asked for ${method}, which this version does not know`)
+  }
+
+  /** The events are applied synchronously, so the notifications that waited for them cause no read. */
+  #receivePush({ name }: Peer, params: unknown): Promise<unknown> {
+    const acknowledgement = this.#pusher.receive(params)
+    this.announcedPushes.onPushed(name)
+    return acknowledgement
   }
 
   /** An unknown registered node may still be starting, but only for a short time. */

@@ -70,7 +70,7 @@ export class PostgresStore extends PostgresReader implements Store {
   async write(
     actor: string | null,
     work: (transaction: StoreTransaction) => Promise<unknown>,
-    options: WriteOptions = {},
+    { beforeCommit, ...options }: WriteOptions = {},
   ): Promise<WriteResult> {
     const run = async (trx: Kysely<Tables>) => {
       // Triggers keep the plans that they made for empty tables. With a scan of the log for each row, 8,000 rows took 30 s.
@@ -78,7 +78,9 @@ export class PostgresStore extends PostgresReader implements Store {
       if (options.fillsTables) await sql`set local enable_seqscan = off; set local jit = off`.execute(trx)
       const transaction = new PostgresTransaction(trx)
       await work(transaction)
-      return transaction.finish()
+      const rows = transaction.finish()
+      beforeCommit?.(rows)
+      return rows
     }
     try {
       const { value: rows, stamp, nodes } = await this.#database.transaction(run, { actor, ...options })

@@ -28,6 +28,7 @@ import type {
   Store,
   StoreTransaction,
   TakeRows,
+  WriteOptions,
   WriteResult,
   WrittenRow,
 } from '../../src/store/store.ts'
@@ -165,6 +166,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
   write(
     actor: string | null,
     work: (transaction: StoreTransaction) => Promise<unknown>,
+    { beforeCommit }: WriteOptions = {},
   ): Promise<WriteResult> {
     return this.#session.transaction(async (execute) => {
       const transaction = new SimulatedTransaction(this.#session.server.datastore, execute)
@@ -172,6 +174,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
         // Violated constraints are reported with the commit, like all of a write.
         if (error !== transaction.failure) throw error
       })
+      if (transaction.failure === undefined) beforeCommit?.(transaction.written)
       return () => transaction.commit(actor)
     })
   }
@@ -195,6 +198,7 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
   readonly #datastore: Datastore
   readonly #execute: Statement
   readonly #writes: Write[] = []
+  readonly written: WrittenRow[] = []
   /** Of the first violated constraint. */
   failure: unknown
 
@@ -279,8 +283,10 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
     }
     try {
       const written = write(this.#repeat().changes)
-      if (written) this.#writes.push(write)
-      return written?.row ?? null
+      if (!written) return null
+      this.#writes.push(write)
+      this.written.push(written)
+      return written.row
     } catch (error) {
       this.failure ??= error
       throw this.failure

@@ -17,7 +17,7 @@ import { NotificationListener } from '../../event-log/notification-listener.ts'
 import { type CopyOptions, LocalCopy } from '../../local-copy/local-copy.ts'
 import { clusterOf } from '../../local-copy/receipt.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
-import type { Store, WriteResult } from '../../store/store.ts'
+import type { Store, WriteResult, WrittenRow } from '../../store/store.ts'
 import type { Table } from '../../tables/define.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
@@ -186,7 +186,9 @@ export class Agent {
       },
     }
     this.#follower = new Follower({ log: this.cluster.log, subscriber, clock, random, logger })
-    this.store = observedStore(store, this.#follower)
+    this.store = observedStore(store, this.#follower, (rows) => {
+      if (rows.some(({ entity }) => this.catalog.isLogged(entity))) this.cluster.announcePush()
+    })
     this.#pull = new HeadPoller({
       log: this.cluster,
       follower: this.#follower,
@@ -218,7 +220,8 @@ export class Agent {
       clock,
       random,
       logger,
-      onNotify: (position) => this.#follower.requestPull(position, 'notify'),
+      onNotify: (position) =>
+        this.cluster.announcedPushes.afterAll(() => this.#follower.requestPull(position, 'notify')),
     })
   }
 
@@ -344,7 +347,11 @@ interface HeadObserver {
  * Returns a store that reports the head of the log after each write. So a replaced datastore is detected at the next write
  * instead of the next poll: its head is lower than what this node has applied, or has another digest.
  */
-function observedStore(store: Store, observer: HeadObserver): Store {
+function observedStore(
+  store: Store,
+  observer: HeadObserver,
+  beforeCommit: (rows: readonly WrittenRow[]) => void,
+): Store {
   return {
     find: (...query) => store.find(...query),
     scan: (entities, take) => store.scan(entities, take),
@@ -356,7 +363,7 @@ function observedStore(store: Store, observer: HeadObserver): Store {
     distinct: (entity, column) => store.distinct(entity, column),
     async write(actor, work, options) {
       const sentAt = observer.applied()
-      const written = await store.write(actor, work, options)
+      const written = await store.write(actor, work, { ...options, beforeCommit })
       observer.checkHead(sentAt, written.stamp, 'write')
       return written
     },
