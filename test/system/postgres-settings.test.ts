@@ -75,10 +75,13 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
 
   it('take a new password from the file by themselves, and from the settings at a reload', async () => {
     await group.database.query(`alter user ${user} password 'two'`)
-    await group.database.query(
-      `select pg_terminate_backend(pid) from pg_stat_activity where usename = '${user}'`,
-    )
-    await until(async () => /refuses the login/.test((await write(green)).text))
+    // A login with the old password may be under way, and shows in pg_stat_activity only later.
+    await until(async () => {
+      await group.database.query(
+        `select pg_terminate_backend(pid) from pg_stat_activity where usename = '${user}'`,
+      )
+      return /refuses the login/.test((await write(green)).text)
+    })
     await green.configure(greenSettings('two'))
     green.signal('SIGHUP')
     await until(async () => (await write(green)).status === 201)
