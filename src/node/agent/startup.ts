@@ -60,6 +60,8 @@ export interface StartupDeps {
 /** Each attempt opens one connection to Postgres. */
 const retryMs = 500
 
+const outageCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'outcome-unknown'])
+
 export class Startup {
   readonly #deps: StartupDeps
   readonly #stopping = new AbortController()
@@ -128,7 +130,7 @@ export class Startup {
     })
     while (!isLoaded) {
       const { failure } = follower
-      if (isAwayOrBusy(failure)) await onLoadStalled?.(failure)
+      if (outageCodes.has(codeOf(failure)) || isBusy(failure)) await onLoadStalled?.(failure)
       await waitAtMost(clock, retryMs, loading)
     }
   }
@@ -199,7 +201,7 @@ export class Startup {
       } catch (error) {
         const code = codeOf(error)
         if (code === 'datastore-too-new') throw error
-        if (isAwayOrBusy(error) || code === 'not-reached' || logged === describeError(error)) continue
+        if (outageCodes.has(code) || code === 'not-reached' || logged === describeError(error)) continue
         logged = describeError(error)
         this.#deps.logger.error('the start from the local copy cannot be completed', { error })
       }
@@ -220,9 +222,4 @@ export class Startup {
   #requireRunning(): void {
     if (this.#stopping.signal.aborted) throw new StartInterrupted()
   }
-}
-
-function isAwayOrBusy(error: unknown): boolean {
-  const code = codeOf(error)
-  return code === 'datastore-away' || code === 'outcome-unknown' || isBusy(error)
 }
