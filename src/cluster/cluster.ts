@@ -696,7 +696,9 @@ export class Cluster {
   }
 
   #place(): Place {
-    const names = this.members().flatMap(({ name, status }) => (status === 'left' ? [] : name))
+    const names = this.members().flatMap(({ name, status }) =>
+      status === 'left' || status === 'failed' ? [] : name,
+    )
     return { members: names.length, rank: Math.max(0, names.indexOf(this.name)) }
   }
 

@@ -205,6 +205,8 @@ export class FailureDetector {
   onDialRefused(target: string, life: Position, isSuspectable: boolean, now: number): DetectorAction[] {
     const testimonies = this.#witnesses.onDialRefused(target, now)
     if (!isSuspectable) return testimonies
+    // A port that refuses is no sign of starvation.
+    this.#slowMembers.delete(target)
     const helpers = shuffle(this.#members.helpers(), this.#random)
     const questions = this.#witnesses.ask(target, life, helpers, now)
     return [{ kind: 'suspect', name: target, urgent: false }, ...testimonies, ...questions]
