@@ -138,6 +138,11 @@ export class Follower {
     this.#activate()
   }
 
+  /** Reads the log unless a read or load is under way. A slow read must not cause the next one, or it would never catch up. */
+  pullIfIdle(): void {
+    if (!this.#active) this.requestPull(logEnd, 'notify')
+  }
+
   /**
    * Resolves when `position` is applied, after reading the log if necessary. Callers limit how many wait.
    * @throws {NotReached} after `limitMs`

@@ -26,11 +26,10 @@ export interface NotificationListenerDeps {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  /**
-   * Called with the first position of a transaction. Without one, notifications may be lost or delayed: a
-   * connection was opened, or is busy.
-   */
+  /** Called with the first position of a transaction. Without one, a connection was opened, and notifications may be lost. */
   readonly onNotify: (position?: Position) => void
+  /** Called regularly while a slow statement holds notifications back. They arrive when it ends. */
+  readonly onDelayed: () => void
 }
 
 /** HeadPoller finds changes in the meantime, so there is no hurry. */
@@ -88,10 +87,7 @@ export class NotificationListener {
     const onAbort = () => stop()
     signal.addEventListener('abort', onAbort)
     if (signal.aborted) stop()
-    const subscription = this.#deps.subscribe(
-      (payload) => this.#onPayload(payload),
-      () => this.#deps.onNotify(),
-    )
+    const subscription = this.#deps.subscribe((payload) => this.#onPayload(payload), this.#deps.onDelayed)
     try {
       await Promise.race([subscription.listening, subscription.ended, stopped])
       if (signal.aborted) return

@@ -37,6 +37,7 @@ export async function startNode(
     ...parts,
     subscribe: (hear, onDelayed) => postgresSubscription(database, hear, onDelayed),
     onNotify: (position) => follower.requestPull(position),
+    onDelayed: () => follower.pullIfIdle(),
   })
   if (listening) await listener.start()
   await follower.start()

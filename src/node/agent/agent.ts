@@ -222,6 +222,7 @@ export class Agent {
       logger,
       onNotify: (position) =>
         this.cluster.announcedPushes.afterAll(() => this.#follower.requestPull(position, 'notify')),
+      onDelayed: () => this.#follower.pullIfIdle(),
     })
   }
 

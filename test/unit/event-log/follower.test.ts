@@ -180,6 +180,19 @@ describe('the follower', () => {
     expect(log.reads).to.equal(before + 2)
   })
 
+  it('completes its start although its own slow reads hold notifications back', async () => {
+    const { log, follower } = follow()
+    log.delay = async () => {
+      if (log.reads < 5) follower.pullIfIdle()
+    }
+    await follower.start()
+    expect(log.reads).to.equal(1)
+    await until(() => {
+      follower.pullIfIdle()
+      return log.reads > 1
+    })
+  })
+
   it('reads once for a write and its notification', async () => {
     const { log, follower } = await following()
     const before = log.reads
