@@ -214,7 +214,7 @@ export class Balancer {
     address.memory.times.onResponse(now - startedAt, now)
   }
 
-  /** Records a request without a good response. That includes one whose client has left, since the address may hang. */
+  /** Records a request without a good response. That includes a request that its client has left, since the address may hang. */
   onUnserved({ memory }: TargetAddress, startedAt: number | undefined): void {
     memory.raiseDoubt()
     if (startedAt === undefined) return

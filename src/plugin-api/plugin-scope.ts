@@ -52,7 +52,7 @@ export function handOver<T>(work: Promise<T>): Promise<T> {
   })
 }
 
-/** Returns a signal whose listeners run in the scope of the calling plugin. They would otherwise run in the scope that aborts `signal`. */
+/** Returns a signal that runs its listeners in the scope of the calling plugin. These would otherwise run in the scope that aborts `signal`. */
 export function scopedSignal(signal: AbortSignal): AbortSignal {
   const plugin = scope.getStore()
   if (plugin === undefined || signal.aborted) return signal

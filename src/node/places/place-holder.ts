@@ -21,7 +21,7 @@ interface Link {
 export class PlaceHolder {
   readonly #deps: PlaceHolderDeps
   readonly #links = new Map<string, Link>()
-  /** Has the claims of the links whose separation lasts. */
+  /** Has the claims of the links that have been apart for too long. */
   readonly #shares = new Ledger<Claim>({
     limitsOf: ({ key, conn, burst }) => ({
       conn: this.#shareOf(key, conn),

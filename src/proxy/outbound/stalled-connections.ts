@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 
-/** The code of the error that ends a connection whose address the name no longer has. */
+/** The code of the error that ends a connection after the name has lost its address. */
 export const addressGoneCode = 'EADDRGONE'
 
 /** A handshake that takes this long has lost a packet. */

@@ -24,7 +24,7 @@ export class OpenRequests {
     if (older) older.newer = newer
     if (newer) newer.older = older
     else this.#newest = older
-    // An idle connection may still refer to its last request, whose links would keep other requests alive.
+    // An idle connection may still refer to its last request. The links of that request would keep other requests alive.
     request.newer = undefined
     request.older = undefined
     if (!this.#newest && this.#waiting.length > 0) for (const resolve of this.#waiting.splice(0)) resolve()
