@@ -124,7 +124,7 @@ export class Balancer {
   /**
    * Returns an unhealthy address whose trial is due, if the request suits it. The caller then has the only trial of the node.
    * While no address is available, every request suits, since it would fail anyway.
-   * @param isRepeatable  true if the request can go to another address whatever happens to it
+   * @param isRepeatable  true if the request can go to another address after any failure
    */
   takeTrial(tried: readonly TargetAddress[], isRepeatable: boolean, value = ''): TargetAddress | undefined {
     this.#catchUp()

@@ -1,5 +1,5 @@
 // When a request may try an unhealthy address that no probe would bring back. The main thread starts the schedule, and the
-// workers compete for each trial. Taking a trial also sets the next one, so a trial whose outcome never comes blocks nothing.
+// workers compete for each trial. Taking a trial also sets the next one, so a trial without an outcome blocks nothing.
 
 /** Indices. Both numbers are in ticks. */
 const dueAt = 0

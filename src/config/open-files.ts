@@ -12,7 +12,7 @@ const reserveMost = 8192
 
 /**
  * Number of connections that a worker accepts beyond `connectionsMax`, until others have made room. Few of these connections
- * need a descriptor for an upstream. If no descriptors are unused, an eighth of the limit comes from those that the node keeps for itself.
+ * need a descriptor for an upstream. If no descriptors are unused, an eighth of the limit comes from the node's own descriptors.
  * @param room  the result of `roomForConnections`
  */
 export function reserveForConnections(room: number, connectionsMax: number): number {

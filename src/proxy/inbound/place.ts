@@ -7,7 +7,7 @@ export interface Occupant {
   readonly peer: string | undefined
   /** Closes the connection. */
   close(): void
-  /** What the client of an idle connection turns out to be doing. Default: nothing. */
+  /** The activity of a client on a connection that counts as idle. Default: no activity. */
   readonly activity?: 'sends-head' | 'reads-response' | undefined
 }
 

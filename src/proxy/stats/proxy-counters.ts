@@ -18,7 +18,7 @@ import {
  *
  * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened` counts all
  * that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a connection that had carried
- * another. `retries` counts attempts after a failure, and `retriesDenied` those that the budget for retries prevented.
+ * another. `retries` counts attempts after a failure, and `retriesDenied` the attempts that the retry budget prevented.
  *
  * Names: `dnsFailed` lookups got no answer, and `dnsStale` counts how often expired addresses were used instead.
  *
