@@ -3,8 +3,8 @@ import type { PostgresPool } from 'kysely'
 import { systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { Connection } from './connection.ts'
-import { DatastoreAway, DatastoreError, NoFreeConnection } from './errors.ts'
-import { isServerFull, toDatastoreError } from './failure.ts'
+import { DatastoreAway, DatastoreError, NoFreeConnection, ServerFull } from './errors.ts'
+import { isReadOnly, isServerFull, toDatastoreError } from './failure.ts'
 import { ListeningClient } from './listening-client.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
@@ -28,6 +28,9 @@ const thrift: Thrift = { patienceMs: 100, surplusMs: 1000 }
 /** No connection is lent that has been silent for longer. Lower finds dead connections sooner, with more tests. */
 const idleMs = 10_000
 
+/** Interval of logins while a pool waits for room on the server. Each attempt costs the server a process. */
+const roomRetryMs = 500
+
 const loadQuery = `select sum(numbackends)::float / current_setting('max_connections')::int as load from pg_stat_database`
 
 /** All errors are {DatastoreAway} or {DatastoreError}. */
@@ -38,6 +41,8 @@ export class ConnectionPool implements PostgresPool {
   readonly #pool: SessionPool
   readonly #max: number
   readonly #waitersMax: number
+  /** Time for which a caller waits while the server refuses the pool's first connection. */
+  #roomWaitMs = 0
   /** Responses of the server on all connections. */
   #answers = 0
   readonly #ended = new AbortController()
@@ -75,6 +80,11 @@ export class ConnectionPool implements PostgresPool {
     this.#keepOpen(1)
   }
 
+  /** Lets callers wait for a first connection while the server is full. They get {ServerFull} after `limitMs`. */
+  waitForRoom(limitMs: number): void {
+    this.#roomWaitMs = limitMs
+  }
+
   #keepOpen(countMax: number): void {
     const warmed = {
       size: () => this.#pool.size,
@@ -85,7 +95,12 @@ export class ConnectionPool implements PostgresPool {
   }
 
   async connect(): Promise<Connection> {
-    return this.#connectionOf(await this.#take())
+    return this.#connectionOf(await (this.#roomWaitMs > 0 ? this.#takeWhenRoom() : this.#take()))
+  }
+
+  /** Goes ahead of the callers that wait, even if their queue is full. */
+  async connectFirst(): Promise<Connection> {
+    return this.#connectionOf(await this.#take(true))
   }
 
   /** Returns a client on one of the pool's connections. Other callers can use that again after `share`. */
@@ -97,17 +112,30 @@ export class ConnectionPool implements PostgresPool {
     })
   }
 
-  async #take(): Promise<Session> {
+  async #takeWhenRoom(): Promise<Session> {
+    const deadline = systemClock.monotonic() + this.#roomWaitMs
+    for (;;) {
+      try {
+        return await this.#take()
+      } catch (error) {
+        if (!isServerFull(error)) throw error
+        if (systemClock.monotonic() >= deadline) throw new ServerFull(error)
+      }
+      await systemClock.sleep(roomRetryMs, this.#ended.signal)
+    }
+  }
+
+  async #take(isUrgent = false): Promise<Session> {
     if (!this.servers.current) await this.servers.find()
     if (this.#ended.signal.aborted) throw new DatastoreError('the connection pool is closed')
     const { waiting } = this.#pool.use
-    if (waiting >= this.#waitersMax)
+    if (waiting >= this.#waitersMax && !isUrgent)
       throw new NoFreeConnection(`the queue for datastore connections is full (${waiting} waiting)`)
     const answersBefore = this.#answers
     for (;;) {
       const route = this.servers.current
       try {
-        return await this.#pool.take()
+        return await this.#pool.take(isUrgent)
       } catch (error) {
         const failure = this.#toError(error, this.#answers > answersBefore)
         if (!(failure instanceof DatastoreAway && (await this.servers.replaces(route, error)))) throw failure
@@ -117,10 +145,13 @@ export class ConnectionPool implements PostgresPool {
 
   #connectionOf(session: Session): Connection {
     const giveBack = (isBroken: boolean) => {
+      // A listening session would pass its test on a former primary, and hear nothing there.
+      if (isReadOnly(connection.failure)) this.#pool.retireAll()
       this.#pool.giveBack(session, isBroken)
       if (isBroken) this.servers.doubt()
     }
-    return new Connection(session, () => this.#answers++, giveBack)
+    const connection: Connection = new Connection(session, () => this.#answers++, giveBack)
+    return connection
   }
 
   async #readLoad(): Promise<number> {

@@ -78,6 +78,8 @@ const answerGraceMs = 1000
 export class Database {
   /** For single statements. Errors are {DatastoreAway} or {DatastoreError}. */
   readonly primary: Kysely<Tables>
+  /** Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats. */
+  readonly urgent: Kysely<Tables>
   /** For single statements that accept older data. Same as `primary` without a replica. */
   readonly replica: Kysely<Tables>
   /** The primary without the gate, for statements that need no tables or that create them. */
@@ -100,6 +102,11 @@ export class Database {
     this.#gatedPool = gated(this.#pool, this.gate)
     this.ungated = createKysely(this.#pool)
     this.primary = createKysely(this.#gatedPool)
+    this.urgent = createKysely({
+      options: {},
+      connect: () => this.#gatedPool.connectFirst(),
+      end: async () => {},
+    })
     // Stamps show whether the replica is ours, but not whether it is whole.
     this.replica = readUrl ? createKysely(gated(this.#replicaPool, new Gate())) : this.primary
   }
@@ -112,6 +119,15 @@ export class Database {
   /** Keeps one connection to the primary and one to the replica open until `stop`. Others are open only under load. */
   keepOne(): void {
     for (const pool of new Set([this.#pool, this.#replicaPool])) pool.keepOne()
+  }
+
+  /**
+   * Lets statements wait while the primary is full and this pool has no connection, as long as they would wait for a
+   * further one. Then they throw {ServerFull}.
+   */
+  waitForRoom(): void {
+    const { connectionTimeoutMillis = 0, query_timeout = 0 } = sessionConfig(primaryOf(this.#options))
+    this.#pool.waitForRoom(connectionTimeoutMillis + query_timeout)
   }
 
   /** Returns a client for notifications, on a connection of the primary's pool. */
@@ -165,6 +181,22 @@ export class Database {
     }
     using _hidden = hideVariables()
     return make({ ...session, ...clientConfig(route, socket), ...own }, socket)
+  }
+
+  /**
+   * Runs `work` on one connection of the pool, without the gate. The connection is closed afterwards, so `work` may change
+   * the settings of its session.
+   * @param timeoutMs  time that the client waits for each statement; the server's own limits stay
+   */
+  async withSession<T>(timeoutMs: number, work: (db: Kysely<Tables>) => Promise<T>): Promise<T> {
+    const connection = await this.#pool.connect()
+    connection.timeoutMs = timeoutMs
+    const scope = new TransactionScope(connection)
+    try {
+      return await scope.run(() => work(createKysely(scope)))
+    } finally {
+      connection.release(true)
+    }
   }
 
   /** Open connections stay, and new ones use the new passwords. The URLs must differ in nothing else. */

@@ -69,6 +69,13 @@ export class DatastoreError extends TroopError {
 /** The server answers, but all connections of this node are in use. */
 export class NoFreeConnection extends DatastoreError {}
 
+/** A process has waited in vain for its first connection. */
+export class ServerFull extends NoFreeConnection {
+  constructor(cause?: unknown) {
+    super('the datastore has no connection left', cause)
+  }
+}
+
 /** SQLSTATEs of a server that has too much to do, or of a node that was too slow for it. */
 const busyStates: ReadonlySet<string | undefined> = new Set([
   '57014', // query_canceled: statement_timeout
@@ -133,6 +140,9 @@ export class MigrationFailed extends TroopError {
     super('migration-failed', message, options)
   }
 }
+
+/** Another session has held the lock for migrations, or a table, for too long. A later attempt can succeed. */
+export class MigrationBlocked extends MigrationFailed {}
 
 /** The datastore contains rows that only newer versions can serve. */
 export class DatastoreTooNew extends TroopError {

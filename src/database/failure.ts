@@ -58,14 +58,20 @@ export function isUnavailable(error: unknown): boolean {
 
 /** Returns true if a login has failed for a limit of the server, the database, the role or a pooler. */
 export function isServerFull(error: unknown): boolean {
+  if (error instanceof DatastoreAway) return isServerFull(error.cause)
+  if (error instanceof AggregateError) return error.errors.some(isServerFull)
   const sqlState = sqlStateOf(error)
   return sqlState === '53300' || (sqlState === '08P01' && !poolerLoginTexts.test(describeError(error)))
 }
 
 /** Returns true if the connection must not be used again. */
 export function endsConnection(error: unknown): boolean {
-  // 25006: a demoted primary still answers reads. A new connection may reach the new primary.
-  return sqlStateOf(error) === '25006' || !refusesStatement(error)
+  return isReadOnly(error) || !refusesStatement(error)
+}
+
+/** A demoted primary still answers reads, and refuses only writes. A new connection may reach the new primary. */
+export function isReadOnly(error: unknown): boolean {
+  return sqlStateOf(error) === '25006'
 }
 
 /**

@@ -29,7 +29,18 @@ export class GatedPool implements PostgresPool {
   }
 
   async connect(): Promise<Connection> {
-    const connection = await this.#pool.connect()
+    return this.#gated(await this.#pool.connect())
+  }
+
+  async connectFirst(): Promise<Connection> {
+    return this.#gated(await this.#pool.connectFirst())
+  }
+
+  end(): Promise<void> {
+    return this.#pool.end()
+  }
+
+  #gated(connection: Connection): Connection {
     // The inspection uses the same connection, since the pool may have no other.
     const ungated = () => createKysely(new TransactionScope({ query: connection.queryUngated }))
     connection.passGate = (text, send) =>
@@ -38,10 +49,6 @@ export class GatedPool implements PostgresPool {
         send: (fingerprint) => send(guardOf(fingerprint, this.#scopeOf(text))),
       })
     return connection
-  }
-
-  end(): Promise<void> {
-    return this.#pool.end()
   }
 
   /** Logged writes come in transactions. Other statements need no triggers, and only see to it that a loss is noticed. */

@@ -23,12 +23,17 @@ interface Events {
   closed: [error: unknown]
 }
 
+/** Names the session in pg_stat_activity. */
+const rename = `select set_config('application_name', current_setting('application_name') || ' listener', false)`
+
 export class ListeningClient extends EventEmitter<Events> {
   readonly #deps: ListeningClientDeps
   readonly #listener: SessionListener
   /** Undefined after `share`. */
   #held: Connection | undefined
   #hasAnswered = false
+  /** True from the moment that LISTEN is sent, unless it fails. */
+  #isSubscribed = false
 
   /** @param session  taken from the pool; `share` gives it back */
   constructor(session: Session, deps: ListeningClientDeps) {
@@ -51,12 +56,8 @@ export class ListeningClient extends EventEmitter<Events> {
     session.on('notification', this.#onNotification).on('drain', this.#onAnswer)
   }
 
-  /** The session is open already, and only gets its name for pg_stat_activity. */
-  async connect(): Promise<void> {
-    await this.query(
-      `select set_config('application_name', current_setting('application_name') || ' listener', false)`,
-    )
-  }
+  /** The session is open already. */
+  async connect(): Promise<void> {}
 
   /** Lets other callers use the session. */
   share(): void {
@@ -64,9 +65,9 @@ export class ListeningClient extends EventEmitter<Events> {
     this.#held = undefined
   }
 
-  /** After `share`, pg-listen sends only checks. A session that is in use, or has answered since the last one, needs none. */
+  /** pg-listen sends LISTEN, and then only checks. A session that is in use, or has answered since the last check, needs none. */
   async query(text: string): Promise<void> {
-    if (this.#held) return void (await this.#held.query(text))
+    if (this.#held && text.startsWith('LISTEN')) return this.#subscribe(this.#held, text)
     const { pool, connectionOf } = this.#deps
     const { session } = this.#listener
     if (!this.#hasAnswered && pool.takeIfIdle(session)) {
@@ -78,7 +79,18 @@ export class ListeningClient extends EventEmitter<Events> {
 
   async end(): Promise<void> {
     this.#listener.session.off('notification', this.#onNotification).off('drain', this.#onAnswer)
-    this.#deps.pool.removeListener(this.#listener)
+    this.#deps.pool.removeListener(this.#listener, this.#isSubscribed)
+  }
+
+  /** Both statements share a transaction, so a LISTEN that fails leaves the session as it was. */
+  async #subscribe(connection: Connection, listen: string): Promise<void> {
+    this.#isSubscribed = true
+    try {
+      await connection.query(`${rename}; ${listen}`)
+    } catch (error) {
+      this.#isSubscribed = false
+      throw error
+    }
   }
 
   readonly #onNotification = (notification: pg.Notification): void => {

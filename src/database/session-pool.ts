@@ -76,6 +76,8 @@ export class SessionPool {
   /** The last one is lent first, so that surplus sessions stay unused and are closed. */
   readonly #idle: { readonly session: Session; readonly timer: Timer }[] = []
   readonly #waiters = new Set<Waiter>()
+  /** The waiters that are served first. */
+  readonly #urgent = new Set<Waiter>()
   readonly #listeners = new Set<SessionListener>()
   /** For each listening session that is lent. */
   readonly #busyTimers = new Map<Session, Timer>()
@@ -103,10 +105,13 @@ export class SessionPool {
     return { inUse: this.size - idle, idle, waiting: this.#waiters.size - withOpening }
   }
 
-  /** @throws {WaitTimeout} or the error of pg if the session that was opened for this caller fails */
-  async take(): Promise<Session> {
+  /**
+   * @param isUrgent  goes ahead of the other callers that wait
+   * @throws {WaitTimeout} or the error of pg if the session that was opened for this caller fails
+   */
+  async take(isUrgent = false): Promise<Session> {
     const session = this.#idle.at(-1)?.session
-    return session ? this.#lend(session) : this.#wait()
+    return session ? this.#lend(session) : this.#wait(isUrgent)
   }
 
   /** Takes a certain session. Returns false if it is not idle. */
@@ -132,12 +137,16 @@ export class SessionPool {
     this.#lend(listener.session)
   }
 
-  /** Closes the session as soon as it is free, since the server would go on sending notifications. */
-  removeListener(listener: SessionListener): void {
+  /** @param isSubscribed  closes the session as soon as it is free, since the server would go on sending notifications */
+  removeListener(listener: SessionListener, isSubscribed: boolean): void {
     const { session } = listener
     if (!this.#listeners.delete(listener) || this.#listens(session)) return
-    this.#retired.add(session)
-    if (this.#isIdle(session)) this.#close(session)
+    if (isSubscribed) this.#retire(session)
+  }
+
+  /** Closes each session as soon as it is free, also a listening one. New sessions may reach another server. */
+  retireAll(): void {
+    for (const session of [...this.#sessions]) this.#retire(session)
   }
 
   /** Keeps `count` sessions open while they are unused. Opens missing ones once; a failure shows in `size`. */
@@ -153,7 +162,7 @@ export class SessionPool {
     return this.#ended.promise
   }
 
-  #wait(): Promise<Session> {
+  #wait(isUrgent: boolean): Promise<Session> {
     const { promise, resolve, reject } = Promise.withResolvers<Session>()
     const { waitMs, fullWaitMs = 0 } = this.#options
     const giveUp = () => {
@@ -168,6 +177,7 @@ export class SessionPool {
     })
     const waiter = { resolve, reject, timer }
     this.#waiters.add(waiter)
+    if (isUrgent) this.#urgent.add(waiter)
     this.#proceed()
     return promise
   }
@@ -175,6 +185,7 @@ export class SessionPool {
   #dismiss(waiter: Waiter): void {
     waiter.timer.cancel()
     this.#waiters.delete(waiter)
+    this.#urgent.delete(waiter)
     if (this.#waiters.size > 0) return
     this.#patience?.cancel()
     this.#patience = undefined
@@ -250,6 +261,11 @@ export class SessionPool {
     this.#close(session, ...idle.filter((one) => !this.#listens(one)))
   }
 
+  #retire(session: Session): void {
+    this.#retired.add(session)
+    if (this.#isIdle(session)) this.#close(session)
+  }
+
   #lose(session: Session, error: unknown): void {
     if (this.#isIdle(session)) this.#options.onIdleLost(error)
     this.#endListening(session, error)
@@ -278,12 +294,12 @@ export class SessionPool {
   #offer(session: Session): void {
     if (!this.#sessions.has(session)) return
     this.#unwatchBusy(session)
-    const [waiter] = this.#waiters
-    if (waiter) {
+    const [waiter] = this.#urgent.size > 0 ? this.#urgent : this.#waiters
+    if (this.#retired.has(session) || (this.#ended && !waiter)) {
+      this.#close(session)
+    } else if (waiter) {
       this.#dismiss(waiter)
       waiter.resolve(this.#lend(session))
-    } else if (this.#ended || (this.#retired.has(session) && !this.#listens(session))) {
-      this.#close(session)
     } else {
       this.#enterIdle(session)
     }

@@ -1,6 +1,7 @@
 // The pool of a node, which listens and runs statements on one connection.
 import { expect } from 'chai'
 import { sql } from 'kysely'
+import { PostgresRegistry } from '../../src/cluster/membership/postgres-registry.ts'
 import type { Database } from '../../src/database/database.ts'
 import type { Subscription } from '../../src/event-log/notification-listener.ts'
 import { postgresSubscription } from '../../src/event-log/postgres-subscription.ts'
@@ -95,6 +96,47 @@ describe('one connection of a node', () => {
     expect(database.pools().primary).to.deep.equal({ inUse: 1, idle: 0, waiting: 2 })
     await Promise.all(calls)
   })
+
+  it('sends a heartbeat ahead of a full queue of statements', async () => {
+    await listen(1)
+    const commit = await hold()
+    let answered = 0
+    const reads = Array.from({ length: 300 }, () => readPid().then(() => answered++))
+    await Promise.any(reads.map((read) => read.then(() => Promise.reject(), String)))
+    const heartbeat = new PostgresRegistry(database).heartbeat('one', 1, 1).then(() => answered)
+    await commit()
+    expect(await heartbeat).to.equal(0)
+    await Promise.allSettled(reads)
+  })
+
+  it('keeps its connection, under the same name, if the server rejects LISTEN', async () => {
+    await listen(4)
+    await subscription.close()
+    await until(async () => (await backends()).every((row) => row.application_name === 'troop'))
+    const client = await database.listeningClient()
+    const before = await backends()
+    expect(await client.query('LISTEN ""').catch((error) => error.sqlState)).to.equal('42601')
+    await client.end()
+    client.share()
+    const pid = await readPid()
+    expect(before).to.deep.include({ pid, application_name: 'troop' })
+    expect(await backends()).to.deep.include({ pid, application_name: 'troop' })
+  })
+
+  for (const state of ['idle', 'in use']) {
+    it(`closes the listening connection that is ${state} when another one finds the server read-only @slow`, async () => {
+      await listen(4)
+      const commit = await hold()
+      const write = async (trx: Database['primary']) => {
+        if (state === 'idle') await commit()
+        await sql`set transaction read only; delete from nodes`.execute(trx)
+      }
+      const error = await database.transaction(write, { actor: null }).catch((error) => error)
+      expect(error.sqlState).to.equal('25006')
+      await commit()
+      await subscription.ended
+    })
+  }
 
   it('opens a connection beside a long transaction, and closes it although single statements go on @slow', async () => {
     await listen(4)

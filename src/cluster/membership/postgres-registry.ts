@@ -57,7 +57,7 @@ export class PostgresRegistry implements Registry {
         (select json_build_object('id', id, 'secret', secret) from cluster) as credentials
       from (select position, digest from events order by position desc limit 1) head
       left join nodes node on node.name = ${name}`
-    const [row] = (await query.execute(this.#database.primary)).rows
+    const [row] = (await query.execute(this.#database.urgent)).rows
     if (!row) throw new DatastoreError('the log is empty: its genesis event is missing')
     return row
   }
