@@ -36,7 +36,8 @@ const finalConditions: ReadonlySet<string> = new Set(['denied', 'read-only', 'fu
 export class WaitingRoom {
   readonly #options: WaitingRoomOptions
   readonly #servers = new CleanupStack()
-  readonly #sinceMs: number
+  /** The first failed attempt of the present wait. The steps before it may have taken any time. */
+  #sinceMs: number | undefined
   #opened: Promise<void> | undefined
   #reason: string | undefined
   /** Probes need no token, so they learn no address and no user of Postgres. */
@@ -44,7 +45,6 @@ export class WaitingRoom {
 
   constructor(options: WaitingRoomOptions) {
     this.#options = options
-    this.#sinceMs = options.services.clock.monotonic()
   }
 
   /** Undefined unless the node waits. */
@@ -61,6 +61,7 @@ export class WaitingRoom {
   async wait({ error, obstacle, isCatchingUp }: Delay): Promise<void> {
     const { config, foreground, services } = this.#options
     const isLimited = !foreground || config.strict_start
+    this.#sinceMs ??= services.clock.monotonic()
     const isOver = isLimited && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
     const needsPerson = error instanceof DatastoreUnusable && finalConditions.has(error.condition)
     const isFinal = error instanceof LoginRefused || needsPerson || config.strict_start
@@ -94,6 +95,7 @@ export class WaitingRoom {
 
   /** Probes are answered until `stop`, since the rest of the start takes time. */
   endWait(): void {
+    this.#sinceMs = undefined
     this.#reason = undefined
     this.#publicReason = 'the node starts'
   }
