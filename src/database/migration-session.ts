@@ -2,7 +2,7 @@
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import { DatastoreError, MigrationFailed, WaitInterrupted } from './errors.ts'
+import { DatastoreError, MigrationBlocked, WaitInterrupted } from './errors.ts'
 import { setConfig } from './session-settings.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: whatever tables the caller's kysely knows, none are used here
@@ -58,7 +58,7 @@ export async function exclusively<T>(
     const done = await tryExclusively(db, act)
     if (done) return done.value
     if (clock.monotonic() > deadline) {
-      throw new MigrationFailed(
+      throw new MigrationBlocked(
         `another node has been migrating the datastore for more than ${waitMs / 60_000} minutes`,
         { hint: 'see pg_locks and pg_stat_activity for the session that holds the advisory lock' },
       )
@@ -101,14 +101,16 @@ async function lockHolder(db: AnyDatabase): Promise<string | undefined> {
  * meanwhile, so that other nodes do not fill the pauses with attempts of their own.
  *
  * @param trx  from `exclusively`
- * @throws {MigrationFailed} with the blocking session, after `waitMs`
+ * @throws {MigrationBlocked} with the blocking session, after `waitMs`
  */
 export async function whenUnlocked<T>(
   trx: AnyDatabase,
   { clock, signal, onBlocked }: WaitOptions,
   change: () => Promise<T>,
 ): Promise<T> {
-  await sql`savepoint attempt`.execute(trx)
+  // The pauses are idle time of the transaction, and a migration may compute between its statements.
+  const patience = setConfig({ idle_in_transaction_session_timeout: waitMs }, 'transaction')
+  await sql.raw(`${patience}; savepoint attempt`).execute(trx)
   const deadline = clock.monotonic() + waitMs
   let reported: string | undefined
   for (;;) {
@@ -121,7 +123,7 @@ export async function whenUnlocked<T>(
       if (await cancelBuild(trx)) continue
       const blocker = await oldestUser(trx)
       if (clock.monotonic() > deadline) {
-        throw new MigrationFailed(
+        throw new MigrationBlocked(
           `session ${blocker} has held tables of troop for more than ${waitMs / 60_000} minutes`,
           {
             cause: error,

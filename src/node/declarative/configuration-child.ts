@@ -7,7 +7,7 @@ import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import { Database } from '../../database/database.ts'
 import { neededMigrations, ownModules } from '../../database/migrate.ts'
 import { GatewayConfiguration } from '../../declarative/configuration.ts'
-import { type ConfigurationService, serviceOf } from '../../declarative/configuration-service.ts'
+import { type Ask, type ConfigurationService, serviceOf } from '../../declarative/configuration-service.ts'
 import { ChangeLog } from '../../history/change-log.ts'
 import { rewindBy } from '../../history/past.ts'
 import { UndoPlanner } from '../../history/undo-planner.ts'
@@ -19,6 +19,7 @@ import { PostgresStore } from '../../store/postgres-store.ts'
 import { readConfiguredRows } from '../host/copy-export.ts'
 import { pluginTypes, shippedParts } from '../host/plugins.ts'
 import { workingDirAt } from '../host/working-dir.ts'
+import { encodeError } from './child-errors.ts'
 import type { ChildMethods, ConfigurationSetup } from './configuration-processes.ts'
 
 async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
@@ -27,6 +28,7 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
   const needed = () => neededMigrations(ownModules)
   const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger, needed })
+  connection.waitForRoom()
   const store = new PostgresStore(connection)
   const changeLog = new ChangeLog(connection, setup.retention)
   const rewind = rewindBy({ changeLog, model })
@@ -40,16 +42,17 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
 // Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8 flags.
 flushCompileCache()
 
-const { promise: service, resolve } = Promise.withResolvers<ConfigurationService>()
+const { promise: opened, resolve } = Promise.withResolvers<ConfigurationService>()
+const ask = <T>(call: Ask<T>) => opened.then(call).catch((error) => Promise.reject(encodeError(error)))
 const methods: ChildMethods = {
   open: (setup) => resolve(open(setup)),
-  plan: async (...args) => (await service).plan(...args),
-  apply: async (...args) => (await service).apply(...args),
-  undo: async (...args) => (await service).undo(...args),
-  export: async (...args) => (await service).export(...args),
-  exportCopy: async (...args) => (await service).exportCopy(...args),
-  exportApis: async () => (await service).exportApis(),
-  errorFields: async (...args) => (await service).errorFields(...args),
+  plan: (...args) => ask((service) => service.plan(...args)),
+  apply: (...args) => ask((service) => service.apply(...args)),
+  undo: (...args) => ask((service) => service.undo(...args)),
+  export: (...args) => ask((service) => service.export(...args)),
+  exportCopy: (...args) => ask((service) => service.exportCopy(...args)),
+  exportApis: () => ask((service) => service.exportApis()),
+  errorFields: (...args) => ask((service) => service.errorFields(...args)),
 }
 new ThreadRpc(portOf(process), methods, ({ message }) => new Error(message))
 

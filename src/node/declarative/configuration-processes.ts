@@ -2,7 +2,6 @@
 // and the memory is gone with the process. A thread would share the node's flags, so V8 would use all cores for its garbage.
 import { type ChildProcess, fork } from 'node:child_process'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
-import { TroopError } from '../../base/errors.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { DatabaseOptions } from '../../database/database.ts'
 import { OutcomeUnknown } from '../../database/errors.ts'
@@ -11,6 +10,7 @@ import type { Retention } from '../../event-log/log-pruner.ts'
 import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
 import type { PluginVersions } from '../../plugin-api/plugin-loader.ts'
 import { WorkerFailed } from '../host/errors.ts'
+import { decodeError } from './child-errors.ts'
 
 export interface ConfigurationSetup {
   readonly database: DatabaseOptions
@@ -90,9 +90,7 @@ class ConfigurationProcess {
     this.#process = child
     child.on('error', this.#ended.resolve)
     child.on('close', (code, signal) => this.#ended.resolve(new Error(signal ?? `code ${code}`)))
-    const rpc = new ThreadRpc<ChildMethods>(portOf(child), {}, ({ code, message, hint }) =>
-      code === undefined ? new Error(message) : new TroopError(code, message, { hint }),
-    )
+    const rpc = new ThreadRpc<ChildMethods>(portOf(child), {}, decodeError)
     // Calls after the end fail as well, which `rpc.abort` would not see to.
     const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
     rpc.notify('open', setup)

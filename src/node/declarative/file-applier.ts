@@ -4,6 +4,7 @@ import type { LogView } from '../../admin/server/log-view.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
+import { ServerFull } from '../../database/errors.ts'
 import { asOutage } from '../../database/outage.ts'
 import { readAppliedFile } from '../../declarative/applied-file.ts'
 import { charactersOf, createRun, type RunApart } from '../../declarative/configuration-service.ts'
@@ -86,7 +87,7 @@ export class FileApplier {
     const files = await this.#watch.next(signal)
     while (files && !signal.aborted) {
       try {
-        const omitted = await this.#apply(files)
+        const omitted = await this.#apply(files, true)
         this.follow()
         return omitted
       } catch (error) {
@@ -148,10 +149,11 @@ export class FileApplier {
   }
 
   /**
+   * @param isStart  the node serves nobody yet, so it does the work itself if Postgres has no connection for a process
    * @returns  what was left out
    * @throws {FilesRefused} {DatastoreAway}
    */
-  async #apply(watched: readonly NamedFile[]): Promise<readonly string[]> {
+  async #apply(watched: readonly NamedFile[], isStart = false): Promise<readonly string[]> {
     const { plugins, store, node, reading, services, runApart } = this.#options
     const { clock, random } = services
     const files = [...watched, ...inlineFiles(this.#options.text)]
@@ -162,13 +164,14 @@ export class FileApplier {
       .digest('hex')
     this.#digest = digest
     const model = new GatewayModel({ plugins: plugins(), clock, random })
-    const run = createRun({ model, clock, random, store, runApart })
+    let run = createRun({ model, clock, random, store, runApart })
     const characters = charactersOf(request.files)
     for (let attempt = 1; ; attempt++) {
       const before = await readAppliedFile(store)
       const apply = run(characters, (service) => service.apply(request, actor, { before, digest, node }))
       const applied = await apply.catch((error) => {
         if (codeOf(error) !== 'datastore-error' || attempt >= refusalsMax) throw error
+        if (isStart && error instanceof ServerFull) run = createRun({ model, clock, random, store })
       })
       if (applied?.written) {
         const { report, written } = applied

@@ -8,10 +8,10 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Config } from '../../config/config.ts'
 import { recordAgreement } from '../../database/agreement.ts'
-import { Database, type DatabaseOptions } from '../../database/database.ts'
+import type { Database, DatabaseOptions } from '../../database/database.ts'
 import { addressesOf, primaryOf } from '../../database/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
-import { isBusy } from '../../database/errors.ts'
+import { isBusy, MigrationBlocked } from '../../database/errors.ts'
 import { asRefusalOfWrites } from '../../database/gate.ts'
 import { inspect } from '../../database/inspection.ts'
 import {
@@ -128,7 +128,7 @@ export async function requireOwnVersion(database: Database, plugins: readonly Pl
 }
 
 /**
- * Runs pending migrations, one node at a time. Without any, it takes no lock and opens no pool of its own.
+ * Runs pending migrations, one node at a time and on one connection. Without any, it takes no lock.
  * @param report  called with a line for each module and each migration
  * @throws {DatastoreUnusable} before any change, if the datastore is half restored or would not be ours
  */
@@ -154,11 +154,23 @@ export async function migrateDatastore(
       await inspectBeforeMigrating(database.ungated, modules, clock, progress, signal),
     )
     if (schema === null) await createSchema(database.ungated, placement)
-    // Of the nodes that start together, all but the first find the work done, and need no further connection.
+    // Of the nodes that start together, all but the first find the work done, and keep their connection.
     if (await mayHavePending(database, modules))
       await runMigrations(database, modules, services, progress, signal)
   }
   await reportKongTables(database, placement, logger, report)
+}
+
+/** Like `migrateDatastore`, but waits for other sessions without a limit. A long migration must not end the nodes behind it. */
+export const migratePatiently: typeof migrateDatastore = async (database, plugins, services, ...rest) => {
+  for (;;) {
+    try {
+      return await migrateDatastore(database, plugins, services, ...rest)
+    } catch (error) {
+      if (!(error instanceof MigrationBlocked)) throw error
+      services.logger.warn('waiting for the datastore', { reason: error.message, hint: error.hint })
+    }
+  }
 }
 
 /**
@@ -190,20 +202,14 @@ function reportProgress(report: (line: string) => void, logger: Logger): Migrati
 async function runMigrations(
   database: Database,
   modules: readonly MigrationModule[],
-  { clock, logger }: SystemServices,
+  { clock }: SystemServices,
   progress: MigrationReport,
   signal?: AbortSignal,
 ): Promise<void> {
-  const patient = new Database(
-    { ...database.options, poolSize: 1, queryTimeoutMs: migrationStatementMs },
-    { logger },
-  )
   try {
-    await migrateUp(patient.primary, modules, clock, progress, signal)
+    await database.withSession(migrationStatementMs, (db) => migrateUp(db, modules, clock, progress, signal))
   } catch (error) {
     // A restore in one transaction is invisible until it commits, and has then created the same tables.
     if (codeOf(error) !== 'migration-failed' || (await mayHavePending(database, modules))) throw error
-  } finally {
-    await patient.stop()
   }
 }

@@ -6,7 +6,7 @@ import { PluginHosts } from '../admin/plugin-hosts.ts'
 import { WaitingRoom } from '../admin/waiting-room.ts'
 import { LogIndexer } from '../agent/log-indexer.ts'
 import { Sweeper } from '../agent/sweeper.ts'
-import { migrateDatastore, requireOwnVersion } from '../host/datastore.ts'
+import { migrateDatastore, migratePatiently, requireOwnVersion } from '../host/datastore.ts'
 import { entitiesOf, reportMissingPlugins, requirePlugins, requireRoutePlugins } from '../host/plugins.ts'
 import { HistoryReach } from '../metrics/history-reach.ts'
 import { byEntity } from '../workers/row-writer.ts'
@@ -71,7 +71,8 @@ function prepareToJoin(launched: WithWorkers): Joined {
 async function prepareDatastore(node: Joined): Promise<void> {
   const { options, setup, agent } = node
   const { plugins, pluginFailures: failures } = setup
-  await migrateDatastore(node.database, plugins, node.services, options.report, node.life.interruption)
+  const migrate = options.foreground && !setup.config.strict_start ? migratePatiently : migrateDatastore
+  await migrate(node.database, plugins, node.services, options.report, node.life.interruption)
   if (setup.config.strict_start) await requirePlugins(plugins, agent.store)
   else await reportMissingPlugins({ plugins, failures }, agent.store, options.report)
 }
