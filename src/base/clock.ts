@@ -28,9 +28,9 @@ export const systemClock: Clock = {
     return seconds * 1e3 + nanoseconds / 1e6
   },
   after(delayMs, call) {
-    const timeout = setTimeout(call, delayMs)
-    timeout.unref()
-    return { cancel: () => clearTimeout(timeout) }
+    const timeout = setTimeout(call, wholeMs(delayMs)).unref()
+    // Without `ref`, Node keeps the emptied list of the timer, and wakes the thread when that list is due.
+    return { cancel: () => clearTimeout(timeout.ref()) }
   },
   sleep(delayMs, signal) {
     return new Promise((resolve) => {
@@ -45,6 +45,14 @@ export const systemClock: Clock = {
       signal?.addEventListener('abort', done, { once: true })
     })
   },
+}
+
+/**
+ * Node cuts the fractions off a timer's start and delay, so the timer can fire 2 ms early. A delay with a fraction is the
+ * rest of the time until a deadline, and an early call would only set another timer.
+ */
+function wholeMs(delayMs: number): number {
+  return Number.isInteger(delayMs) ? delayMs : Math.ceil(delayMs) + 1
 }
 
 /**
