@@ -12,14 +12,17 @@ export interface SecretFiles {
   readonly faults: readonly ConfigIssue[]
 }
 
+const fileSettings = settingsList.flatMap(([property, setting]) =>
+  setting.type === 'secret-file' ? [{ property, holds: setting.holds as SettingName }] : [],
+)
+
 /** Lists the files that are set, with the setting that each one fills. */
 export function listSecretFiles(
   values: Values,
 ): { property: SettingName; holds: SettingName; path: string }[] {
-  return settingsList.flatMap(([property, setting]) => {
+  return fileSettings.flatMap(({ property, holds }) => {
     const path = values[property] as string | undefined
-    if (setting.type !== 'secret-file' || path === undefined) return []
-    return [{ property, holds: setting.holds as SettingName, path }]
+    return path === undefined ? [] : [{ property, holds, path }]
   })
 }
 

@@ -6,12 +6,13 @@
 // program exits. The file says where its holder runs, so that other processes know whether its ids and ports are theirs.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { constants, type FileHandle, open, readFile, readlink, rm, stat } from 'node:fs/promises'
+import type { BigIntStats } from 'node:fs'
+import { constants, type FileHandle, open, readFile, readlink, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { codeOf, TroopError } from '../errors.ts'
 import type { Logger } from '../logs/logger.ts'
 import { ifExists } from './if-exists.ts'
-import { sameFile } from './process.ts'
+import { isAt } from './process.ts'
 
 /** The holder of a lock, as seen from this process. */
 export interface LockHolder {
@@ -30,11 +31,13 @@ const attemptsMax = 50
 export class ContainerLock {
   readonly #path: string
   readonly #handle: FileHandle
+  readonly #file: BigIntStats
   readonly #unsupported: string | undefined
 
-  private constructor(path: string, handle: FileHandle, unsupported: string | undefined) {
+  private constructor(path: string, handle: FileHandle, file: BigIntStats, unsupported: string | undefined) {
     this.#path = path
     this.#handle = handle
+    this.#file = file
     this.#unsupported = unsupported
   }
 
@@ -56,12 +59,13 @@ export class ContainerLock {
     let lock: ContainerLock | undefined
     try {
       const outcome = await flock(handle, 'exclusive')
+      const file = await handle.stat({ bigint: true })
       // The last holder may have removed the file since it was opened.
-      if (outcome === 'taken' || !(await isAt(path, handle))) return undefined
+      if (outcome === 'taken' || !(await isAt(path, file))) return undefined
       if (isWritable) {
         await handle.truncate()
         await handle.writeFile(`${(await ownPlace()).join('\n')}\n`)
-        lock = new ContainerLock(path, handle, outcome === 'locked' ? undefined : outcome.unsupported)
+        lock = new ContainerLock(path, handle, file, outcome === 'locked' ? undefined : outcome.unsupported)
       } else await rm(path)
       return lock
     } finally {
@@ -82,7 +86,7 @@ export class ContainerLock {
 
   /** False once the file has been deleted or replaced. */
   isInPlace(): Promise<boolean> {
-    return isAt(this.#path, this.#handle)
+    return isAt(this.#path, this.#file)
   }
 
   /** Leaves the lock to the child processes that have inherited it. Without any, the lock is free. */
@@ -133,11 +137,6 @@ async function openOrCreate(path: string): Promise<{ handle: FileHandle; isWrita
     if (!handle) throw error
     return { handle, isWritable: false }
   }
-}
-
-async function isAt(path: string, handle: FileHandle): Promise<boolean> {
-  const there = await stat(path, { bigint: true }).catch(() => undefined)
-  return there !== undefined && sameFile(there, await handle.stat({ bigint: true }))
 }
 
 /** Does not wait. The flags and the silent exit code 1 of a conflict are the same in util-linux and BusyBox. */

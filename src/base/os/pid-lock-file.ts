@@ -1,11 +1,11 @@
 // A lock between processes that see each other: a file with the owner's pid. It is valid while that process runs and
 // keeps the file open, so a crash needs no cleanup. It does not hold across containers; container-lock.ts does.
 import type { BigIntStats } from 'node:fs'
-import { type FileHandle, link, open, rename, rm, stat } from 'node:fs/promises'
+import { type FileHandle, link, open, rename, rm } from 'node:fs/promises'
 import { codeOf, TroopError } from '../errors.ts'
 import type { Random } from '../random.ts'
 import { ifExists } from './if-exists.ts'
-import { hasOpenForWriting, isRunning, sameFile } from './process.ts'
+import { hasOpenForWriting, isAt, isRunning } from './process.ts'
 
 /** After that many changes of the owner during an attempt, the lock counts as taken. */
 const attemptsMax = 10
@@ -46,9 +46,8 @@ export class PidLockFile {
   }
 
   /** False once the file has been deleted or replaced. */
-  async isInPlace(): Promise<boolean> {
-    const there = await stat(this.#path, { bigint: true }).catch(() => undefined)
-    return there !== undefined && sameFile(there, this.#file)
+  isInPlace(): Promise<boolean> {
+    return isAt(this.#path, this.#file)
   }
 
   /** Keeps a file that another process has put there since. */
@@ -109,8 +108,7 @@ async function look(path: string): Promise<{ readonly claimant: number | undefin
     const claimant = await claimantIn(await handle.readFile('utf8'), file)
     if (claimant !== undefined) return { claimant }
     // The open handle prevents reuse of the inode.
-    const there = await stat(path, { bigint: true }).catch(() => undefined)
-    return there && sameFile(there, file) ? { claimant } : undefined
+    return (await isAt(path, file)) ? { claimant } : undefined
   } finally {
     await handle.close()
   }

@@ -73,6 +73,12 @@ export function sameFile(a: BigIntStats, b: BigIntStats): boolean {
   return a.ino === b.ino && a.dev === b.dev
 }
 
+/** False once the file at `path` has been deleted or replaced. */
+export async function isAt(path: string, file: BigIntStats): Promise<boolean> {
+  const there = await stat(path, { bigint: true }).catch(() => undefined)
+  return there !== undefined && sameFile(there, file)
+}
+
 /** Totals since the thread's start. */
 export interface ThreadTimes {
   readonly ranMs: number

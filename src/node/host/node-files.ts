@@ -5,7 +5,6 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { ContainerLock } from '../../base/os/container-lock.ts'
-import { ifExists } from '../../base/os/if-exists.ts'
 import type { PidLockFile } from '../../base/os/pid-lock-file.ts'
 import { syncFolder } from '../../base/os/sync-folder.ts'
 import type { Random } from '../../base/random.ts'
@@ -125,8 +124,13 @@ export class NodeFiles implements Seal {
   /** @throws {NodeRunning} {NodeElsewhere} if another node has taken the directory, whose files then stay */
   async #restore(logger: Logger): Promise<void> {
     const { path, pidFile, controlFile } = this.#dir
-    const [hasLock, hasPidFile] = [await this.#lock.isInPlace(), await this.#pidFile.isInPlace()]
-    if (hasLock && hasPidFile && (await ifExists(stat(controlFile)))) return
+    // Checks that run together wake this thread once.
+    const [hasLock, hasPidFile, hasControlFile] = await Promise.all([
+      this.#lock.isInPlace(),
+      this.#pidFile.isInPlace(),
+      stat(controlFile).catch(() => undefined),
+    ])
+    if (hasLock && hasPidFile && hasControlFile) return
     if (!hasLock) {
       await mkdir(path, { recursive: true })
       const lost = this.#lock
