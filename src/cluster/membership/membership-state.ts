@@ -121,7 +121,7 @@ export class MembershipState {
     this.#applied = applied
     this.#name = self.name
     this.#gossip = new GossipQueue(profile)
-    this.#redials = new RedialSchedule(profile, random)
+    this.#redials = new RedialSchedule(profile, random, () => this.timeoutMultiplier)
     this.#detector = new FailureDetector({ profile, random, now, members: this.#memberSource() })
     this.#nextSyncAt = now
     this.#nextSweepAt = now + sweepIntervalMs
@@ -146,6 +146,11 @@ export class MembershipState {
   findDeparted(name: string): Member | undefined {
     const entry = this.#table.get(name)
     return entry?.state === 'left' && entry.by === name ? memberOf(entry) : undefined
+  }
+
+  /** Multiplies the timeouts of probes and dials. It is 1 for a healthy node, and more for one that is slow itself. */
+  get timeoutMultiplier(): number {
+    return this.#detector.timeoutMultiplier
   }
 
   /** Time of the next `tick`. A later call counts as lag of this node. */
@@ -310,7 +315,7 @@ export class MembershipState {
    * this node, which would multiply its timeouts. A tick that was overdue before stays so.
    */
   #findNextDueAt(now: number): number {
-    const dueAt = Math.min(this.#detector.nextDueAt, this.#redials.nextDueAt(), this.#nextSweepAt)
+    const dueAt = Math.min(this.#detector.nextDueAt, this.#redials.nextDueAt(now), this.#nextSweepAt)
     return Math.max(dueAt, Math.min(now, this.#nextDueAt))
   }
 

@@ -50,7 +50,7 @@ const probesKept = 64
 /** From the same site to other continents, and beyond for late acks. */
 const roundTripBoundsMs = [0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000]
 
-/** Dials take milliseconds within a site. */
+/** Dials take milliseconds within a site. A node that is slow itself waits longer. */
 const dialTimeoutMs = 3000
 
 export class Membership {
@@ -201,7 +201,8 @@ export class Membership {
     const address = parseAddress(text)
     try {
       if (!address) throw new TypeError(`${text} is no address`)
-      await transport.dial(address, dialTimeoutMs, life > 0 ? { name, life } : { name })
+      const timeoutMs = dialTimeoutMs * (this.#state?.timeoutMultiplier ?? 1)
+      await transport.dial(address, timeoutMs, life > 0 ? { name, life } : { name })
     } catch (error) {
       logger.debug('member not connected', { member: name, address: text, error })
       const refused = codeOf(error) === 'nothing-listens'

@@ -1,21 +1,33 @@
-// Schedules dials to members without a connection, with exponential backoff.
+// Schedules dials to members without a connection, with exponential backoff, and a few at a time.
+//
+// A handshake costs both sides CPU time, and is wasted if it ends after the dial's timeout. If each node of a starved
+// crowd dialled all others at once, every handshake would end too late, in each round of redials.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Random } from '../../base/random.ts'
 import type { Profile } from './profile.ts'
+import { shuffle } from './shuffle.ts'
 
 interface Redial {
-  attempt: number
+  readonly attempt: number
   nextAt: number
+  /** Set while a dial runs: it holds up other dials until this time. */
+  busyUntil?: number
 }
+
+/** Dials that a healthy node runs at once. Higher connects a large cluster sooner, and a starved one later or never. */
+const dialsAtOnce = 8
 
 export class RedialSchedule {
   readonly #profile: Profile
   readonly #random: Random
+  readonly #slowness: () => number
   readonly #redials = new Map<string, Redial>()
 
-  constructor(profile: Profile, random: Random) {
+  /** @param slowness  1 for a healthy node. A slower one runs fewer dials at once, and waits longer for each. */
+  constructor(profile: Profile, random: Random, slowness: () => number) {
     this.#profile = profile
     this.#random = random
+    this.#slowness = slowness
   }
 
   /** Schedules the first dial at once, unless one is scheduled or running. */
@@ -25,7 +37,7 @@ export class RedialSchedule {
 
   /** Ignores the backoff, e.g. because a witness request waits for the result. */
   dialNow(name: string, now: number): void {
-    this.#redials.set(name, { attempt: this.#redials.get(name)?.attempt ?? 0, nextAt: now })
+    this.#redials.set(name, { attempt: 0, ...this.#redials.get(name), nextAt: now })
   }
 
   failed(name: string, now: number): void {
@@ -39,18 +51,39 @@ export class RedialSchedule {
     this.#redials.delete(name)
   }
 
-  /** Returns the members to dial now. Each is due again after its dial failed, or after dialLimitMs without a result. */
+  /**
+   * Returns the members to dial now. Each is due again after its dial failed, or after dialLimitMs without a result.
+   * A dial holds up others only as long as a probe may take, since a host that is gone never answers.
+   */
   due(now: number): string[] {
-    const due: string[] = []
-    for (const [name, redial] of this.#redials) {
-      if (redial.nextAt > now) continue
-      due.push(name)
-      redial.nextAt = now + this.#profile.dialLimitMs
-    }
-    return due
+    const room = this.#room(now)
+    if (room <= 0) return []
+    const waiting = [...this.#redials].filter(([, { nextAt }]) => nextAt <= now)
+    // In random order, since nodes that start together would otherwise all dial the same member.
+    const ordered = waiting.length > room ? shuffle(waiting, this.#random).sort(byAttempts) : waiting
+    return ordered.slice(0, room).map(([name, redial]) => {
+      redial.nextAt = now + this.#profile.dialLimitMs * this.#slowness()
+      redial.busyUntil = now + this.#profile.probeTimeoutMs * this.#slowness()
+      return name
+    })
   }
 
-  nextDueAt(): number {
-    return Math.min(...[...this.#redials.values()].map(({ nextAt }) => nextAt))
+  nextDueAt(now: number): number {
+    const nextAt = Math.min(...[...this.#redials.values()].map(({ nextAt }) => nextAt))
+    return this.#room(now) > 0 ? nextAt : Math.max(nextAt, Math.min(...this.#busyUntil(now)))
   }
+
+  /** Returns the number of dials that may begin now. */
+  #room(now: number): number {
+    return Math.ceil(dialsAtOnce / this.#slowness()) - this.#busyUntil(now).length
+  }
+
+  #busyUntil(now: number): number[] {
+    return [...this.#redials.values()].flatMap(({ busyUntil = now }) => (busyUntil > now ? busyUntil : []))
+  }
+}
+
+/** A member whose connection has just ended comes before members that have been unreachable for long. */
+function byAttempts([, one]: [string, Redial], [, other]: [string, Redial]): number {
+  return one.attempt - other.attempt
 }

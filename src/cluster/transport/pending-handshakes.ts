@@ -4,14 +4,14 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { canonicalHost, formatAddress } from '../../base/net/address.ts'
 
 /**
- * Time from the first packet to a valid hello, which takes three round trips. Higher tolerates slower links, and lets
- * unauthenticated connections occupy slots for longer.
+ * Time from the first packet to a valid hello, which takes three round trips. Higher tolerates slower links and starved
+ * nodes, and lets unauthenticated connections occupy slots for longer.
  */
-const graceMs = 3000
+const graceMs = 10_000
 
 /**
  * If all slots are taken, the oldest connection is closed, not the newest. A node authenticates within milliseconds,
- * so an attacker would need ten thousand connections per second to keep it out, instead of 64 in three seconds.
+ * so an attacker would need ten thousand connections per second to keep it out, instead of 64 in ten seconds.
  */
 const placesMax = 64
 

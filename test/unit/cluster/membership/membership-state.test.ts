@@ -222,6 +222,48 @@ describe('the membership state', () => {
       expect(members.connected(a, 6).events).to.deep.equal([{ kind: 'joined', member: members.get('a') }])
     })
 
+    describe('with a crowd of unknown nodes', () => {
+      const crowd = Array.from({ length: 30 }, (_, i) => peer(`node-${i}`, 11))
+      const rows = crowd.map((one) => row(one))
+      const namesOf = ({ dial }: MembershipEffects) => dial.map(({ name }) => name)
+
+      it('dials eight at once, and another one for each result', () => {
+        const members = fresh()
+        const [first, second, ...rest] = members.reconcile(rows, 11, 5).dial
+        expect(rest).to.have.length(6)
+        expect(members.connected(first!, 6).dial).to.have.length(1)
+        expect(members.dialRefused(second!.name, 7).dial).to.have.length(1)
+      })
+
+      it('dials in another order than a node that has started with it', () => {
+        const [one, other] = [fresh(3), fresh(4)].map((members) => namesOf(members.reconcile(rows, 11, 5)))
+        expect(one).not.to.have.members(other!)
+      })
+
+      it('dials one at a time while it is starved', () => {
+        const members = fresh()
+        members.tick(2000)
+        expect(members.reconcile(rows, 11, 2000).dial).to.have.length(1)
+        expect(members.tick(2100).dial).to.deep.equal([])
+      })
+
+      it('reaches all within a second although no dial gets an answer', () => {
+        const members = fresh()
+        const dialled = namesOf(members.reconcile(rows, 11, 0))
+        while (members.nextDueAt < 1000) dialled.push(...namesOf(members.tick(members.nextDueAt)))
+        expect(dialled).to.have.members(crowd.map(({ name }) => name))
+      })
+
+      it('dials a member whose connection has just ended before members that have not answered', () => {
+        const members = joined()
+        members.reconcile(rows, 11, 5)
+        for (const { name } of crowd) members.dialUnanswered(name, 6)
+        const [running] = members.tick(260).dial
+        expect(members.connectionLost('a', 261).dial).to.deep.equal([])
+        expect(members.dialUnanswered(running!.name, 262).dial).to.deep.equal([a])
+      })
+    })
+
     it('never reports an unreachable node as alive or joined', () => {
       const members = fresh()
       const events = [...members.reconcile([row(a)], 1, 5).events]
@@ -277,11 +319,11 @@ describe('the membership state', () => {
   })
 })
 
-function fresh(): MembershipState {
+function fresh(seed = 3): MembershipState {
   return new MembershipState({
     self: me,
     profile: profiles.lan,
-    random: seededRandom(3),
+    random: seededRandom(seed),
     now: 0,
     applied: () => 20,
   })

@@ -14,7 +14,9 @@ describe('membership', () => {
   /** A node that takes part, connected with `other`, and what it says to it. */
   const make = () => {
     const clock = new ManualClock()
-    const transport = { introduce() {}, dial: () => new Promise(() => {}) } as unknown as Transport
+    const dialTimeoutsMs: number[] = []
+    const dial = (_address: unknown, timeoutMs: number) => new Promise(() => dialTimeoutsMs.push(timeoutMs))
+    const transport = { introduce() {}, dial } as unknown as Transport
     const membership = new Membership({
       ...{ transport, profile: profiles.lan, clock, random: systemRandom, logger: silentLogger },
       progress: () => undefined,
@@ -33,7 +35,7 @@ describe('membership', () => {
     membership.enter(self(1))
     membership.onConnected(other)
     hear({ kind: 'sync', answer: false })
-    return { membership, clock, said, hear, closings }
+    return { membership, clock, said, hear, closings, dialTimeoutsMs }
   }
 
   it('measures the round trips of its probes only', () => {
@@ -58,6 +60,16 @@ describe('membership', () => {
     membership.enter({ ...self(10), name: 'renamed' })
     membership.stop()
     expect(membership.counters.get('syncs')).to.equal(syncs)
+  })
+
+  it('waits longer for a dial after other members have found it slow', () => {
+    const { membership, hear, dialTimeoutsMs } = make()
+    const register = (name: string) =>
+      membership.reconcile([{ ...self(1), name, status: 'alive', expired: false, silentMs: 0 }], 0)
+    register('first')
+    hear({ kind: 'gossip', rumours: [{ ...self(1), incarnation: 0, state: 'suspect', by: 'other' }] })
+    register('second')
+    expect(dialTimeoutsMs).to.deep.equal([3000, 6000])
   })
 
   it('closes the connection of a member that has failed', () => {
