@@ -38,7 +38,7 @@ import { separateCopy } from './membership/copied-datastore.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { JoinBatcher } from './membership/join-batcher.ts'
 import { isJoin, nodeChanges } from './membership/joins.ts'
-import type { Member, Place } from './membership/member.ts'
+import { type Member, placeOf } from './membership/member.ts'
 import { Membership, membershipMethod } from './membership/membership.ts'
 import type { MembershipCounters } from './membership/membership-state.ts'
 import type { Progress } from './membership/message.ts'
@@ -180,7 +180,7 @@ export class Cluster {
     this.#membership = this.#makeMembership()
     this.#registrar = new NodeRegistrar({ registry, transport, rename, clock, logger })
     this.#registrySync = this.#makeRegistrySync()
-    const place = () => this.#place()
+    const place = () => placeOf(this.name, this.members())
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
     this.#returns = new ReturnRecorder({ registry, self: () => this.name, place, clock, logger })
     this.propagation = new Propagation(clock)
@@ -693,13 +693,6 @@ export class Cluster {
       copy: this.#options.copyState(),
       uptimeMs: Math.round(clock.monotonic() - this.#startedAtMs),
     }
-  }
-
-  #place(): Place {
-    const names = this.members().flatMap(({ name, status }) =>
-      status === 'left' || status === 'failed' ? [] : name,
-    )
-    return { members: names.length, rank: Math.max(0, names.indexOf(this.name)) }
   }
 
   async #leave(): Promise<void> {

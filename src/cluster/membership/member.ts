@@ -67,10 +67,16 @@ function rank(state: MemberState): number {
   return memberStates.indexOf(state)
 }
 
-/** A node's place among the members that have not left. Nodes take turns by it, without a message. */
+/** A node's place among the members that run. Nodes take turns by it, without a message. */
 export interface Place {
   /** With this node. */
   readonly members: number
   /** From 0, by name. */
   readonly rank: number
+}
+
+/** @param members  sorted by name */
+export function placeOf(self: string, members: readonly Pick<Member, 'name' | 'status'>[]): Place {
+  const names = members.flatMap(({ name, status }) => (status === 'left' || status === 'failed' ? [] : name))
+  return { members: names.length, rank: Math.max(0, names.indexOf(self)) }
 }

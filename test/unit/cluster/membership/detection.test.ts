@@ -110,6 +110,12 @@ describe('failure detection', () => {
     })
   })
 
+  it('finds a starved member that is killed within 1.5 s although there is no witness', () => {
+    const world = starved(1, 2)
+    world.seen.length = 0
+    expect(Math.max(...failureDelays(world, 'n1', () => world.kill('n1'), 20_000))).to.be.below(1500)
+  })
+
   it('finds the hang of a starved member within 21 s, and as soon as ever once it has recovered', () => {
     for (const [recoveryMs, limitMs] of [
       [0, 21_000],
@@ -224,9 +230,9 @@ function failures(world: World) {
   )
 }
 
-/** Five members, of which n1 has just stood still eight times for three seconds. */
-function starved(seed: number): World {
-  const world = cluster(5, { seed })
+/** A cluster in which n1 has just stood still eight times for three seconds. */
+function starved(seed: number, size = 5): World {
+  const world = cluster(size, { seed })
   for (let i = 0; i < 8; i++) world.at(4000 * i, () => world.pause('n1', 3000))
   world.run(32_000)
   return world

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { memberStates, type Rumour, supersedes } from '../../../../src/cluster/membership/member.ts'
+import { memberStates, placeOf, type Rumour, supersedes } from '../../../../src/cluster/membership/member.ts'
 import { MemberTable } from '../../../../src/cluster/membership/member-table.ts'
 
 const rumour = fc.record({
@@ -71,5 +71,13 @@ describe('the order of rumours', () => {
     ]
     expect(new Set(different).size).to.equal(different.length)
     expect(view({ incarnation: 1 }, b)).not.to.equal(view({}, { ...b, incarnation: 1 }))
+  })
+})
+
+describe('the place of a node', () => {
+  it('counts neither members that have failed nor members that have left', () => {
+    const statuses = ['failed', 'alive', 'left', 'leaving', 'alive'] as const
+    const members = statuses.map((status, i) => ({ name: `n${i}`, status }))
+    expect(placeOf('n4', members)).to.deep.equal({ members: 3, rank: 2 })
   })
 })

@@ -229,15 +229,15 @@ describe('the membership state', () => {
 
       it('dials eight at once, and another one for each result', () => {
         const members = fresh()
-        const [first, second, ...rest] = members.reconcile(rows, 11, 5).dial
+        const [first = '', second = '', ...rest] = namesOf(members.reconcile(rows, 11, 5))
         expect(rest).to.have.length(6)
-        expect(members.connected(first!, 6).dial).to.have.length(1)
-        expect(members.dialRefused(second!.name, 7).dial).to.have.length(1)
+        expect(members.connected(peer(first, 11), 6).dial).to.have.length(1)
+        expect(members.dialRefused(second, 7).dial).to.have.length(1)
       })
 
       it('dials in another order than a node that has started with it', () => {
-        const [one, other] = [fresh(3), fresh(4)].map((members) => namesOf(members.reconcile(rows, 11, 5)))
-        expect(one).not.to.have.members(other!)
+        const firstDials = (seed: number) => namesOf(fresh(seed).reconcile(rows, 11, 5))
+        expect(firstDials(3)).not.to.have.members(firstDials(4))
       })
 
       it('dials one at a time while it is starved', () => {
@@ -258,9 +258,9 @@ describe('the membership state', () => {
         const members = joined()
         members.reconcile(rows, 11, 5)
         for (const { name } of crowd) members.dialUnanswered(name, 6)
-        const [running] = members.tick(260).dial
+        const [running = ''] = namesOf(members.tick(260))
         expect(members.connectionLost('a', 261).dial).to.deep.equal([])
-        expect(members.dialUnanswered(running!.name, 262).dial).to.deep.equal([a])
+        expect(members.dialUnanswered(running, 262).dial).to.deep.equal([a])
       })
     })
 
