@@ -17,7 +17,7 @@ describe("the fleet benchmark's check for stale responses", () => {
 
   it('tells the state from before a write from the new state and from a failure', () => {
     const outcomes = (write: Acknowledged) =>
-      [204, 401, 404, 503, undefined].map((status) => judge(write, status))
+      [204, 401, 404, 503, 'ECONNRESET'].map((status) => judge(write, status))
     expect(outcomes(route)).to.deep.equal(['right', 'failed', 'stale', 'failed', 'failed'])
     expect(outcomes(revocation)).to.deep.equal(['stale', 'right', 'failed', 'failed', 'failed'])
   })

@@ -1,5 +1,6 @@
 // The writes and requests that go on during the faults. Each write is checked on every node as soon as it is acknowledged.
 import { systemClock } from '../../../src/base/clock.ts'
+import { codeOf } from '../../../src/base/errors.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeProcess } from '../../support/node-process.ts'
 import { type Acknowledged, judge, Ledger } from './ledger.ts'
@@ -9,12 +10,14 @@ import type { Stage } from './stage.ts'
 const writePauseMs = 250
 const visitPauseMs = 1000
 
-const noCounts = { requests: 0, failedRequests: 0, stale: 0, writes: 0, failedWrites: 0 }
+const noCounts = { requests: 0, stale: 0, writes: 0, failedWrites: 0 }
 
 export class Clients {
   readonly ledger = new Ledger()
   /** Describes each stale response. */
   readonly staleResponses: string[] = []
+  /** For each failed request, its status or the reason that it got no response. */
+  readonly failures: string[] = []
   readonly #stage: Stage
   readonly #names = new Map<NodeProcess, string>()
   #counts = { ...noCounts }
@@ -109,17 +112,19 @@ export class Clients {
     const status = await this.#request(node, target)
     const outcome = judge(write, status)
     // A request to a node that was ended meanwhile may fail.
-    if (outcome === 'failed' && this.#stage.serving.has(node)) this.#counts.failedRequests++
+    if (outcome === 'failed' && this.#stage.serving.has(node)) this.failures.push(String(status))
     if (outcome !== 'stale') return
     this.#counts.stale++
     this.staleResponses.push(`${name} answered ${target} with ${status}`)
   }
 
-  /** Returns the status, or undefined if there was no response. */
-  async #request(node: NodeProcess, target: string): Promise<number | undefined> {
-    const response = await this.#stage.ask(node.proxy, target).catch(() => undefined)
+  /** Returns the status, or the reason that there was no response. */
+  #request(node: NodeProcess, target: string): Promise<number | string> {
     this.#counts.requests++
-    return response?.status
+    return this.#stage.ask(node.proxy, target).then(
+      ({ status }) => status,
+      (error) => codeOf(error) ?? 'timeout',
+    )
   }
 
   async #onAll(act: (node: NodeProcess) => Promise<unknown>): Promise<void> {

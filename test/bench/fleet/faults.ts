@@ -69,7 +69,8 @@ async function runFault(stage: Stage, clients: Clients, fault: Fault, plan: Faul
   const isWhole = (await stage.formed()) && (await clients.confirmedByAll())
   const wholeMs = systemClock.monotonic()
   await systemClock.sleep(plan.calmMs)
-  const { requests, failedRequests, stale, writes, failedWrites } = clients.takeCounts()
+  const { requests, stale, writes, failedWrites } = clients.takeCounts()
+  const failedRequests = tally(clients.failures.splice(0))
   const [firstStale] = clients.staleResponses.splice(0)
   const connections = Math.max(0, ...stage.monitor.takeConnections())
   const lost = await findLost(stage, [...clients.ledger.writes])
@@ -91,6 +92,12 @@ async function runFault(stage: Stage, clients: Clients, fault: Fault, plan: Faul
     ],
     breaches: breaches.filter((breach) => breach !== false),
   }
+}
+
+/** Returns e.g. `3 × 503, 1 × timeout`. */
+function tally(kinds: readonly string[]): string {
+  const groups = [...Map.groupBy(kinds, (kind) => kind)]
+  return groups.map(([kind, { length }]) => `${length} × ${kind}`).join(', ') || '0'
 }
 
 async function killThird(stage: Stage, { outageMs }: FaultsPlan): Promise<readonly string[]> {

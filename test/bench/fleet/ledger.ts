@@ -22,7 +22,7 @@ export class Ledger {
 }
 
 /** Judges the response to a request that was sent after the write was acknowledged. */
-export function judge({ kind }: Acknowledged, status: number | undefined): 'right' | 'stale' | 'failed' {
+export function judge({ kind }: Acknowledged, status: number | string): 'right' | 'stale' | 'failed' {
   if (status === statuses[kind].after) return 'right'
   return status === statuses[kind].before ? 'stale' : 'failed'
 }
