@@ -1,5 +1,6 @@
 // Changes that some packages need to work, or to stay small, in a bundle.
 import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { Plugin } from 'esbuild'
 import { keepClassNames } from './class-names.ts'
 
@@ -30,6 +31,18 @@ const listOclifNames: Plugin = {
   },
 }
 
+/** `accepts` brings an older copy of Koa's table of media types. It needs the table only for file extensions, so Koa's will do. */
+const shareMediaTypes: Plugin = {
+  name: 'share-media-types',
+  setup(build) {
+    build.onResolve({ filter: /^mime-types$/ }, ({ path, kind, resolveDir }) =>
+      resolveDir.endsWith('accepts')
+        ? build.resolve(path, { kind, resolveDir: join(resolveDir, '..', 'koa') })
+        : undefined,
+    )
+  },
+}
+
 /** Packages have no folder in a bundle, so they cannot find their files by `__dirname`. */
 const rewriteFiles: Plugin = {
   name: 'rewrite-files',
@@ -44,4 +57,9 @@ const rewriteFiles: Plugin = {
   },
 }
 
-export const packagePatches: readonly Plugin[] = [importHttpLazily, listOclifNames, rewriteFiles]
+export const packagePatches: readonly Plugin[] = [
+  importHttpLazily,
+  listOclifNames,
+  shareMediaTypes,
+  rewriteFiles,
+]

@@ -64,6 +64,10 @@ describe('npm package', () => {
         .and.include((await read(`node_modules/${name}/LICENSE`)).trim())
   })
 
+  it('has one table of media types in its bundle', async () => {
+    expect((await read('dist/LICENSES')).match(/^mime-db \d/gm)).to.have.length(1)
+  })
+
   it('offers its exports, with the names of their classes', async () => {
     const script = `
       const [{ Refusal }, testing] = [await import('troop'), await import('troop/testing')]
