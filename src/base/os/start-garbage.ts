@@ -1,4 +1,4 @@
-// Loading modules leaves 15 to 35 MB of garbage in a thread, and V8 keeps its pages for as long as little else is
+// Loading modules leaves 5 to 35 MB of garbage in a thread, and V8 keeps its pages for as long as little else is
 // allocated. So a thread collects it once, when it has nothing else to do. A worker does the same after a burst of bodies.
 import { getHeapStatistics } from 'node:v8'
 import type { Clock } from '../clock.ts'
