@@ -9,7 +9,8 @@ const queryCanceled = '57014'
 export function asOutage(error: unknown): unknown {
   const code = codeOf(error)
   if (code === 'datastore-away' || code === 'outcome-unknown') return error
-  if (isBusy(error)) return new DatastoreAway(error, 'the datastore is too busy')
+  // A node that has not reached its own write in time is still reading the log, or loading its tables.
+  if (isBusy(error) || code === 'not-reached') return new DatastoreAway(error, 'the datastore is too busy')
   if (error instanceof MigrationFailed) return isInterruption(error.cause) ? asOutage(error.cause) : undefined
   return asRefusalOfWrites(error)
 }

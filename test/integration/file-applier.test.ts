@@ -254,6 +254,17 @@ describe('files that a node applies', () => {
     expect([count, (await logger.next('files applied')).create]).to.deep.equal([3, 1])
   })
 
+  it('delay the start for over a minute until this node has them, if the node may wait', async () => {
+    const waits: string[] = []
+    let publications = 0
+    const { applier } = await prepare('one', fileOf('a'), store, () => {
+      if (waits.length === 0) throw new NotReached(2, 1, 5000)
+      publications++
+    })
+    await applier.start(async (error) => void waits.push((error as Error).message))
+    expect([waits, publications]).to.deep.equal([['the datastore is too busy'], 1])
+  })
+
   it('wait for a datastore that is away, unless the node starts @slow', async () => {
     let isAway = true
     let failures = 0
