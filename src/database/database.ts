@@ -78,7 +78,7 @@ const answerGraceMs = 1000
 export class Database {
   /** For single statements. Errors are {DatastoreAway} or {DatastoreError}. */
   readonly primary: Kysely<Tables>
-  /** Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats. */
+  /** Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats and reads of the head. */
   readonly urgent: Kysely<Tables>
   /** For single statements that accept older data. Same as `primary` without a replica. */
   readonly replica: Kysely<Tables>

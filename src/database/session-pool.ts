@@ -314,8 +314,9 @@ export class SessionPool {
     this.#idle.sort((a, b) => rank(a.session) - rank(b.session))
   }
 
+  /** Sessions that are opening do not count: a full pooler lets them wait, and would give this one's place to another client. */
   #review(session: Session): void {
-    if (this.size > this.#warm && !this.#listens(session)) this.#close(session)
+    if (this.size - this.#opening.size > this.#warm && !this.#listens(session)) this.#close(session)
     else void this.#test(session)
   }
 

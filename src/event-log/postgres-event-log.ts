@@ -48,7 +48,7 @@ export class PostgresEventLog implements EventLog, PrunableLog {
   async head(): Promise<Stamp> {
     const query = sql<Stamp>`
       select position, encode(digest, 'hex') as digest from events order by position desc limit 1`
-    const [head] = (await query.execute(this.#database.primary)).rows
+    const [head] = (await query.execute(this.#database.urgent)).rows
     if (!head) throw new DatastoreError('the log is empty: its genesis event is missing')
     return head
   }

@@ -4,9 +4,12 @@ import { sql } from 'kysely'
 import { PostgresRegistry } from '../../src/cluster/membership/postgres-registry.ts'
 import type { Database } from '../../src/database/database.ts'
 import type { Subscription } from '../../src/event-log/notification-listener.ts'
+import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import { postgresSubscription } from '../../src/event-log/postgres-subscription.ts'
+import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
+import { TcpProxy } from '../support/tcp-proxy.ts'
 
 describe('one connection of a node', () => {
   let test: TestDatabase
@@ -30,7 +33,7 @@ describe('one connection of a node', () => {
   })
 
   afterEach(async () => {
-    await subscription.close()
+    await subscription?.close()
     await database.stop()
     await until(async () => (await backends()).length === 0)
   })
@@ -97,15 +100,17 @@ describe('one connection of a node', () => {
     await Promise.all(calls)
   })
 
-  it('sends a heartbeat ahead of a full queue of statements', async () => {
+  it('sends a heartbeat and a read of the head ahead of a full queue of statements', async () => {
     await listen(1)
     const commit = await hold()
     let answered = 0
     const reads = Array.from({ length: 300 }, () => readPid().then(() => answered++))
     await Promise.any(reads.map((read) => read.then(() => Promise.reject(), String)))
     const heartbeat = new PostgresRegistry(database).heartbeat('one', 1, 1).then(() => answered)
+    const head = new PostgresEventLog(database).head().then(() => answered)
+    const answeredBefore = Promise.all([heartbeat, head]).catch(String)
     await commit()
-    expect(await heartbeat).to.equal(0)
+    expect(await answeredBefore).to.deep.equal([0, 0])
     await Promise.allSettled(reads)
   })
 
@@ -179,6 +184,28 @@ describe('one connection of a node', () => {
     const answer = await waiting
     await test.query(`alter role "${user}" login`)
     expect(answer).to.equal((await backends())[0].pid)
+  })
+
+  it('keeps the open connection while a further login hangs, as at a full pooler @slow', async () => {
+    const proxy = await TcpProxy.to(test.host, test.port)
+    await test.query(`alter role "${user}" connection limit 4`)
+    database = openDatabase(test, { user, password: 'node', port: proxy.port, ...patientDatabase })
+    database.keepOne()
+    const [pid, commit] = [await readPid(), await hold()]
+    const logins = proxy.connections
+    let isTested = false
+    proxy.onRequest = (data, wire) => {
+      if (data.includes('application_name')) wire.dropAll()
+      isTested ||= data.includes('select\0')
+    }
+    const waiting = readPid()
+    await until(() => proxy.connections > logins)
+    await commit()
+    await waiting
+    await until(async () => isTested || (await backends()).length === 0)
+    const left = await backends()
+    await Promise.all([database.stop(), proxy.stop()])
+    expect(left).to.deep.equal([{ pid, application_name: 'troop' }])
   })
 
   it('keeps the listening connection when another one breaks @slow', async () => {
