@@ -115,17 +115,14 @@ describe('one connection of a node', () => {
   })
 
   it('keeps its connection, under the same name, if the server rejects LISTEN', async () => {
-    await listen(4)
-    await subscription.close()
-    await until(async () => (await backends()).every((row) => row.application_name === 'troop'))
+    database = openDatabase(test, { user, password: 'node', poolSize: 1, ...patientDatabase })
+    const pid = await readPid()
     const client = await database.listeningClient()
-    const before = await backends()
     expect(await client.query('LISTEN ""').catch((error) => error.sqlState)).to.equal('42601')
     await client.end()
     client.share()
-    const pid = await readPid()
-    expect(before).to.deep.include({ pid, application_name: 'troop' })
-    expect(await backends()).to.deep.include({ pid, application_name: 'troop' })
+    expect(await readPid()).to.equal(pid)
+    expect(await backends()).to.deep.equal([{ pid, application_name: 'troop' }])
   })
 
   for (const state of ['idle', 'in use']) {
@@ -188,18 +185,16 @@ describe('one connection of a node', () => {
 
   it('keeps the open connection while a further login hangs, as at a full pooler @slow', async () => {
     const proxy = await TcpProxy.to(test.host, test.port)
-    await test.query(`alter role "${user}" connection limit 4`)
+    let isTested = false
+    proxy.onRequest = (data, wire) => {
+      if (proxy.connections > 1 && data.includes('application_name')) wire.dropAll()
+      isTested ||= data.includes('select\0')
+    }
     database = openDatabase(test, { user, password: 'node', port: proxy.port, ...patientDatabase })
     database.keepOne()
     const [pid, commit] = [await readPid(), await hold()]
-    const logins = proxy.connections
-    let isTested = false
-    proxy.onRequest = (data, wire) => {
-      if (data.includes('application_name')) wire.dropAll()
-      isTested ||= data.includes('select\0')
-    }
     const waiting = readPid()
-    await until(() => proxy.connections > logins)
+    await until(() => proxy.connections > 1)
     await commit()
     await waiting
     await until(async () => isTested || (await backends()).length === 0)
