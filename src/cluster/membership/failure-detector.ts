@@ -207,6 +207,7 @@ export class FailureDetector {
     if (!isSuspectable) return testimonies
     // A port that refuses is no sign of starvation.
     this.#slowMembers.delete(target)
+    this.#suspicions.endPatience(target)
     const helpers = shuffle(this.#members.helpers(), this.#random)
     const questions = this.#witnesses.ask(target, life, helpers, now)
     return [{ kind: 'suspect', name: target, urgent: false }, ...testimonies, ...questions]

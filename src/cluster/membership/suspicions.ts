@@ -6,7 +6,7 @@ interface Suspicion {
   startedAt: number
   readonly accusers: Set<string>
   /** See `SlowMembers`. */
-  readonly patience: number
+  patience: number
 }
 
 export class Suspicions {
@@ -32,6 +32,12 @@ export class Suspicions {
     const suspicion = this.#suspicions.get(name)
     if (suspicion) suspicion.accusers.add(by)
     else this.#suspicions.set(name, { startedAt: now, accusers: new Set([by]), patience })
+  }
+
+  /** Gives a suspected member no more time than usual. */
+  endPatience(name: string): void {
+    const suspicion = this.#suspicions.get(name)
+    if (suspicion) suspicion.patience = 1
   }
 
   clear(name: string): void {

@@ -116,6 +116,15 @@ describe('failure detection', () => {
     expect(Math.max(...failureDelays(world, 'n1', () => world.kill('n1'), 20_000))).to.be.below(1500)
   })
 
+  it('finds a starved member within 1.5 s if it is killed while it is suspected', () => {
+    const world = starved(1, 2)
+    world.pause('n1', 60_000)
+    world.run(3000)
+    expect(world.shown('n0')).to.include('n1 alive')
+    world.seen.length = 0
+    expect(Math.max(...failureDelays(world, 'n1', () => world.kill('n1'), 20_000))).to.be.below(1500)
+  })
+
   it('finds the hang of a starved member within 21 s, and as soon as ever once it has recovered', () => {
     for (const [recoveryMs, limitMs] of [
       [0, 21_000],

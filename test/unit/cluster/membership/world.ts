@@ -115,6 +115,7 @@ export class World {
   kill(name: string): void {
     const process = this.#process(name)
     process.isUp = false
+    process.pausedUntil = 0
     for (const peer of process.connections) this.#breakLater(peer, name, 0.5 + 15 * this.random.fraction())
     process.connections.clear()
   }
