@@ -230,6 +230,7 @@ export class MembershipState {
       for (const row of rows) {
         if (row.name === this.#name) this.#reconcileOwnRow(row)
         else this.#reconcileRow(row, now)
+        this.#redials.recordSilence(row.name, row.silentMs)
       }
       const registered = new Set(rows.map(({ name }) => name))
       for (const entry of [...this.#table.all()]) {

@@ -12,10 +12,18 @@ interface Redial {
   nextAt: number
   /** Set while a dial runs: it holds up other dials until this time. */
   busyUntil?: number
+  /** The member has missed a heartbeat in the datastore, so its host may be gone. */
+  isSilent?: boolean
 }
 
 /** Dials that a healthy node runs at once. Higher connects a large cluster sooner, and a starved one later or never. */
 const dialsAtOnce = 8
+
+/** A member writes a heartbeat every 10 s. */
+const silentAfterMs = 15_000
+
+/** In the order of dials, silence counts as this many failed dials. A silent member may run, so it must get its turn. */
+const attemptsForSilence = 3
 
 export class RedialSchedule {
   readonly #profile: Profile
@@ -41,10 +49,16 @@ export class RedialSchedule {
   }
 
   failed(name: string, now: number): void {
-    const attempt = this.#redials.get(name)?.attempt ?? 0
+    const { attempt = 0, isSilent = false } = this.#redials.get(name) ?? {}
     const { redialFirstMs: initialMs, redialMostMs: maxMs } = this.#profile
     const nextAt = now + backoffMs(attempt, { initialMs, maxMs }, this.#random)
-    this.#redials.set(name, { attempt: attempt + 1, nextAt })
+    this.#redials.set(name, { attempt: attempt + 1, nextAt, isSilent })
+  }
+
+  /** Records the time since a member's last heartbeat in the datastore. */
+  recordSilence(name: string, silentMs: number): void {
+    const redial = this.#redials.get(name)
+    if (redial) redial.isSilent = silentMs > silentAfterMs
   }
 
   delete(name: string): void {
@@ -60,7 +74,7 @@ export class RedialSchedule {
     if (room <= 0) return []
     const waiting = [...this.#redials].filter(([, { nextAt }]) => nextAt <= now)
     // In random order, since nodes that start together would otherwise all dial the same member.
-    const ordered = waiting.length > room ? shuffle(waiting, this.#random).sort(byAttempts) : waiting
+    const ordered = waiting.length > room ? shuffle(waiting, this.#random).sort(byRank) : waiting
     return ordered.slice(0, room).map(([name, redial]) => {
       redial.nextAt = now + this.#profile.dialLimitMs * this.#slowness()
       redial.busyUntil = now + this.#profile.probeTimeoutMs * this.#slowness()
@@ -83,7 +97,11 @@ export class RedialSchedule {
   }
 }
 
-/** A member whose connection has just ended comes before members that have been unreachable for long. */
-function byAttempts([, one]: [string, Redial], [, other]: [string, Redial]): number {
-  return one.attempt - other.attempt
+/** A member that is new, or whose connection has just ended, comes before members that are unreachable or silent. */
+function byRank([, one]: [string, Redial], [, other]: [string, Redial]): number {
+  return rankOf(one) - rankOf(other)
+}
+
+function rankOf({ attempt, isSilent }: Redial): number {
+  return attempt + (isSilent ? attemptsForSilence : 0)
 }

@@ -224,7 +224,8 @@ describe('the membership state', () => {
 
     describe('with a crowd of unknown nodes', () => {
       const crowd = Array.from({ length: 30 }, (_, i) => peer(`node-${i}`, 11))
-      const rows = crowd.map((one) => row(one))
+      const rows = crowd.map((one) => row(one, { silentMs: 60_000 }))
+      const beating = row(a, { silentMs: 0 })
       const namesOf = ({ dial }: MembershipEffects) => dial.map(({ name }) => name)
 
       it('dials eight at once, and another one for each result', () => {
@@ -245,6 +246,21 @@ describe('the membership state', () => {
         members.tick(2000)
         expect(members.reconcile(rows, 11, 2000).dial).to.have.length(1)
         expect(members.tick(2100).dial).to.deep.equal([])
+      })
+
+      it('dials a node that writes heartbeats before the rows of nodes that are long gone', () => {
+        const members = fresh()
+        members.tick(2000)
+        expect(members.reconcile([...rows, beating], 11, 2000).dial).to.deep.equal([a])
+        expect(members.dialUnanswered('a', 2001).dial).to.have.length(1)
+      })
+
+      it('dials a silent node first once it writes a heartbeat again', () => {
+        const members = fresh()
+        members.tick(2000)
+        const [running = ''] = namesOf(members.reconcile([...rows, row(a)], 11, 2000))
+        members.reconcile([...rows, beating], 11, 2001)
+        expect(members.dialUnanswered(running, 2002).dial).to.deep.equal([a])
       })
 
       it('reaches all within a second although no dial gets an answer', () => {
