@@ -10,6 +10,7 @@ describe("the fleet benchmark's check for stale responses", () => {
     const newer = { ...route, name: 'second', lagging: ['b'] }
     ledger.writes.push(route, newer, revocation)
     expect(ledger.owedBy('a', 'route')).to.equal(newer)
+    expect([1, 2].map((age) => ledger.owedBy('a', 'route', age))).to.deep.equal([route, newer])
     expect(ledger.owedBy('b', 'route')).to.equal(route)
     expect(ledger.owedBy('a', 'revocation')).to.equal(revocation)
     expect(ledger.owedBy('b', 'revocation')).to.equal(undefined)

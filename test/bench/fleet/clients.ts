@@ -80,9 +80,12 @@ export class Clients {
 
   /** These requests go on while writes fail, and reach nodes that have started since the last write. */
   async #keepVisiting(): Promise<void> {
-    for (; !this.#isStopped; await systemClock.sleep(visitPauseMs)) {
-      await this.#onAll((node) => this.#visit(node, 'route'))
-      await this.#onAll((node) => this.#visit(node, 'revocation'))
+    for (let round = 0; !this.#isStopped; round++) {
+      // Every other round asks for an older write, which a node could lose in a restart.
+      const age = round % 2 === 0 ? 0 : round
+      await this.#onAll((node) => this.#visit(node, 'route', age))
+      await this.#onAll((node) => this.#visit(node, 'revocation', age))
+      await systemClock.sleep(visitPauseMs)
     }
   }
 
@@ -104,13 +107,14 @@ export class Clients {
     await this.#onAll((node) => this.#visit(node, write.kind))
   }
 
-  async #visit(node: NodeProcess, kind: Acknowledged['kind']): Promise<void> {
+  async #visit(node: NodeProcess, kind: Acknowledged['kind'], age = 0): Promise<void> {
     const name = this.#nameOf(node)
-    const write = name === undefined ? undefined : this.ledger.owedBy(name, kind)
+    const write = name === undefined ? undefined : this.ledger.owedBy(name, kind, age)
     if (!write) return
     const target = kind === 'route' ? `/${write.name}/` : `/guarded?apikey=${write.name}`
     const status = await this.#request(node, target)
     const outcome = judge(write, status)
+    this.#counts.requests++
     // A request to a node that was ended meanwhile may fail.
     if (outcome === 'failed' && this.#stage.serving.has(node)) this.failures.push(String(status))
     if (outcome !== 'stale') return
@@ -120,7 +124,6 @@ export class Clients {
 
   /** Returns the status, or the reason that there was no response. */
   #request(node: NodeProcess, target: string): Promise<number | string> {
-    this.#counts.requests++
     return this.#stage.ask(node.proxy, target).then(
       ({ status }) => status,
       (error) => codeOf(error) ?? 'timeout',

@@ -82,7 +82,7 @@ async function runFault(stage: Stage, clients: Clients, fault: Fault, plan: Faul
     lost.length > 0 && `${lost.length} writes are lost; the first: ${lost[0]?.name}`,
     givenUp.length > 0 && `${givenUp.length} starts gave up; the first: ${givenUp[0]}`,
     !isWhole && 'the cluster did not become whole again',
-    requests === 0 && 'no request was sent',
+    requests === 0 && 'no response was checked',
   ]
   return {
     cells: [

@@ -15,9 +15,13 @@ const statuses = { route: { before: 404, after: 204 }, revocation: { before: 204
 export class Ledger {
   readonly writes: Acknowledged[] = []
 
-  /** Returns the newest write of `kind` that the node must serve, since the write's response did not name it. */
-  owedBy(node: string, kind: Acknowledged['kind']): Acknowledged | undefined {
-    return this.writes.findLast((write) => write.kind === kind && !write.lagging.includes(node))
+  /**
+   * Returns a write of `kind` that the node must serve, since the write's response did not name it.
+   * @param age  0 for the newest write; it wraps around after the oldest
+   */
+  owedBy(node: string, kind: Acknowledged['kind'], age = 0): Acknowledged | undefined {
+    const owed = this.writes.filter((write) => write.kind === kind && !write.lagging.includes(node))
+    return owed.at(-1 - (age % owed.length))
   }
 }
 
