@@ -263,6 +263,7 @@ describe('Admin API', () => {
       for (const [sqlState, message, cause] of [
         ['53100', 'The datastore has no room left on its disk; nothing was changed'],
         ['53200', 'The datastore is too busy; nothing was changed'],
+        ['25P03', 'The datastore is too busy; nothing was changed'],
         [
           '25006',
           'The datastore is read-only: its server is not the primary, or not any more; nothing was changed',

@@ -139,8 +139,11 @@ function untranslatableText(cause: unknown): ErrorResponse {
   return { status: 400, body: { message } }
 }
 
-/** lock_not_available, query_canceled (by a time limit), deadlock_detected, out_of_memory. */
-const busyStates = new Set(['55P03', '57014', '40P01', '53200'])
+/**
+ * lock_not_available, query_canceled (by a time limit), the two time limits of a transaction, deadlock_detected,
+ * insufficient_resources and out_of_memory.
+ */
+const busyStates = new Set(['55P03', '57014', '25P03', '25P04', '40P01', '53000', '53200'])
 
 interface Violation {
   /** Undefined if several attributes together violate the constraint. */
