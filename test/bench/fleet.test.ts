@@ -16,6 +16,13 @@ describe("the fleet benchmark's check for stale responses", () => {
     expect(ledger.owedBy('b', 'revocation')).to.equal(undefined)
   })
 
+  it('holds a node to no key but the newest, since the others are revoked', () => {
+    const ledger = new Ledger()
+    const key: Acknowledged = { kind: 'key', name: 'new', lagging: ['b'] }
+    ledger.writes.push({ ...key, name: 'old', lagging: [] }, key)
+    expect(['a', 'b'].map((node) => ledger.owedBy(node, 'key'))).to.deep.equal([key, undefined])
+  })
+
   it('tells the state from before a write from the new state and from a failure', () => {
     const outcomes = (write: Acknowledged) =>
       [204, 401, 404, 503, 'ECONNRESET'].map((status) => judge(write, status))

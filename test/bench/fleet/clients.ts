@@ -70,9 +70,10 @@ export class Clients {
         paths: [`/${route}/`],
       })
       if (created) await this.#check({ kind: 'route', name: route, lagging: created.lagging })
-      if (!(await this.#write('POST', '/consumers/caller/key-auth', { key }))) continue
-      // Every node caches the key before it is revoked.
-      await this.#onAll((node) => this.#request(node, `/guarded?apikey=${key}`))
+      const issued = await this.#write('POST', '/consumers/caller/key-auth', { key })
+      if (!issued) continue
+      // The check also makes every node cache the key before it is revoked.
+      await this.#check({ kind: 'key', name: key, lagging: issued.lagging })
       const revoked = await this.#write('DELETE', `/consumers/caller/key-auth/${key}`)
       if (revoked) await this.#check({ kind: 'revocation', name: key, lagging: revoked.lagging })
     }

@@ -135,5 +135,5 @@ async function findLost(stage: Stage, writes: readonly Acknowledged[]): Promise<
     return true
   })
   if (!isRead) throw new Error('the routes and keys could not be read from Postgres')
-  return writes.filter(({ kind, name }) => (kind === 'route' ? !stored.has(name) : stored.has(name)))
+  return writes.filter(({ kind, name }) => (stored.has(name) ? kind === 'revocation' : kind === 'route'))
 }

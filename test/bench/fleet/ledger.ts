@@ -1,8 +1,8 @@
 // The acknowledged writes, and what each of them promises about the responses of a node.
 
 export interface Acknowledged {
-  /** A route was created, or a key was revoked. */
-  readonly kind: 'route' | 'revocation'
+  /** A route or a key was created, or a key was revoked. */
+  readonly kind: 'route' | 'key' | 'revocation'
   /** The name of the route, or the key. */
   readonly name: string
   /** The nodes that the response named in `X-Troop-Lagging`. */
@@ -10,7 +10,11 @@ export interface Acknowledged {
 }
 
 /** The status that a request for the write's subject gets before the write, and after it. */
-const statuses = { route: { before: 404, after: 204 }, revocation: { before: 204, after: 401 } }
+const statuses = {
+  route: { before: 404, after: 204 },
+  key: { before: 401, after: 204 },
+  revocation: { before: 204, after: 401 },
+}
 
 export class Ledger {
   readonly writes: Acknowledged[] = []
@@ -20,7 +24,9 @@ export class Ledger {
    * @param age  0 for the newest write; it wraps around after the oldest
    */
   owedBy(node: string, kind: Acknowledged['kind'], age = 0): Acknowledged | undefined {
-    const owed = this.writes.filter((write) => write.kind === kind && !write.lagging.includes(node))
+    const ofKind = this.writes.filter((write) => write.kind === kind)
+    // All keys but the newest may have been revoked since.
+    const owed = (kind === 'key' ? ofKind.slice(-1) : ofKind).filter(({ lagging }) => !lagging.includes(node))
     return owed.at(-1 - (age % owed.length))
   }
 }
