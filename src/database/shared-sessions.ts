@@ -23,8 +23,11 @@ export async function probeSharing(probe: Session, other: Kysely<Tables>): Promi
   try {
     await probe.connect()
     const first = await ownPid()
-    for (let round = 0; round < rounds; round++)
-      if ((await ownPid()) !== first || (await otherPid()) === first) return true
+    for (let round = 0; round < rounds; round++) {
+      // Two statements in a row, since two sessions that take turns would stay with two clients that take turns.
+      if ((await ownPid()) !== first || (await ownPid()) !== first) return true
+      if ((await otherPid()) === first) return true
+    }
     return false
   } finally {
     void probe.close()

@@ -7,6 +7,7 @@ import type { Database } from '../../src/database/database.ts'
 import { LoginRefused } from '../../src/database/errors.ts'
 import { buildLogIndexes } from '../../src/database/log-indexes.ts'
 import { migrateUp, ownModules, requirePostgres15, resetDatabase } from '../../src/database/migrate.ts'
+import { probeSharing } from '../../src/database/shared-sessions.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type Answer, NodeProcess, patientCluster } from '../support/node-process.ts'
@@ -123,6 +124,23 @@ describe('a connection through PgBouncer', () => {
       expect(await database.sharesSessions()).to.equal(shares)
     })
   }
+
+  it('recognizes transaction mode if two sessions take turns, and another client takes one turn', async () => {
+    await open({ default_pool_size: 2, server_round_robin: 1 })
+    await Promise.all([1, 2].map(() => pooler.query('select pg_sleep(0.2)')))
+    await sql`select`.execute(database.ungated)
+    const client = new pg.Client({ ...pooler.address })
+    let statements = 0
+    const probe = {
+      connect: () => client.connect(),
+      close: () => client.end(),
+      async query(text: string) {
+        if (++statements === 2) await pooler.query('select')
+        return client.query(text)
+      },
+    }
+    expect(await probeSharing(probe as never, database.ungated)).to.equal(true)
+  })
 })
 
 describe('nodes behind PgBouncer in transaction mode', function () {
