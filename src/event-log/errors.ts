@@ -10,3 +10,10 @@ export class NotReached extends TroopError {
     )
   }
 }
+
+/** A subscriber refuses a transaction, since it knows that the log had another one at that position. */
+export class OtherHistory extends TroopError {
+  constructor() {
+    super('other-history', 'the log has lost changes that this node has acknowledged')
+  }
+}

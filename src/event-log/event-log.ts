@@ -40,7 +40,7 @@ export interface EventLog {
 
 /** Receives every transaction once and in order. */
 export interface Subscriber {
-  /** Applies a transaction synchronously. Afterwards, no older data is served. */
+  /** Applies a transaction synchronously. Afterwards, no older data is served. @throws {OtherHistory} */
   apply(events: readonly LogEvent[], path: DeliveryPath): void
   /** Called with events before `apply`, if there is time: pushed ones are applied at once. */
   prepare?(events: readonly LogEvent[]): Promise<void>

@@ -8,7 +8,7 @@ import type { Random } from '../base/random.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
 import { isBusy } from '../database/errors.ts'
 import { extendsChain } from './digest.ts'
-import { NotReached } from './errors.ts'
+import { NotReached, OtherHistory } from './errors.ts'
 import { isReset, type LogEvent, transactionsOf } from './event.ts'
 import type { DeliveryPath, EventLog, Page, Subscriber } from './event-log.ts'
 
@@ -358,6 +358,10 @@ export class Follower {
     try {
       this.#deps.subscriber.apply(transaction, path)
     } catch (error) {
+      if (error instanceof OtherHistory) {
+        this.#loadReason = 'other-history'
+        return
+      }
       // The transaction may be half applied, so the caches are unreliable.
       this.#deps.logger.error('transaction not applied', { error, position })
       this.#loadReason = 'apply-failed'

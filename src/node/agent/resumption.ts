@@ -5,6 +5,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { SavedLife } from '../../cluster/delivery/receipts.ts'
+import { OtherHistory } from '../../event-log/errors.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { CopyUnusable } from '../../local-copy/errors.ts'
 import type { LocalCopy } from '../../local-copy/local-copy.ts'
@@ -94,13 +95,13 @@ export class Resumption {
 
   /**
    * Must see each transaction before the copy does.
-   * @throws if it passes the receipt's position in another history, which lacks changes that this node has acknowledged
+   * @throws {OtherHistory} if it passes the receipt's position in another history
    */
   check(events: readonly LogEvent[]): void {
     const owed = this.#owed
     if (!owed || (events.at(-1) as LogEvent).position < owed.position) return
     if (!events.some(({ position, digest }) => position === owed.position && digest === owed.digest))
-      throw new CopyUnusable('the log has another history than the receipt')
+      throw new OtherHistory()
   }
 
   /** Records that the catalog has applied a transaction that ends at `stamp`. */

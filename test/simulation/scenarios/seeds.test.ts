@@ -23,6 +23,11 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
+  it('reloads without an error if the log has lost changes that a receipt names (3657)', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 3657 }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
