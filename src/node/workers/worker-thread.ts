@@ -42,9 +42,11 @@ export interface WorkerThreadOptions {
   readonly logger: Logger
 }
 
-/** Loading plugins and a first snapshot of 100,000 APIs takes seconds on a busy machine. */
+/**
+ * Loading plugins and a first snapshot of 100,000 APIs takes seconds on a busy machine. Among a hundred nodes that
+ * start on two cores, even listening can take over ten seconds.
+ */
 const prepareLimitMs = 60_000
-const openLimitMs = 10_000
 /** Comparing 100,000 routes beside traffic takes up to a second. */
 const explainLimitMs = 10_000
 /** Prometheus gives up after 10 s. */
@@ -129,7 +131,7 @@ export class WorkerThread implements WatchedThread {
   /** Listens, and returns the bound addresses. @throws {WorkerFailed} */
   async open(listen: readonly Listener[]): Promise<readonly Listener[]> {
     this.#mayHaveRequests = true
-    const bound = await this.#limit(this.#worker.call('open', listen), openLimitMs, 'listen')
+    const bound = await this.#limit(this.#worker.call('open', listen), prepareLimitMs, 'listen')
     this.#isListening = true
     return bound
   }
