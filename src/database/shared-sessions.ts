@@ -24,7 +24,7 @@ export async function probeSharing(probe: Session, other: Kysely<Tables>): Promi
     await probe.connect()
     const first = await ownPid()
     for (let round = 0; round < rounds; round++) {
-      // Two statements in a row, since two sessions that take turns would stay with two clients that take turns.
+      // The probe asks twice in a row. If it alternated with `other`, each could keep one of two rotating sessions.
       if ((await ownPid()) !== first || (await ownPid()) !== first) return true
       if ((await otherPid()) === first) return true
     }
