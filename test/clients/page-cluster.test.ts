@@ -128,7 +128,7 @@ describe('page of a cluster', () => {
     for (const node of cluster.nodes) {
       const line = lineOf(page, node)
       await line.locator('td.new').getByText(/\d/).waitFor()
-      expect(await line.innerText()).to.match(/127\.0\.0\.1 · 0\.4\.0 · up \d+/)
+      expect(await line.innerText()).to.match(/127\.0\.0\.1 · 0\.5\.0 · up \d+/)
       expect(await line.locator('td.new.writer').count()).to.equal(node === cluster.nodes[1] ? 1 : 0)
     }
     await inspect(page, 'cluster')

@@ -75,7 +75,7 @@ describe('activity of a cluster', () => {
     expect((await read(`/cluster/traffic?route=${route}`)).recent).to.include(figures)
     expect((await read('/cluster/traffic/routes')).data[0]).to.include({ id: route, ...figures })
     for (const member of (await read('/cluster')).data)
-      expect(member).to.include({ requests: 4, errors: 1, open_requests: 0, version: '0.4.0', lag: 0 })
+      expect(member).to.include({ requests: 4, errors: 1, open_requests: 0, version: '0.5.0', lag: 0 })
   })
 
   it('counts the responses of each node since a time, and the requests without a route', async () => {

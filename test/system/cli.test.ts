@@ -83,7 +83,7 @@ describe('command line', () => {
   })
 
   it('prints its version [contract 129]', async () => {
-    const expected = { code: 0, stdout: 'troop version: 0.4.0\n', stderr: '' }
+    const expected = { code: 0, stdout: 'troop version: 0.5.0\n', stderr: '' }
     expect(await line.run(['version'])).to.deep.equal(expected)
     expect(await line.run(['--version'])).to.deep.equal(expected)
   })
@@ -152,7 +152,7 @@ describe('command line', () => {
     it('returns from start when the node serves, and refuses a second node [contract 122, 124, 128]', async () => {
       const started = await line.troop('start')
       expect(started, started.stdout).to.include({ code: 0 })
-      expect(started.stdout).to.match(/^\[INFO\] troop 0\.4\.0\n\[INFO\] Using configuration: .*troop\.yml\n/)
+      expect(started.stdout).to.match(/^\[INFO\] troop 0\.5\.0\n\[INFO\] Using configuration: .*troop\.yml\n/)
       expect(started.stdout).to.match(/\[OK\] Started\n$/)
       const { status } = await line.status()
       expect((await fetch(`http://${status.listeners.admin_api_listen}/`)).status).to.equal(200)
