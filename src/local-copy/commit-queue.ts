@@ -1,11 +1,11 @@
 // Commits to the storage in the background. Changes that come during a commit share the next one.
 //
 // A commit is sent only after the one before it succeeded. Otherwise a later stamp could cover rows that were lost.
-import type { CopyStorage, RowWrite, StoredCopy } from './copy-storage.ts'
+import type { CopyRows, RowWrite, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
 export interface CommitQueueOptions {
-  readonly storage: CopyStorage
+  readonly storage: CopyRows
   /** Returns the state that results from all writes that were added. */
   readonly state: () => StoredCopy
   /** Bounds the images that are not committed yet. */

@@ -12,31 +12,36 @@ import type { CopySource } from '../catalog/catalog-copy.ts'
 import { cacheKey, type Query } from '../catalog/keys.ts'
 import type { RowChange } from '../event-log/event.ts'
 import { CommitQueue } from './commit-queue.ts'
-import { findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
-import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
+import { findMissingColumn, findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
+import type { CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { TableCopy } from './table-copy.ts'
 
-export interface CopyContentOptions {
-  readonly storage: CopyStorage
+export interface ContentDeps {
   readonly source: CopySource
   readonly pageRows: number
   readonly queueBytesMax: number
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  /** Empties the storage before the first commit of a new copy. */
-  readonly makeRoom: () => Promise<void>
+}
+
+export interface CopyContentOptions extends ContentDeps {
+  readonly storage: CopyRows
+  /** No commit is sent before it resolves. */
+  readonly prepared?: Promise<void>
   /** Called when `isComplete` may have changed. */
-  readonly onChange: () => void
+  readonly onChange?: () => void
   /** Called with the number of rows that a reread has corrected. */
-  readonly onDifferences: (rows: number) => void
+  readonly onDifferences?: (rows: number) => void
+  /** Called in place of a correction that would delete rows. It must close the content. */
+  readonly onRowsMissing?: () => void
   /** Called if the storage fails. The content is closed by then. */
   readonly onFailure: (error: unknown) => void
 }
 
 /** A fill goes on within seconds of Postgres's return. While Postgres is marked down, an attempt costs nothing. */
-const awayRetry = { initialMs: 100, maxMs: 5000 }
+export const awayRetry = { initialMs: 100, maxMs: 5000 }
 /** A table that can't be copied needs a person, and each attempt logs a warning. */
 const faultRetry = { initialMs: 1000, maxMs: 300_000 }
 
@@ -76,7 +81,7 @@ export class CopyContent {
         onCommit: (committed) => this.#onCommit(committed),
         onFailure: (error) => this.#fail(error),
       },
-      isStored ? Promise.resolve() : options.makeRoom(),
+      options.prepared ?? Promise.resolve(),
     )
     if (!isStored) this.#queue.add([])
   }
@@ -99,6 +104,11 @@ export class CopyContent {
     return this.#fault
   }
 
+  /** Resolves once all that is applied by now is committed, or has failed. */
+  get committed(): Promise<void> {
+    return this.#queue.settled
+  }
+
   table(name: string): TableCopy | undefined {
     return this.#tables.get(name)
   }
@@ -111,8 +121,19 @@ export class CopyContent {
       this.#isStoredComplete = false
       this.#queue.add([])
     }
-    this.#options.onChange()
+    this.#options.onChange?.()
     this.fill()
+  }
+
+  /** False for a reset, which stands for changes without events, and for images that lack the column of a key. */
+  staysCompleteAfter(changes: readonly RowChange[]): boolean {
+    return changes.every(({ entity, operation, old, new: row }) => {
+      const table = this.#tables.get(entity)?.entity
+      return (
+        operation !== 'reset' &&
+        ![old, row].some((image) => table && image && findMissingColumn(table, image))
+      )
+    })
   }
 
   apply(changes: readonly RowChange[], stamp: Stamp): void {
@@ -124,7 +145,7 @@ export class CopyContent {
     this.#stamp = stamp
     this.#digests?.add(stamp.digest)
     this.#queue.add(writes)
-    if (wasComplete && !this.isComplete) this.#options.onChange()
+    if (wasComplete && !this.isComplete) this.#options.onChange?.()
     this.fill()
   }
 
@@ -179,11 +200,10 @@ export class CopyContent {
     return this.#queue.settled
   }
 
-  /** Ends all use of the storage. */
-  close(): void {
+  /** Ends all reads. Resolves once all that is applied is committed. */
+  close(): Promise<void> {
     this.#phase = 'closed'
-    this.#retry?.cancel()
-    this.#queue.close()
+    return this.stop()
   }
 
   #state(): StoredCopy {
@@ -195,7 +215,7 @@ export class CopyContent {
     if (this.isComplete) return
     const entities = this.#tables.values().map(({ entity }) => entity)
     this.#isStoredComplete = findMissingEntity(state, entities) === undefined
-    this.#options.onChange()
+    this.#options.onChange?.()
   }
 
   /** Incomplete tables come first: the others can answer already. */
@@ -207,10 +227,7 @@ export class CopyContent {
   /** A table that fails does not hold up the others. */
   async #fillTables(): Promise<void> {
     const errors: unknown[] = []
-    for (const table of this.#dueTables()) {
-      await this.#fillTable(table).catch((error) => errors.push(error))
-      if (errors.some(isAway)) break
-    }
+    for (const table of this.#dueTables()) await this.#fillTable(table).catch((error) => errors.push(error))
     if (this.#phase !== 'open') return
     const fault = errors.find((error) => !isAway(error))
     // The attempts of a long outage must not lengthen the first wait after a fault.
@@ -248,7 +265,7 @@ export class CopyContent {
 
   /** Returns true if the pass has ended. */
   async #fillPage(table: TableCopy): Promise<boolean> {
-    const { source, pageRows: size, logger, onDifferences } = this.#options
+    const { source, pageRows: size, logger, onDifferences, onRowsMissing } = this.#options
     const { entity } = table
     const pass = table.openPage()
     const digests = new Set([this.#stamp.digest])
@@ -259,17 +276,21 @@ export class CopyContent {
     if (!digests.has(stamp.digest)) throw new CopyUnusable(`a page of ${entity.name} is of another history`)
     const wasComplete = table.isComplete
     const { writes, added } = table.takePage(pass, { read, stored, size })
+    if (wasComplete && writes.some(({ row }) => row === null)) {
+      onRowsMissing?.()
+      return true
+    }
     this.#rows += added
     if (writes.length > 0 || table.isComplete !== wasComplete) this.#queue.add(writes)
     if (wasComplete && writes.length > 0) {
       logger.warn('local copy differed from the datastore', { entity: entity.name, rows: writes.length })
-      onDifferences(writes.length)
+      onDifferences?.(writes.length)
     }
     return pass.after === null
   }
 
   /** Returns undefined if the content is closed by the end of the read: the storage may hold another copy then. */
-  async #readStorage<T>(read: (storage: CopyStorage) => Promise<T>): Promise<T | undefined> {
+  async #readStorage<T>(read: (storage: CopyRows) => Promise<T>): Promise<T | undefined> {
     await this.#queue.settled
     if (this.#isClosed()) return undefined
     const result = await read(this.#options.storage).catch((error) => void this.#fail(error))
@@ -282,7 +303,8 @@ export class CopyContent {
 
   #fail(error: unknown): void {
     if (this.#isClosed()) return
-    this.close()
+    this.#queue.close()
+    void this.close()
     this.#options.onFailure(error)
   }
 }

@@ -39,18 +39,27 @@ export interface RowWrite {
   readonly row: { readonly image: string; readonly keys: readonly string[] } | null
 }
 
-export type CopyReads = Pick<CopyStorage, 'find' | 'page'>
+export type CopyReads = Pick<CopyRows, 'find' | 'page'>
 
-/** Calls take effect in the order in which they are made. Each may reject, or take any time. */
-export interface CopyStorage {
-  /** Returns the state of the last commit, or undefined if there is no copy. It changes nothing. */
+/**
+ * Holds a copy, and at times a successor beside it. The inherited calls go to the successor while there is one. Calls
+ * take effect in the order in which they are made. Each may reject, or take any time.
+ */
+export interface CopyStorage extends CopyRows {
+  /** The copy that the successor will replace. */
+  readonly former: CopyRows
+  /** Returns the state of the last commit, or undefined if there is no copy. It ignores a successor. */
   readState(): Promise<StoredCopy | undefined>
-  /** The same without the check of the whole file, for a copy that is about to be deleted or set aside. */
-  peekState(): Promise<StoredCopy | undefined>
-  /** Takes the place of `clear`, and keeps the rows elsewhere. Returns their place. */
-  setAside(): Promise<string>
-  /** Deletes the copy, even a damaged one. The deletion need not be durable. */
-  clear(): Promise<void>
+  /** Begins an empty successor, and deletes an earlier one. */
+  beginSuccessor(): Promise<void>
+  /**
+   * Makes the successor the copy. After a crash at any moment, one of the two is the copy.
+   * @returns the place of the former copy, if it was set aside
+   */
+  promote(keepsFormer: boolean): Promise<string | undefined>
+}
+
+export interface CopyRows {
   /** Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are durable. */
   commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void>
   /**

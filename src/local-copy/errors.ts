@@ -6,3 +6,10 @@ export class CopyUnusable extends TroopError {
     super('copy-unusable', reason, { cause })
   }
 }
+
+/** The former copy cannot be compared with its successor. */
+export class FormerCopyUnreadable extends CopyUnusable {
+  constructor(cause: unknown) {
+    super('the former local copy cannot be read', cause)
+  }
+}

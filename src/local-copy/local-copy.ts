@@ -1,8 +1,8 @@
 // The node's copy of all logged rows on its disk: one more projection of the log, and one more stamped reader.
 //
 // The invariant: in every committed state, the rows of a complete entity equal the rows of Postgres at the state's stamp.
-// Commits lag behind the applied position, so a lookup waits for the commits before it. If the storage fails, the node
-// goes on without a copy, and fills a new one later.
+// Commits lag behind the applied position, so a lookup waits for the commits before it. Each load, and each failure of
+// the storage, begins a successor. The former copy stays on the disk until that is complete.
 import { backoffMs } from '../base/backoff.ts'
 import { type Clock, type Timer, waitAtMost, withTimeout } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
@@ -13,12 +13,17 @@ import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import type { CatalogCopy, CopySource, ScannedCopy } from '../catalog/catalog-copy.ts'
 import type { Query } from '../catalog/keys.ts'
 import type { RowChange } from '../event-log/event.ts'
+import type { EventLog } from '../event-log/event-log.ts'
+import type { EventPages } from '../event-log/event-pages.ts'
 import type { TakeRows } from '../store/store.ts'
 import type { Table } from '../tables/define.ts'
 import { findMissingEntity } from './copied-rows.ts'
+import type { Comparison } from './copy-comparer.ts'
 import { CopyContent } from './copy-content.ts'
 import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
+import { FormerCopy } from './former-copy.ts'
+import { Succession, type SuccessionOptions } from './succession.ts'
 
 export interface CopyOptions {
   readonly storage: CopyStorage
@@ -31,8 +36,9 @@ export interface CopyOptions {
 }
 
 export interface LocalCopyOptions extends CopyOptions {
-  /** Returns true if the datastore may lack rows that it had at the stamp. Default: it never does. */
-  readonly isLost?: (stamp: Stamp) => Promise<boolean>
+  readonly log: Pick<EventLog, 'read'>
+  readonly eventPages: Pick<EventPages, 'read'>
+  readonly onCompared?: SuccessionOptions['onCompared']
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -64,11 +70,14 @@ export class LocalCopy implements CatalogCopy {
   readonly #openReads = new Set<{ readonly sentMs: number }>()
   /** Undefined before the first load, during a reset, and after a failure. */
   #content: CopyContent | undefined
+  /** Defined until `#content` has taken the place of the former copy. */
+  #succession: Succession | undefined
+  #former: FormerCopy | undefined
   #completeId: string | undefined
   #failure: { readonly error: unknown; readonly atMs: number; readonly attempt: number } | undefined
   #refill: Timer | undefined
-  /** Settles when the storage was last emptied. A later copy must not begin before. */
-  #room: Promise<unknown> = Promise.resolve()
+  /** Resolves once the copies that were closed have left the storage. A later copy must not begin before. */
+  #released: Promise<void> = Promise.resolve()
   #differences = 0
   #isStopped = false
 
@@ -83,20 +92,20 @@ export class LocalCopy implements CatalogCopy {
 
   /** The position that reads reach. Undefined without a copy. */
   get position(): Position | undefined {
-    return this.#content?.stamp.position
+    return (this.#content ?? this.#former?.current)?.stamp.position
   }
 
   get status(): CopyStatus {
     const counts = { rows: this.rows, differences: this.#differences }
     if (this.#completeId !== undefined) return { state: 'complete', ...counts }
     const error = this.#content ? this.#content.fault : this.#failure?.error
-    return error
-      ? { state: 'failed', reason: describeError(error), ...counts }
-      : { state: 'filling', ...counts }
+    if (!error) return { state: 'filling', ...counts }
+    const kept = this.#former?.exists ? '; the former copy is kept until a new one is complete beside it' : ''
+    return { state: 'failed', reason: describeError(error) + kept, ...counts }
   }
 
   get rows(): number {
-    return Math.max(0, this.#content?.rows ?? 0)
+    return Math.max(0, this.#content?.rows ?? 0, this.#former?.current?.rows ?? 0)
   }
 
   /** Calls `listener` in the tick in which `completeId` changes. Returns a function that ends this. */
@@ -116,7 +125,21 @@ export class LocalCopy implements CatalogCopy {
   }
 
   begin(source: CopySource): void {
-    this.#open(source, { id: this.#options.random.uuid(), stamp: source.applied(), rows: 0, entities: [] })
+    const prepared = this.#startOver(source)
+    if (this.#isStopped) return
+    const state = { id: this.#options.random.uuid(), stamp: source.applied(), rows: 0, entities: [] }
+    this.#succession = new Succession({
+      ...this.#depsFor(source),
+      successor: this.#open(source, state, prepared),
+      onCompared: (comparison) => this.#onCompared(comparison),
+      closeFormer: () => this.#former?.close(),
+      onDone: () => {
+        this.#succession = undefined
+        this.#former = undefined
+        this.#announce()
+      },
+      onFailure: (error) => this.#discard(source, error),
+    })
   }
 
   async scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy> {
@@ -129,17 +152,20 @@ export class LocalCopy implements CatalogCopy {
     } catch (cause) {
       throw new CopyUnusable('the local copy cannot be read', cause)
     }
-    return { stamp: state.stamp, follow: () => this.#open(source, state) }
+    const follow = () => {
+      if (!this.#isStopped) this.#open(source, state)
+    }
+    return { stamp: state.stamp, follow }
   }
 
   suspend(): void {
-    this.#refill?.cancel()
-    this.#content?.close()
-    this.#content = undefined
-    this.#announce()
+    this.#closeContent()
+    this.#closeFormer()
   }
 
   apply(changes: readonly RowChange[], stamp: Stamp): void {
+    this.#former?.apply(changes, stamp)
+    this.#succession?.apply(changes)
     this.#content?.apply(changes, stamp)
   }
 
@@ -156,7 +182,7 @@ export class LocalCopy implements CatalogCopy {
   }
 
   has({ name }: Table): boolean {
-    return this.#content?.table(name)?.isComplete ?? false
+    return this.#holderOf(name) !== undefined
   }
 
   isFirstFor({ name }: Table): boolean {
@@ -168,10 +194,10 @@ export class LocalCopy implements CatalogCopy {
     const read = { sentMs: clock.monotonic() }
     const [oldest = read] = this.#openReads
     // Behind a disk that stalls, lookups would pile up, and each would wait in vain.
-    if (!this.#content || read.sentMs - oldest.sentMs >= limitMs) return undefined
+    if (read.sentMs - oldest.sentMs >= limitMs) return undefined
     this.#openReads.add(read)
     let found: Stamped<readonly Row[]> | undefined
-    const answered = this.#content.find(query).then((result) => {
+    const answered = this.#find(query).then((result) => {
       this.#openReads.delete(read)
       found = result
     })
@@ -181,16 +207,34 @@ export class LocalCopy implements CatalogCopy {
 
   /** Runs `read` on the committed rows of an entity. @throws {CopyUnusable} unless the entity is complete */
   async read<T>({ name }: Table, read: (storage: CopyReads) => Promise<T>): Promise<T> {
-    if (!this.#content) throw new CopyUnusable('there is no local copy')
+    const content = this.#holderOf(name) ?? this.#content
+    if (!content) throw new CopyUnusable('there is no local copy')
     const stalled = () => new CopyUnusable('the disk of the local copy does not answer')
-    return withTimeout(this.#options.clock, readLimitMs, this.#content.read(name, read), stalled)
+    return withTimeout(this.#options.clock, readLimitMs, content.read(name, read), stalled)
   }
 
   /** Ends the fill, and waits for the commit of all that is applied. Open requests can still look up rows. */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#refill?.cancel()
-    if (this.#content) await waitAtMost(this.#options.clock, stopLimitMs, this.#content.stop())
+    this.#succession?.stop()
+    this.#release(this.#content?.stop())
+    this.#release(this.#former?.current?.committed ?? this.#former?.close())
+    await waitAtMost(this.#options.clock, stopLimitMs, this.#released)
+  }
+
+  /** Returns the newest copy that has all rows of the entity at the applied position. */
+  #holderOf(name: string): CopyContent | undefined {
+    return [this.#content, this.#former?.current].find((content) => content?.table(name)?.isComplete)
+  }
+
+  async #find(query: Query): Promise<Stamped<readonly Row[]> | undefined> {
+    const { name } = query.entity
+    if (!this.#holderOf(name)) await this.#former?.opening
+    const holder = this.#holderOf(name)
+    const found = await holder?.find(query)
+    // One copy may have given way to the other during the read.
+    return found || !holder || holder === this.#holderOf(name) ? found : this.#find(query)
   }
 
   async #scanTable(entity: Table, take: TakeRows): Promise<void> {
@@ -203,43 +247,69 @@ export class LocalCopy implements CatalogCopy {
     }
   }
 
-  #open(source: CopySource, state: StoredCopy): void {
+  #depsFor(source: CopySource) {
     const { pageRows = 1000, queueBytesMax = 256 * 2 ** 20 } = this.#options
-    this.suspend()
-    if (this.#isStopped) return
-    this.#content = new CopyContent(
+    return { ...this.#options, source, pageRows, queueBytesMax }
+  }
+
+  #open(source: CopySource, state: StoredCopy, prepared = Promise.resolve()): CopyContent {
+    const content = new CopyContent(
       {
-        ...this.#options,
-        source,
-        pageRows,
-        queueBytesMax,
-        makeRoom: () => this.#makeRoom(),
-        onChange: () => this.#announce(),
+        ...this.#depsFor(source),
+        prepared,
+        onChange: () => {
+          this.#succession?.start()
+          this.#announce()
+        },
         onDifferences: (rows) => {
           this.#differences += rows
         },
+        // Postgres may have lost these rows, so the copy that has them must be set aside.
+        onRowsMissing: () => this.begin(source),
         onFailure: (error) => this.#discard(source, error),
       },
       state,
     )
+    this.#content = content
     this.#announce()
-    this.#content.fill()
+    content.fill()
+    return content
   }
 
-  #makeRoom(): Promise<void> {
-    const room = this.#room.then(() => this.#giveUpStored())
-    this.#room = room.catch(() => undefined)
-    return room
+  /** Falls back on the copy on the disk. Resolves once an empty successor lies beside it. */
+  #startOver(source: CopySource): Promise<void> {
+    this.#closeContent()
+    if (this.#isStopped) return Promise.resolve()
+    if (!this.#former?.current) this.#closeFormer()
+    const prepared = this.#released.then(() => this.#options.storage.beginSuccessor())
+    this.#released = prepared.catch(() => undefined)
+    // A report of lost changes must not wait for a comparison that cannot come.
+    const onAbsent = () => void this.#onCompared(undefined)
+    this.#former ??= new FormerCopy({ ...this.#depsFor(source), onAbsent }, this.#released)
+    return prepared
   }
 
-  /** A complete copy is deleted only if the datastore is known to have all of its changes. */
-  async #giveUpStored(): Promise<void> {
-    const { storage, isLost, logger } = this.#options
-    const stored = await storage.peekState().catch(() => undefined)
-    const hasValue = stored && stored.rows > 0 && stored.entities.every(({ isComplete }) => isComplete)
-    if (!hasValue || !(await isLost?.(stored.stamp).catch(() => true))) return storage.clear()
-    const folder = await storage.setAside()
-    logger.warn('local copy set aside', { folder, position: stored.stamp.position })
+  #closeContent(): void {
+    this.#refill?.cancel()
+    this.#succession?.stop()
+    this.#succession = undefined
+    this.#release(this.#content?.close())
+    this.#content = undefined
+    this.#announce()
+  }
+
+  #closeFormer(): void {
+    this.#release(this.#former?.close())
+    this.#former = undefined
+  }
+
+  #release(closed: Promise<void> | undefined): void {
+    this.#released = this.#released.then(() => closed)
+  }
+
+  async #onCompared(comparison: Comparison | undefined): Promise<void> {
+    if (comparison?.history === 'same') this.#differences += comparison.count
+    await this.#options.onCompared?.(comparison)
   }
 
   #discard(source: CopySource, error: unknown): void {
@@ -249,15 +319,14 @@ export class LocalCopy implements CatalogCopy {
     const attempt = last && atMs - last.atMs < 3 * refillDelay.maxMs ? last.attempt + 1 : 0
     this.#failure = { error, atMs, attempt }
     logger.warn('local copy discarded', { error })
-    this.suspend()
-    // The deletion frees a full disk. If it fails, the next copy fails in the same way, and reports it.
-    this.#makeRoom().catch(() => undefined)
+    // Deleting the successor frees a full disk. If that fails, the next one fails in the same way, and reports it.
+    void this.#startOver(source)
     if (this.#isStopped) return
     this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.begin(source))
   }
 
   #announce(): void {
-    const completeId = this.#content?.isComplete ? this.#content.id : undefined
+    const completeId = this.#content?.isComplete && !this.#succession ? this.#content.id : undefined
     if (completeId === this.#completeId) return
     this.#completeId = completeId
     if (completeId !== undefined) this.#options.logger.info('local copy is complete', { rows: this.rows })

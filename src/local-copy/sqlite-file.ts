@@ -1,4 +1,4 @@
-// The local copy as a file of SQLite, with one table per entity. All calls block, so only sqlite-thread.ts imports this.
+// The local copy as a file of SQLite, with one table per entity. All calls block, so only its own thread imports this.
 //
 // SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error. So each row
 // has a checksum, and each search checks the rows on both sides of its result. A binary search that a damaged entry has
@@ -10,7 +10,6 @@ import { crc32 } from 'node:zlib'
 import type { Stamp, Stamped } from '../base/stamp.ts'
 import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
-import { setAside } from './set-aside.ts'
 
 /** The column of the ids, or of the keys of one lookup. */
 type Indexed = 'id' | `key${number}`
@@ -26,36 +25,32 @@ const settings = `
   create table if not exists state (id integer primary key, stamp text not null, state text not null);`
 
 export class SqliteFile {
-  readonly #path: string
+  readonly path: string
   #database: DatabaseSync | undefined
   readonly #statements = new Map<string, StatementSync>()
   /** The statements that have created tables and indexes since the file was opened. */
   readonly #defined = new Set<string>()
 
   constructor(path: string) {
-    this.#path = path
+    this.path = path
+  }
+
+  /** True if SQLite's log exists. Closing the file removes it, unless the disk is full or the file is damaged. */
+  get hasLog(): boolean {
+    return existsSync(`${this.path}-wal`)
   }
 
   readState(): StoredCopy | undefined {
-    if (!this.#database && existsSync(this.#path)) this.#checkPages()
-    return this.peekState()
-  }
-
-  peekState(): StoredCopy | undefined {
-    if (!existsSync(this.#path)) return undefined
+    if (!existsSync(this.path)) return undefined
+    if (!this.#database) this.#checkPages()
     const row = this.#prepare('select state from state').get()
     return row && (JSON.parse(row.state as string) as StoredCopy)
-  }
-
-  setAside(nowMs: number): string {
-    this.close()
-    return setAside(this.#path, nowMs)
   }
 
   /** The main file goes first: without its log it could look whole, and lack commits. */
   clear(): void {
     this.close()
-    for (const suffix of ['', '-wal', '-journal']) rmSync(this.#path + suffix, { force: true })
+    for (const suffix of ['', '-wal', '-journal']) rmSync(this.path + suffix, { force: true })
   }
 
   commit(state: StoredCopy, writes: readonly RowWrite[]): void {
@@ -154,11 +149,11 @@ export class SqliteFile {
 
   #open(): DatabaseSync {
     if (this.#database) return this.#database
-    const folder = dirname(this.#path)
+    const folder = dirname(this.path)
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     // The rows hold secrets. SQLite gives its other files the mode of this one.
-    if (!existsSync(this.#path)) writeFileSync(this.#path, '', { mode: 0o600 })
-    const database = new DatabaseSync(this.#path)
+    if (!existsSync(this.path)) writeFileSync(this.path, '', { mode: 0o600 })
+    const database = new DatabaseSync(this.path)
     try {
       // Keys are sorted in temporary files, which belong on the same disk.
       database.exec(`pragma temp_store_directory = '${folder.replaceAll("'", "''")}'; ${settings}`)

@@ -4,13 +4,13 @@ import { Worker } from 'node:worker_threads'
 import { type Clock, waitAtMost } from '../base/clock.ts'
 import type { Stamped } from '../base/stamp.ts'
 import { ThreadRpc } from '../base/threads/thread-rpc.ts'
-import type { CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
-import type { SqliteFile } from './sqlite-file.ts'
+import type { SqliteFolder } from './sqlite-folder.ts'
 
 interface Thread {
   readonly worker: Worker
-  readonly rpc: ThreadRpc<SqliteFile>
+  readonly rpc: ThreadRpc<SqliteFolder>
 }
 
 export const rowsFile = 'rows.db'
@@ -19,12 +19,19 @@ export const rowsFile = 'rows.db'
 const closeLimitMs = 2000
 
 export class SqliteStorage implements CopyStorage {
+  readonly former: CopyRows = {
+    commit: async (...commit) => this.#rpc().call('commit', 'former', ...commit),
+    find: async (...query) => this.#rpc().call('find', 'former', ...query),
+    page: async (...range) => this.#rpc().call('page', 'former', ...range),
+  }
   readonly #path: string
   readonly #clock: Clock
   #thread: Thread | undefined
   #isStopped = false
+  /** A new thread would not know of the successor, and commit its rows to the former copy. */
+  #hasLostThread = false
 
-  /** @param folder  gets the files `rows.db` and `rows.db-wal`. Other files in it are left alone. */
+  /** @param folder  gets the files `rows.db` and `next.db`, each with a log. Other files in it are left alone. */
   constructor(folder: string, clock: Clock) {
     this.#path = join(folder, rowsFile)
     this.#clock = clock
@@ -34,28 +41,25 @@ export class SqliteStorage implements CopyStorage {
     return this.#rpc().call('readState')
   }
 
-  async peekState(): Promise<StoredCopy | undefined> {
-    return this.#rpc().call('peekState')
+  async beginSuccessor(): Promise<void> {
+    this.#hasLostThread = false
+    return this.#rpc().call('beginSuccessor')
   }
 
-  async setAside(): Promise<string> {
-    return this.#rpc().call('setAside', this.#clock.now())
-  }
-
-  async clear(): Promise<void> {
-    return this.#rpc().call('clear')
+  async promote(keepsFormer: boolean): Promise<string | undefined> {
+    return this.#rpc().call('promote', keepsFormer, this.#clock.now())
   }
 
   async commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
-    return this.#rpc().call('commit', state, writes)
+    return this.#rpc().call('commit', 'newest', state, writes)
   }
 
   async find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>> {
-    return this.#rpc().call('find', entity, lookup, keys)
+    return this.#rpc().call('find', 'newest', entity, lookup, keys)
   }
 
   async page(entity: string, after: string | null, size: number): Promise<readonly StoredRow[]> {
-    return this.#rpc().call('page', entity, after, size)
+    return this.#rpc().call('page', 'newest', entity, after, size)
   }
 
   /** Closes the file after the calls that were made, and ends the thread. Later calls reject. */
@@ -70,8 +74,9 @@ export class SqliteStorage implements CopyStorage {
     void worker.terminate()
   }
 
-  #rpc(): ThreadRpc<SqliteFile> {
+  #rpc(): ThreadRpc<SqliteFolder> {
     if (this.#isStopped) throw new CopyUnusable('the local copy is closed')
+    if (this.#hasLostThread) throw new CopyUnusable('the thread of the local copy ended')
     this.#thread ??= this.#startThread()
     return this.#thread.rpc
   }
@@ -86,7 +91,7 @@ export class SqliteStorage implements CopyStorage {
       // The thread keeps nothing between calls, so a larger heap would hold only garbage.
       resourceLimits: { maxYoungGenerationSizeMb: 4 },
     })
-    const rpc = new ThreadRpc<SqliteFile>(
+    const rpc = new ThreadRpc<SqliteFolder>(
       worker,
       {},
       ({ message }) => new CopyUnusable(`${this.#path}: ${message}`),
@@ -97,6 +102,7 @@ export class SqliteStorage implements CopyStorage {
     })
     worker.on('exit', () => {
       this.#thread = undefined
+      this.#hasLostThread = true
       rpc.abort(new CopyUnusable('the thread of the local copy ended', cause))
     })
     return { worker, rpc }

@@ -40,18 +40,18 @@ export class Disk {
   }
 
   async read<T>(process: Process, file: FileName): Promise<T | undefined> {
-    await this.#step(process, file, 'read')
+    await this.access(process, file, 'read')
     return this.peek(file)
   }
 
   /** The caller must not change it afterwards. */
   async write(process: Process, file: FileName, content: unknown): Promise<void> {
-    await this.#step(process, file, 'write')
+    await this.access(process, file, 'write')
     this.#versions[file].push(content)
   }
 
   async flush(process: Process, file: FileName): Promise<void> {
-    await this.#step(process, file, 'write')
+    await this.access(process, file, 'write')
     this.#versions[file] = [this.peek(file)]
   }
 
@@ -91,8 +91,8 @@ export class Disk {
     return this.#troubles.size === 0 && this.#troubledUntilMs < atMs
   }
 
-  /** Never settles for a process that dies meanwhile. */
-  #step(process: Process, file: FileName, access: 'read' | 'write'): Promise<void> {
+  /** Takes the time of one operation, and meets the troubles. Never settles for a process that dies meanwhile. */
+  access(process: Process, file: FileName, access: 'read' | 'write'): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const has = (kind: Trouble['kind']) =>
       [...this.#troubles].some(

@@ -13,7 +13,7 @@ import type {
 } from '../../src/cluster/membership/registry.ts'
 import { DatastoreUnusable } from '../../src/database/errors.ts'
 import { asRefusalOfWrites } from '../../src/database/gate.ts'
-import type { LogPage } from '../../src/event-log/event-pages.ts'
+import { type LogPage, type LogRequest, toLoggedChange } from '../../src/event-log/event-pages.ts'
 import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { writeEach } from '../../src/store/row-changes.ts'
 import type {
@@ -49,7 +49,7 @@ export function simulatedForms(session: Session): AgentDatastore {
       hasBoth: (one, other) => session.ask((datastore) => datastore.has(one) && datastore.has(other)),
       prune: ({ keepEvents }) => session.ask((datastore) => datastore.prune(keepEvents), 'commit'),
     },
-    eventPages: { read: ({ after }) => session.ask((datastore) => emptyPageAfter(datastore, after)) },
+    eventPages: { read: (request) => session.ask((datastore) => pageOfLog(datastore, request)) },
     subscribe: session.subscribe,
     store: new SimulatedStore(session),
     registry: new SimulatedRegistry(session),
@@ -67,10 +67,15 @@ export function copyOf(table: string): string {
   return `copy of ${table}`
 }
 
-/** Nodes read the history only to compare a digest. */
-function emptyPageAfter({ events, head }: Datastore, after: number): LogPage {
-  const digest = events.find(({ position }) => position === after)?.digest ?? null
-  return { events: [], until: after, digest, firstKept: events[0]?.position ?? 0, head: stampOf(head) }
+function pageOfLog({ events, head }: Datastore, { after, size, operation }: LogRequest): LogPage {
+  const searched = events.filter(({ position }) => position > after && position <= after + size)
+  return {
+    events: searched.map(toLoggedChange).filter((event) => !operation || event.operation === operation),
+    until: searched.at(-1)?.position ?? after,
+    digest: events.find(({ position }) => position === after)?.digest ?? null,
+    firstKept: events[0]?.position ?? 0,
+    head: stampOf(head),
+  }
 }
 
 function stampOf({ position, digest }: Stamp): Stamp {

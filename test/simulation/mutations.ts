@@ -481,9 +481,9 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'the copy of a lost cluster is deleted instead of set aside',
-    'src/local-copy/local-copy.ts',
-    'if (!hasValue || ',
-    'if (true || ',
+    'src/local-copy/succession.ts',
+    'return count > 0 || ',
+    'return ',
   ),
   one(
     'a read-only or full datastore ends the start',

@@ -49,14 +49,17 @@ export class RestoreOracle {
     )
   }
 
-  /** The node deletes its copy, and does not set it aside. */
-  checkDeletion(node: SimulatedNode, copy: CopyFile): void {
+  /** The node replaces its copy, and does not set it aside. */
+  checkDeletion({ label }: SimulatedNode, copy: CopyFile, successor: CopyFile): void {
     const { datastore, oracle } = this.#world
+    if (!isComplete(successor)) oracle.fail('kept', `${label} gives up its copy for an incomplete one`)
     const held = datastore.state(copy.state.stamp.digest) as State
-    const loaded = datastore.state(node.applied.digest)
-    if (!isComplete(copy) || !hasRows(held) || !loaded || !this.#couldRead(node)) return
+    const loaded = datastore.state(successor.state.stamp.digest) as State
     if (held.cluster === loaded.cluster || held.cluster === datastore.head.cluster) return
-    oracle.fail('kept', `${node.label} deletes its complete copy at ${held.position} for another cluster`)
+    const lacksRows = [...copy.tables].some(([name, rows]) =>
+      rows.keys().some((id) => !successor.tables.get(name)?.has(id)),
+    )
+    if (lacksRows) oracle.fail('kept', `${label} deletes its copy at ${held.position} for another cluster`)
   }
 
   /** The node waits or exits instead of starting from its copy. */

@@ -1,6 +1,12 @@
 // The local copy and the receipt of one process, on the simulated disk of its machine.
 import type { Stamped } from '../../src/base/stamp.ts'
-import type { CopyStorage, RowWrite, StoredCopy, StoredRow } from '../../src/local-copy/copy-storage.ts'
+import type {
+  CopyRows,
+  CopyStorage,
+  RowWrite,
+  StoredCopy,
+  StoredRow,
+} from '../../src/local-copy/copy-storage.ts'
 import type { Receipt, ReceiptStorage } from '../../src/local-copy/receipt.ts'
 import type { Disk } from './disk.ts'
 import type { Process } from './process.ts'
@@ -21,14 +27,21 @@ export interface CopyFile {
 
 export interface CopyWatcher {
   onCommit(file: CopyFile): void
-  /** Called just before a copy is deleted without being set aside. */
-  onDelete(file: CopyFile): void
+  /** Called just before a copy is replaced without being set aside. */
+  onDelete(file: CopyFile, successor: CopyFile): void
 }
 
 export class SimulatedCopyStorage implements CopyStorage {
+  readonly former: CopyRows = {
+    commit: (state, writes) => this.#inOrder(() => this.#commitCopy(state, writes)),
+    find: async (...query) => findIn(existing(await this.#read()), ...query),
+    page: async (...range) => pageOf(existing(await this.#read()), ...range),
+  }
   readonly #disk: Disk
   readonly #process: Process
   readonly #watcher: CopyWatcher
+  /** No later process reads a successor, so it lives here. Its calls meet the troubles of the disk all the same. */
+  #successor: { file?: CopyFile } | undefined
   #last: Promise<unknown> = Promise.resolve()
 
   constructor(disk: Disk, process: Process, watcher: CopyWatcher) {
@@ -41,57 +54,59 @@ export class SimulatedCopyStorage implements CopyStorage {
     return (await this.#read())?.state
   }
 
-  peekState(): Promise<StoredCopy | undefined> {
-    return this.readState()
-  }
-
-  setAside(): Promise<string> {
-    return this.#inOrder(async () => {
-      const file = this.#disk.peek<CopyFile>('copy')
-      await this.#disk.write(this.#process, 'copy', undefined)
-      return `aside-${this.#disk.aside.push(file)}`
+  beginSuccessor(): Promise<void> {
+    return this.#inOrder(() => {
+      this.#successor = {}
+      return this.#disk.access(this.#process, 'copy', 'write')
     })
   }
 
-  clear(): Promise<void> {
+  promote(keepsFormer: boolean): Promise<string | undefined> {
     return this.#inOrder(async () => {
-      const file = this.#disk.peek<CopyFile>('copy')
-      if (file) this.#watcher.onDelete(file)
-      await this.#disk.write(this.#process, 'copy', undefined)
+      const [former, successor] = [this.#disk.peek<CopyFile>('copy'), existing(this.#successor?.file)]
+      if (former && !keepsFormer) this.#watcher.onDelete(former, successor)
+      await this.#disk.write(this.#process, 'copy', successor)
+      this.#successor = undefined
+      const place = former && keepsFormer ? `aside-${this.#disk.aside.push(former)}` : undefined
+      await this.#disk.flush(this.#process, 'copy')
+      return place
     })
   }
 
   commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
     return this.#inOrder(async () => {
-      const file = { state, tables: written(this.#disk.peek<CopyFile>('copy')?.tables, writes) }
+      if (!this.#successor) return this.#commitCopy(state, writes)
+      const file = { state, tables: written(this.#successor.file?.tables, writes) }
       this.#watcher.onCommit(file)
-      await this.#disk.write(this.#process, 'copy', file)
-      await this.#disk.flush(this.#process, 'copy')
+      await this.#disk.access(this.#process, 'copy', 'write')
+      this.#successor = { file }
     })
   }
 
   async find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>> {
-    const { state, tables } = await this.#readExisting()
-    const rows = [...(tables.get(entity)?.values() ?? [])]
-    const found = rows.filter((row) => keys.includes(row.keys[lookup] as string))
-    return { value: found.map(({ image }) => image), stamp: state.stamp }
+    return findIn(await this.#readNewest(), entity, lookup, keys)
   }
 
   async page(entity: string, after: string | null, size: number): Promise<readonly StoredRow[]> {
-    const { tables } = await this.#readExisting()
-    const rows = [...(tables.get(entity) ?? [])].map(([id, { image }]) => ({ id, image }))
-    const behind = rows.filter(({ id }) => after === null || id > after)
-    return behind.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, size)
+    return pageOf(await this.#readNewest(), entity, after, size)
+  }
+
+  async #commitCopy(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
+    const file = { state, tables: written(this.#disk.peek<CopyFile>('copy')?.tables, writes) }
+    this.#watcher.onCommit(file)
+    await this.#disk.write(this.#process, 'copy', file)
+    await this.#disk.flush(this.#process, 'copy')
   }
 
   #read(): Promise<CopyFile | undefined> {
     return this.#inOrder(() => this.#disk.read<CopyFile>(this.#process, 'copy'))
   }
 
-  async #readExisting(): Promise<CopyFile> {
-    const file = await this.#read()
-    if (!file) throw new Error('no such table')
-    return file
+  #readNewest(): Promise<CopyFile> {
+    return this.#inOrder(async () => {
+      const copy = await this.#disk.read<CopyFile>(this.#process, 'copy')
+      return existing(this.#successor ? this.#successor.file : copy)
+    })
   }
 
   #inOrder<T>(call: () => Promise<T>): Promise<T> {
@@ -109,6 +124,23 @@ export function simulatedReceipts(disk: Disk, process: Process): ReceiptStorage 
       await disk.flush(process, 'receipt')
     },
   }
+}
+
+function existing(file: CopyFile | undefined): CopyFile {
+  if (!file) throw new Error('no such table')
+  return file
+}
+
+function findIn({ state, tables }: CopyFile, entity: string, lookup: number, keys: readonly string[]) {
+  const rows = [...(tables.get(entity)?.values() ?? [])]
+  const found = rows.filter((row) => keys.includes(row.keys[lookup] as string))
+  return { value: found.map(({ image }) => image), stamp: state.stamp }
+}
+
+function pageOf({ tables }: CopyFile, entity: string, after: string | null, size: number) {
+  const rows = [...(tables.get(entity) ?? [])].map(([id, { image }]) => ({ id, image }))
+  const behind = rows.filter(({ id }) => after === null || id > after)
+  return behind.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, size)
 }
 
 function written(before: CopyFile['tables'] | undefined, writes: readonly RowWrite[]): CopyFile['tables'] {

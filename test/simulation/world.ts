@@ -174,7 +174,7 @@ export class World {
       },
       copyWatcher: {
         onCommit: (copy) => checkCommit(this, node, copy),
-        onDelete: (copy) => this.oracle.restores.checkDeletion(node, copy),
+        onDelete: (copy, successor) => this.oracle.restores.checkDeletion(node, copy, successor),
       },
     })
     trace.say(label, 'starts')

@@ -1,6 +1,7 @@
 // A catalog that follows a real Postgres into a real local copy, without the rest of a node.
 import { AgentCatalog } from '../../src/catalog/agent-catalog.ts'
 import type { Database } from '../../src/database/database.ts'
+import { EventPages } from '../../src/event-log/event-pages.ts'
 import { Follower } from '../../src/event-log/follower.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
@@ -24,9 +25,16 @@ export class CopyNode {
 
   constructor(database: Database, folder: string, options: Partial<CopyOptions> = {}) {
     this.storage = new SqliteStorage(folder, parts.clock)
-    this.copy = new LocalCopy({ storage: this.storage, isAskedFirst: false, ...options, ...parts })
-    this.store = new PostgresStore(database)
     this.#log = new PostgresEventLog(database)
+    this.copy = new LocalCopy({
+      storage: this.storage,
+      log: this.#log,
+      eventPages: new EventPages(database),
+      isAskedFirst: false,
+      ...options,
+      ...parts,
+    })
+    this.store = new PostgresStore(database)
     this.catalog = new AgentCatalog({
       entities: shippedTables,
       projected: shippedTables.filter(({ whole }) => whole),

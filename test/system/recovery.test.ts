@@ -194,6 +194,8 @@ describe('a lost database', () => {
       expect((await node.call(path)).status, path).to.equal(401)
     }
     expect((await gateway('GET /config')).body.config).to.equal(exportBefore)
+    await until(async () => (await gateway('GET /health')).body.copy === 'complete')
+    expect(node.output).to.not.include('has lost changes')
   })
 })
 

@@ -14,6 +14,7 @@ import { Follower, type FollowerStats } from '../../event-log/follower.ts'
 import { HeadPoller, type Reachability } from '../../event-log/head-poller.ts'
 import { LogPruner, type Retention } from '../../event-log/log-pruner.ts'
 import { NotificationListener } from '../../event-log/notification-listener.ts'
+import type { Comparison } from '../../local-copy/copy-comparer.ts'
 import { type CopyOptions, LocalCopy } from '../../local-copy/local-copy.ts'
 import { clusterOf } from '../../local-copy/receipt.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
@@ -85,8 +86,6 @@ export class Agent {
   readonly #resumption: Resumption | undefined
   readonly #startup: Startup
   readonly #settle: NonNullable<AgentOptions['settle']>
-  /** True from the end of a restore until the copy of before it has made room. */
-  #isRestored = false
 
   constructor(options: AgentOptions) {
     const { datastore, entities, heartbeatIntervalMs, cluster, retention, services } = options
@@ -97,7 +96,9 @@ export class Agent {
     this.events = new EventFeed(eventPages)
     const copyLogger = services.logger.scope('local-copy')
     const copyDeps = {
-      isLost: (stamp: Stamp) => this.#mayLack(eventPages, stamp),
+      log,
+      eventPages,
+      onCompared: async (comparison?: Comparison) => this.lostChanges?.onCompared(comparison),
       clock,
       random,
       logger: copyLogger,
@@ -116,7 +117,8 @@ export class Agent {
         logger: copyLogger,
       })
     this.lostChanges =
-      options.saveLoss && new LostChanges({ eventPages, save: options.saveLoss, clock, logger })
+      options.saveLoss &&
+      new LostChanges({ eventPages, hasCopy: this.copy !== undefined, save: options.saveLoss, clock, logger })
     this.cluster = new Cluster({
       ...cluster,
       receipts: this.#resumption?.receipts,
@@ -210,7 +212,6 @@ export class Agent {
     gate.attach({
       heldCluster: async () => ((await options.bringsConfiguration?.()) ? undefined : this.#heldCluster()),
       onMended: () => {
-        this.#isRestored = true
         if (this.position !== null) this.#follower.reset('other-history')
       },
     })
@@ -314,17 +315,6 @@ export class Agent {
     // A start from the copy reads the log before it has resumed its life.
     if (this.position === null || !life) return clusterOf(await this.#resumption?.receipts.former())
     return this.catalog.isEmpty ? undefined : life.credentials.id
-  }
-
-  /**
-   * A restore that goes on after an error can lack the rows of a table, although its log has the stamp. And a log that
-   * has pruned the position may be of another cluster.
-   */
-  async #mayLack(eventPages: AgentDatastore['eventPages'], stamp: Stamp): Promise<boolean> {
-    if (!this.#isRestored)
-      return (await eventPages.read({ after: stamp.position, size: 0 })).digest !== stamp.digest
-    this.#isRestored = false
-    return true
   }
 
   /** Must run before a full reload clears the recent transactions. */

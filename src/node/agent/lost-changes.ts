@@ -1,11 +1,15 @@
 // Reports the changes that this node had applied and the log no longer has, after a restore or a failover. A lost
 // deletion makes a revoked credential valid again, so the operator must learn which changes to make again.
-import type { Clock } from '../../base/clock.ts'
+//
+// Two sources know of a loss: the recent transactions in memory, and the comparison of the former local copy with its
+// successor. Only the comparison is sure to be complete, and can tell that nothing was lost, so a report waits for it.
+import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type EventPages, type LoggedChange, toLoggedChange } from '../../event-log/event-pages.ts'
+import type { Comparison, Difference } from '../../local-copy/copy-comparer.ts'
 
 /** The end of the history that this node has applied. */
 export interface AppliedTail {
@@ -14,14 +18,23 @@ export interface AppliedTail {
   readonly transactions: readonly (readonly LogEvent[])[]
 }
 
-export interface Loss {
+interface LostEvents {
   /** Oldest first, with their secrets. */
   readonly changes: readonly LoggedChange[]
-  /** Changes up to this position may be lost too, but this node no longer had them. Null if the list is complete. */
+  /** Changes up to this position may be lost too, but this node no longer had them. Null if it had all. */
   readonly unknownUntil: Position | null
 }
 
+export interface Loss extends LostEvents {
+  /** With their secrets. Undefined if no former copy was compared. */
+  readonly differences: AsyncIterable<Difference> | undefined
+  /** True if the changes and the differences together name all that this node had and Postgres has lost. */
+  readonly isComplete: boolean
+}
+
 export interface LostChangesDeps {
+  /** True if the node keeps a local copy, so that `onCompared` follows each load. */
+  readonly hasCopy: boolean
   readonly eventPages: Pick<EventPages, 'read'>
   /** Stores the report without secrets, and returns the path of its file. */
   readonly save: (loss: Loss) => Promise<string>
@@ -33,12 +46,21 @@ export interface LostChangesDeps {
 const listedMax = 20
 const retryMs = 1000
 
+/** A new copy that takes longer may never be complete, so the known part of a loss is reported first. */
+const comparisonLimitMs = 60_000
+
 export class LostChanges {
   readonly #deps: LostChangesDeps
   readonly #stopping = new AbortController()
   /** End of the last tail. A failed reload is repeated, and must not report its loss again. */
   #lastDigest: string | undefined
   #count = 0
+  /** A loss that is reported before the comparison and again after it counts once. */
+  readonly #counted = new WeakMap<LostEvents, number>()
+  /** Resolves when the checks of the log have ended. */
+  #checked: Promise<void> = Promise.resolve()
+  /** A loss that waits for the comparison of the copies. */
+  #held: { readonly events: LostEvents; readonly timer: Timer } | undefined
 
   constructor(deps: LostChangesDeps) {
     this.#deps = deps
@@ -50,15 +72,49 @@ export class LostChanges {
   }
 
   /** Compares the tail with the log, and reports a loss. Waits for an unreachable datastore. Never rejects. */
-  async check(tail: AppliedTail): Promise<void> {
+  check(tail: AppliedTail): Promise<void> {
+    const { digest } = tail.transactions.at(-1)?.at(-1) ?? tail.base
+    if (digest !== this.#lastDigest) this.#checked = this.#checked.then(() => this.#checkLog(tail))
+    this.#lastDigest = digest
+    return this.#checked
+  }
+
+  /** Reports a loss if the log lacks the stamp of the last run's receipt. @throws the error of the read */
+  async checkReceipt(base: Stamp): Promise<void> {
+    if (base.digest === this.#lastDigest) return
+    await this.#hold(await this.#findLoss({ base, transactions: [] }))
+    this.#lastDigest = base.digest
+  }
+
+  /**
+   * Reports the differences of the copies, together with the loss that waits for them. Never rejects.
+   * @param comparison  undefined if the node had no former copy
+   */
+  async onCompared(comparison: Comparison | undefined): Promise<void> {
+    await this.#checked
+    const held = this.#takeHeld()
+    // Events that were pruned may explain the differences.
+    if (!comparison || comparison.history === 'unknown') return held && this.#report(held)
+    const { history, position, isEmpty, count } = comparison
+    const events = held ?? { changes: [], unknownUntil: history === 'other' ? position : null }
+    // An empty copy is not compared, so it cannot show that the changes are still there.
+    const isCompared = (change: LoggedChange) => !isEmpty && covers(comparison, change.position)
+    const isHarmless = count === 0 && isComplete(events, comparison) && events.changes.every(isCompared)
+    if (!isHarmless) await this.#report(events, comparison)
+  }
+
+  /** The next run finds a loss that is still held, since the former copy stays. */
+  stop(): void {
+    this.#stopping.abort()
+    this.#takeHeld()
+  }
+
+  async #checkLog(tail: AppliedTail): Promise<void> {
     const { clock, logger } = this.#deps
     const { signal } = this.#stopping
-    const { digest } = tail.transactions.at(-1)?.at(-1) ?? tail.base
-    if (digest === this.#lastDigest) return
-    this.#lastDigest = digest
     while (!signal.aborted) {
       try {
-        return await this.#report(await this.#findLoss(tail))
+        return await this.#hold(await this.#findLoss(tail))
       } catch (error) {
         if (codeOf(error) !== 'datastore-away')
           return logger.warn('log not checked for lost changes', { error })
@@ -67,19 +123,8 @@ export class LostChanges {
     }
   }
 
-  /** Reports a loss if the log lacks the stamp of the last run's receipt. @throws the error of the read */
-  async checkReceipt(base: Stamp): Promise<void> {
-    if (base.digest === this.#lastDigest) return
-    await this.#report(await this.#findLoss({ base, transactions: [] }))
-    this.#lastDigest = base.digest
-  }
-
-  stop(): void {
-    this.#stopping.abort()
-  }
-
   /** Digests chain, so everything after the first lost transaction is lost too, and a binary search finds it. */
-  async #findLoss({ base, transactions }: AppliedTail): Promise<Loss> {
+  async #findLoss({ base, transactions }: AppliedTail): Promise<LostEvents> {
     const stamps = [base, ...transactions.map((events) => events.at(-1) as LogEvent)]
     let [low, firstLost] = [0, stamps.length]
     // Most reloads lose nothing, which the newest stamp shows in one read.
@@ -95,22 +140,53 @@ export class LostChanges {
     }
   }
 
-  async #report(loss: Loss): Promise<void> {
+  async #hold(events: LostEvents): Promise<void> {
+    const { hasCopy, clock } = this.#deps
+    if (events.changes.length === 0 && events.unknownUntil === null) return
+    // A second loss before the comparison is of a history that the former copy never had.
+    if (!hasCopy || this.#held || this.#stopping.signal.aborted) return this.#report(events)
+    this.#held = { events, timer: clock.after(comparisonLimitMs, () => void this.#report(events)) }
+  }
+
+  #takeHeld(): LostEvents | undefined {
+    const held = this.#held
+    this.#held = undefined
+    held?.timer.cancel()
+    return held?.events
+  }
+
+  async #report(events: LostEvents, comparison?: Comparison): Promise<void> {
     const { save, logger } = this.#deps
-    const { changes, unknownUntil } = loss
-    if (changes.length === 0 && unknownUntil === null) return
-    this.#count += Math.max(1, changes.length)
-    const saved = await save(loss).then(
+    const { changes, unknownUntil } = events
+    const count = Math.max(changes.length, comparison?.count ?? 0)
+    const complete = isComplete(events, comparison)
+    this.#count += Math.max(1, count) - (this.#counted.get(events) ?? 0)
+    this.#counted.set(events, Math.max(1, count))
+    const saved = await save({
+      ...events,
+      differences: comparison?.differences(),
+      isComplete: complete,
+    }).then(
       (file) => ({ file }),
       (error) => ({ error }),
     )
     logger.error('the datastore has lost changes', {
-      count: changes.length,
+      count,
+      complete,
       ...(unknownUntil !== null && { unknownUntil }),
       ...saved,
       changes: changes.slice(0, listedMax).map(summarize),
     })
   }
+}
+
+function isComplete({ unknownUntil }: LostEvents, comparison: Comparison | undefined): boolean {
+  return unknownUntil === null || (comparison !== undefined && covers(comparison, unknownUntil))
+}
+
+/** Returns true if the differences show the effect of all lost changes up to `until`. */
+function covers({ history, hasAllTables, position }: Comparison, until: Position): boolean {
+  return history === 'other' && hasAllTables && position >= until
 }
 
 /** A pruned position proves no loss. */

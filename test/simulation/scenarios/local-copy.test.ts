@@ -142,7 +142,8 @@ describe('simulated cluster with local copies', () => {
       strike('leave unanswered', 0, 0.9)
       run(2000)
       expect(node(1).serves()).to.equal(false)
-      expect(node(1).obstacle).to.match(/has left/)
+      // The power loss can tear a later write of the receipt.
+      expect(node(1).obstacle).to.match(/has left|left no complete copy/)
     }))
 
   it('sends no leave if the disk cannot remove the lease', () =>

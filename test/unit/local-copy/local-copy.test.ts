@@ -1,4 +1,6 @@
 // The catalog with a copy in the real SQLite, beside a datastore whose answers the tests time.
+
+import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,9 +10,10 @@ import type { Row } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { DatastoreMarkedDown } from '../../../src/catalog/errors.ts'
+import { toLoggedChange } from '../../../src/event-log/event-pages.ts'
 import type { CopyStorage } from '../../../src/local-copy/copy-storage.ts'
 import { LocalCopy, type LocalCopyOptions } from '../../../src/local-copy/local-copy.ts'
-import { SqliteFile } from '../../../src/local-copy/sqlite-file.ts'
+import { SqliteFolder } from '../../../src/local-copy/sqlite-folder.ts'
 import { commonFields, defineEntity } from '../../../src/tables/define.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import {
@@ -28,13 +31,13 @@ import {
 
 /** SQLite in this thread, so that `settle` is enough to wait for it. Its commits can stall or fail. */
 class Disk implements CopyStorage {
-  readonly file: SqliteFile
+  readonly file: SqliteFolder
   commitFails: Error | undefined
   commits = 0
   #stall: Promise<void> | undefined
 
   constructor(path: string) {
-    this.file = new SqliteFile(path)
+    this.file = new SqliteFolder(path)
   }
 
   /** Returns a function that ends the stall. */
@@ -48,18 +51,43 @@ class Disk implements CopyStorage {
   }
 
   readState: CopyStorage['readState'] = async () => this.file.readState()
-  peekState: CopyStorage['peekState'] = async () => this.file.peekState()
-  setAside: CopyStorage['setAside'] = async () => this.file.setAside(0)
-  clear: CopyStorage['clear'] = async () => this.file.clear()
-  find: CopyStorage['find'] = async (...query) => this.file.find(...query)
-  page: CopyStorage['page'] = async (...query) => this.file.page(...query)
+  beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
+  promote: CopyStorage['promote'] = async (keepsFormer) => this.file.promote(keepsFormer, 0)
+  former: CopyStorage['former'] = {
+    commit: async (...commit) => this.file.commit('former', ...commit),
+    find: async (...query) => this.file.find('former', ...query),
+    page: async (...query) => this.file.page('former', ...query),
+  }
+  find: CopyStorage['find'] = async (...query) => this.file.find('newest', ...query)
+  page: CopyStorage['page'] = async (...query) => this.file.page('newest', ...query)
   commit: CopyStorage['commit'] = async (state, writes) => {
     this.commits++
     await this.#stall
     const error = this.commitFails
     this.commitFails = undefined
     if (error) throw error
-    this.file.commit(state, writes)
+    this.file.commit('newest', state, writes)
+  }
+}
+
+/** Returns one transaction per page. */
+function logOf(datastore: Datastore, firstKept = 0): Pick<LocalCopyOptions, 'log' | 'eventPages'> {
+  return {
+    log: {
+      async read({ position, digest }) {
+        if (position < firstKept) return { kind: 'jump', reason: 'pruned' }
+        if (datastore.stampAt(position).digest !== digest) return { kind: 'other-history' }
+        return { kind: 'events', events: datastore.transaction(position + 1), more: true }
+      },
+    },
+    eventPages: {
+      async read({ after, operation }) {
+        const all = datastore.transaction(after + 1).map(toLoggedChange)
+        const events = all.filter((event) => event.operation === operation)
+        const digest = (after >= firstKept && datastore.stampAt(after).digest) || null
+        return { events, until: after + all.length, head: datastore.head, firstKept, digest }
+      },
+    },
   }
 }
 
@@ -84,13 +112,29 @@ describe('the local copy', () => {
 
   afterEach(async () => {
     disk.file.close()
-    await rm(folder, { recursive: true })
+    for (const path of [folder, `${folder}-set-aside`]) await rm(path, { recursive: true, force: true })
   })
 
   function makeNode(options: Partial<LocalCopyOptions> = {}) {
     const clock = new ManualClock()
     const services = { clock, random: systemRandom, logger: silentLogger }
-    const copy = new LocalCopy({ storage: disk, isAskedFirst: false, pageRows: 2, ...options, ...services })
+    /** The history of each comparison, followed by its differences. */
+    const compared: string[] = []
+    const onCompared: LocalCopyOptions['onCompared'] = async (comparison) => {
+      if (!comparison) return
+      compared.push(comparison.history)
+      for await (const { operation, old, new: row } of comparison.differences())
+        compared.push(`${operation} ${(row ?? old)?.key}`)
+    }
+    const copy = new LocalCopy({
+      storage: disk,
+      isAskedFirst: false,
+      pageRows: 2,
+      onCompared,
+      ...logOf(datastore),
+      ...options,
+      ...services,
+    })
     const { catalog, follower } = makeWorld({ datastore, copy, clock })
     /** Returns the number of the row, null if there is no such row, or the code of the error. */
     const find = (text: string) =>
@@ -106,7 +150,7 @@ describe('the local copy', () => {
       datastore.commit(...writes)
       follower.apply()
     }
-    return { copy, catalog, follower, find, pass, write }
+    return { copy, catalog, follower, find, pass, write, compared }
   }
 
   async function filledNode(options: Partial<LocalCopyOptions> = {}) {
@@ -118,9 +162,9 @@ describe('the local copy', () => {
   }
 
   /** Starts a node whose fill waits for the answer to its first page of credentials. */
-  async function fillingNode() {
+  async function fillingNode(options: Partial<LocalCopyOptions> = {}) {
     datastore.answers = undefined
-    const node = makeNode()
+    const node = makeNode(options)
     await node.follower.load('start')
     while (!datastore.questions[0]?.key.includes(credential.name)) await datastore.questions.shift()?.answer()
     return node
@@ -136,16 +180,98 @@ describe('the local copy', () => {
     datastore.answers = () => undefined
   }
 
-  it('keeps a copy with lost changes on the disk if it cannot be set aside', async () => {
-    await (await filledNode()).copy.stop()
-    const before = disk.file.peekState()
-    disk.setAside = () => Promise.reject(new Error('no room for a folder'))
-    const { copy, catalog, pass } = makeNode({ isLost: async () => true })
-    await catalog.load('start')
-    await pass(0)
-    expect(copy.status).to.include({ state: 'failed', reason: 'no room for a folder' })
-    expect(before?.rows).to.be.above(0)
-    expect(disk.file.peekState()).to.deep.equal(before)
+  describe('beside its successor', () => {
+    const isSetAside = () => existsSync(`${folder}-set-aside`)
+    const endFill = async () => {
+      comeBack()
+      await datastore.questions.shift()?.answer()
+    }
+
+    beforeEach(async () => {
+      const { copy, write } = await filledNode()
+      write(remove(credential, key(5)), create(credential, key(4, 'renamed')), create(credential, key(6)))
+      await copy.stop()
+    })
+
+    it('answers with the changes before, during and after its reading of the log', async () => {
+      datastore.commit(remove(credential, key(1)))
+      const { promise: answered, resolve: answer } = Promise.withResolvers<void>()
+      const { log } = logOf(datastore)
+      const { find, write, compared } = await fillingNode({
+        log: { read: (stamp) => answered.then(() => log.read(stamp)) },
+      })
+      write(remove(credential, key(2)))
+      goAway()
+      const early = Promise.all(['k1', 'k2', 'k6'].map(find))
+      await settle()
+      answer()
+      expect(await early).to.deep.equal([null, null, 6])
+      write(remove(credential, key(3)), create(credential, key(7)))
+      expect([await find('k3'), await find('k7')]).to.deep.equal([null, 7])
+      expect(disk.file.readState()?.stamp).to.deep.equal(datastore.head)
+      await endFill()
+      expect([compared, isSetAside()]).to.deep.equal([['same'], false])
+    })
+
+    it('answers nothing after a restore, and names each difference but no later change', async () => {
+      datastore.rewind(5, 'restored')
+      const { find, write, compared } = await fillingNode()
+      goAway()
+      expect(await find('k6')).to.equal('unknown')
+      write(remove(credential, key(1)), create(credential, key(5, 'later')), create(credential, key(7)))
+      await endFill()
+      expect(compared).to.have.members(['other', 'update renamed', 'delete k5', 'create k6'])
+      expect(isSetAside()).to.equal(true)
+    })
+
+    it('answers nothing after a reset, which may have changed any row', async () => {
+      const [event] = datastore.transaction(datastore.commit(remove(credential, key(1))))
+      Object.assign(event ?? {}, { body: '{"entity":"log","operation":"reset","old":null,"new":null}' })
+      const { find } = await fillingNode()
+      goAway()
+      expect(await find('k1')).to.equal('unknown')
+    })
+
+    it('is not set aside for another history with the same rows', async () => {
+      const rows = datastore.rowsAt(datastore.head.position, credential)
+      datastore.rewind(0, 'imported')
+      datastore.commit(...rows.map((row) => create(credential, { ...row, updated_at: 1 })))
+      expect([(await filledNode()).compared, isSetAside()]).to.deep.equal([['other'], false])
+    })
+
+    it('names the rows that no event has deleted, also if it could not follow the log', async () => {
+      datastore.commit(remove(credential, key(1)))
+      datastore.hide(datastore.commit(remove(credential, key(2))))
+      const { compared } = await filledNode({
+        log: { read: async () => ({ kind: 'jump', reason: 'too-big' }) },
+      })
+      expect([compared, isSetAside()]).to.deep.equal([['same', 'create k2'], true])
+    })
+
+    it('is set aside if the events that could explain a missing row are pruned', async () => {
+      const { compared } = await filledNode(logOf(datastore, datastore.commit(remove(credential, key(1)))))
+      expect([compared[0], isSetAside()]).to.deep.equal(['unknown', true])
+    })
+
+    it('stays and answers if there is no room for both', async () => {
+      const { copy, find, write } = await fillingNode()
+      disk.commitFails = new Error('disk is full')
+      await endFill()
+      expect(copy.status.reason).to.include('disk is full; the former copy is kept')
+      write(remove(credential, key(1)))
+      goAway()
+      expect([await find('k1'), await find('k2')]).to.deep.equal([null, 2])
+      expect(await readdir(folder)).to.not.include('next.db')
+    })
+
+    it('stays if it cannot be set aside', async () => {
+      const before = disk.file.readState()
+      datastore.rewind(5, 'restored')
+      await writeFile(`${folder}-set-aside`, '')
+      const { copy } = await fillingNode()
+      await endFill()
+      expect([copy.status.state, disk.file.readState()]).to.deep.equal(['failed', before])
+    })
   })
 
   describe('in an outage', () => {
@@ -248,6 +374,15 @@ describe('the local copy', () => {
       expect(copy.status).to.deep.equal({ state: 'complete', rows: 5, differences: 0 })
     })
 
+    it('goes on with the other tables if one does not answer', async () => {
+      datastore.answers = undefined
+      const { copy, follower } = makeNode()
+      await follower.load('start')
+      comeBack()
+      await datastore.questions.shift()?.fail(new DatastoreMarkedDown())
+      expect([copy.has(api), copy.has(credential)]).to.deep.equal([false, true])
+    })
+
     it('keeps the changes that a page has missed', async () => {
       const { find, write } = await fillingNode()
       const before = datastore.head.position
@@ -342,14 +477,13 @@ describe('the local copy', () => {
         loseDeletion(5)
         follower.apply()
         expect(await find('k1')).to.equal(1)
-        const id = copy.completeId
         const endStall = disk.stall()
         if (cause === 'verify') void catalog.verify(1000)
         else catalog[cause]('keyauth_credentials:k1')
         while (catalog.read('keyauth_credentials:k1')) await pass(1)
         expect([await find('k1'), await find('k5')]).to.deep.equal([null, null])
         await endStall()
-        expect([copy.isFirstFor(credential), copy.completeId]).to.deep.equal([true, id])
+        expect([copy.isFirstFor(credential), existsSync(`${folder}-set-aside`)]).to.deep.equal([true, true])
         expect(copy.status).to.include({ rows: 3, differences: 2 })
       })
     }
@@ -388,8 +522,8 @@ describe('the local copy', () => {
       write(remove(credential, key(2)))
       const { commits } = disk
       await endStall()
-      expect([disk.commits, await readdir(folder), await find('k3')]).to.deep.equal([commits, [], 3])
-      expect(copy.status).to.include({ state: 'failed', reason: 'disk is full' })
+      expect([disk.commits, await find('k3'), copy.status.state]).to.deep.equal([commits, 3, 'failed'])
+      expect(copy.status.reason).to.include('disk is full')
       await pass(1000)
       expect(copy.completeId).to.be.a('string').and.not.equal(id)
       goAway()
@@ -462,7 +596,9 @@ describe('the local copy', () => {
 
     it('creates no file by looking for one, and only files that others cannot read', async () => {
       expect([await makeNode().copy.inspect(), await readdir(folder)]).to.deep.equal([undefined, []])
-      await filledNode()
+      const { write } = await filledNode()
+      write(remove(credential, key(1)))
+      await settle()
       const modes = (await readdir(folder)).map(async (name) => (await stat(join(folder, name))).mode & 0o777)
       expect(await Promise.all(modes)).to.deep.equal([0o600, 0o600])
     })

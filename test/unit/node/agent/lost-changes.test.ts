@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { DatastoreAway } from '../../../../src/database/errors.ts'
+import type { Comparison } from '../../../../src/local-copy/copy-comparer.ts'
 import { LostChangesFiles } from '../../../../src/node/admin/lost-changes-files.ts'
 import { type Loss, LostChanges } from '../../../../src/node/agent/lost-changes.ts'
 import { workingDirAt } from '../../../../src/node/host/working-dir.ts'
@@ -19,12 +20,25 @@ const tail = {
   transactions: [transactionAt(11), transactionAt(12), transactionAt(13), transactionAt(14, 'nodes')],
 }
 
+/** Of a former copy at `position`, which the log has lost. */
+function comparisonAt(position: number, count: number): Comparison {
+  return {
+    position,
+    isEmpty: false,
+    history: 'other',
+    hasAllTables: true,
+    count,
+    differences: async function* () {},
+  }
+}
+
 describe('the report of lost changes', () => {
   /** The log has the node's history from `firstKept` to `lastKept`, and another one after it. */
-  const make = (lastKept: number, firstKept = 0) => {
+  const make = (lastKept: number, firstKept = 0, hasCopy = false) => {
     const clock = new ManualClock()
     const seen = { saved: [] as Loss[], errors: [] as unknown[], isAway: false, isFull: false }
     const lostChanges = new LostChanges({
+      hasCopy,
       eventPages: {
         async read({ after }) {
           if (seen.isAway) throw new DatastoreAway(undefined)
@@ -54,7 +68,7 @@ describe('the report of lost changes', () => {
       id: 'id 13',
       actor: 'mira',
     }
-    expect(seen.errors).to.deep.equal([{ count: 1, file: 'lost.json', changes: [change] }])
+    expect(seen.errors).to.deep.equal([{ count: 1, complete: true, file: 'lost.json', changes: [change] }])
     expect(lostChanges.count).to.equal(1)
   })
 
@@ -75,6 +89,33 @@ describe('the report of lost changes', () => {
       await lostChanges.check(tail)
       expect(seen.errors).to.deep.equal([])
     }
+  })
+
+  const cases = {
+    'is complete with the differences of the copies': [comparisonAt(14, 5), [true]],
+    'is left out if the copies are equal': [comparisonAt(14, 0), []],
+    'names changes that the former copy lacked': [comparisonAt(12, 0), [true]],
+    'is incomplete if the former copy ends before the changes in memory': [comparisonAt(9, 0), [false]],
+    'is incomplete if a table was not compared': [{ ...comparisonAt(14, 0), hasAllTables: false }, [false]],
+    'is incomplete without a former copy': [undefined, [false]],
+  } as const
+  for (const [claim, [comparison, reports]] of Object.entries(cases)) {
+    it(claim, async () => {
+      const { clock, seen, lostChanges } = make(5, 0, true)
+      void lostChanges.check(tail)
+      await lostChanges.onCompared(comparison)
+      clock.advance(60_000)
+      expect(seen.saved.map(({ isComplete }) => isComplete)).to.deep.equal(reports)
+    })
+  }
+
+  it('names the known changes first if the new copy takes long', async () => {
+    const { clock, seen, lostChanges } = make(5, 0, true)
+    await lostChanges.check(tail)
+    clock.advance(60_000)
+    await lostChanges.onCompared(comparisonAt(14, 5))
+    expect(seen.saved.map(({ isComplete }) => isComplete)).to.deep.equal([false, true])
+    expect(lostChanges.count).to.equal(5)
   })
 
   it('waits for the datastore, and logs the loss even if its file cannot be written', async () => {
@@ -104,7 +145,12 @@ describe('the files of lost changes', () => {
     const others = ['lost-changes-notes.json', basename(dir.logFile)]
     await mkdir(logs)
     for (const name of [...older, ...others]) await writeFile(join(logs, name), '')
-    const file = await new LostChangesFiles(dir, () => []).save({ changes: [], unknownUntil: 7 })
+    const file = await new LostChangesFiles(dir, () => []).save({
+      changes: [],
+      unknownUntil: 7,
+      differences: undefined,
+      isComplete: false,
+    })
     expect(await readdir(logs)).to.have.members([...older.slice(2), basename(file), ...others])
   })
 })
