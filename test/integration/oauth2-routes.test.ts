@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { tableOf } from '../../src/model/stored.ts'
+import { oauth2AuthorizationCodes } from '../../src/plugins/oauth2/oauth2-authorization-codes.ts'
 import { oauth2Tokens } from '../../src/plugins/oauth2/oauth2-tokens.ts'
 import { hashSecret } from '../../src/tables/secret-hash.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
@@ -55,10 +56,14 @@ describe('oauth2 for a route', () => {
   const configure = (config: JsonObject) => {
     plugin = setup.put('plugins', { ...plugin, config: { ...(plugin.config as JsonObject), ...config } })
   }
-  const post = async (target: string, parameters: Parameters): Promise<[status: number, JsonObject]> => {
+  const post = async (
+    target: string,
+    parameters: Parameters,
+    host = 'test',
+  ): Promise<[status: number, JsonObject]> => {
     const { status, body } = await ask(gateway.tlsPort, target, {
       ...{ method: 'POST', tls: {}, body: new URLSearchParams(parameters).toString() },
-      headers: ['Host', 'test', 'Content-Type', 'application/x-www-form-urlencoded'],
+      headers: ['Host', host, 'Content-Type', 'application/x-www-form-urlencoded'],
     })
     return [status, JSON.parse(body)]
   }
@@ -178,6 +183,83 @@ describe('oauth2 for a route', () => {
     expect(await statuses()).deep.equal([200, 401])
     configure({ global_credentials: true })
     expect(await statuses()).deep.equal([200, 200])
+  })
+
+  describe('with a bound and a global plugin on each of two services', () => {
+    const hosts = ['a-bound', 'a-global', 'b-bound', 'b-global']
+    const takersOfTokens = {
+      'a-bound': ['a-bound', 'a-global'],
+      'a-global': ['a-global', 'b-global'],
+      'b-bound': ['b-bound', 'b-global'],
+      'b-global': ['a-global', 'b-global'],
+    }
+
+    beforeEach(() => {
+      for (const name of ['a', 'b']) {
+        const service = gateway.add('services', { host: '127.0.0.1', port: upstream.port }).id as string
+        for (const kind of ['bound', 'global']) {
+          const route = gateway.add('routes', { hosts: [`${name}-${kind}`], service }).id as string
+          const config = { ...(plugin.config as JsonObject), global_credentials: kind === 'global' }
+          setup.put('plugins', { ...plugin, id: systemRandom.uuid(), route, config })
+        }
+      }
+    })
+
+    /** Returns the hosts that take a grant, by the host that has issued it. */
+    async function takers(isTaken: (issuer: string, receiver: string) => Promise<boolean>) {
+      const found: Record<string, string[]> = {}
+      for (const issuer of hosts) {
+        found[issuer] = []
+        for (const receiver of hosts) if (await isTaken(issuer, receiver)) found[issuer].push(receiver)
+      }
+      return found
+    }
+    const tokenOf = async (host: string) => (await post('/oauth2/token', byPassword, host))[1]
+    async function codeOf(host: string): Promise<string> {
+      const asked = { ...provider, client_id: app.client_id, response_type: 'code' }
+      const [, { redirect_uri }] = await post('/oauth2/authorize', asked, host)
+      return new URL(String(redirect_uri)).searchParams.get('code') as string
+    }
+    /** Also checks that a refusal does not use the grant up. */
+    async function isExchanged(grant: Parameters, issuer: string, receiver: string): Promise<boolean> {
+      const [status, { error }] = await post('/oauth2/token', { ...app, ...grant }, receiver)
+      if (status === 200) return true
+      expect([status, error]).deep.equal([400, 'invalid_grant'])
+      expect((await post('/oauth2/token', { ...app, ...grant }, issuer))[0]).equal(200)
+      return false
+    }
+
+    it('takes a bound access token at its service alone, and a global one at global plugins', async () => {
+      const found = await takers(async (issuer, receiver) => {
+        const { access_token } = await tokenOf(issuer)
+        return (await use(access_token, receiver)).status !== 401
+      })
+      expect(found).deep.equal(takersOfTokens)
+    })
+
+    it('refreshes a token only where it is valid', async () => {
+      const found = await takers(async (issuer, receiver) => {
+        const refresh_token = String((await tokenOf(issuer)).refresh_token)
+        return isExchanged({ grant_type: 'refresh_token', refresh_token }, issuer, receiver)
+      })
+      expect(found).deep.equal(takersOfTokens)
+    })
+
+    it('exchanges a code only at its issuer', async () => {
+      const found = await takers(async (issuer, receiver) =>
+        isExchanged({ grant_type: 'authorization_code', code: await codeOf(issuer) }, issuer, receiver),
+      )
+      expect(found).deep.equal(Object.fromEntries(hosts.map((host) => [host, [host]])))
+    })
+
+    it('exchanges the code of an older node, which names no plugin, where its token is valid', async () => {
+      const found = await takers(async (issuer, receiver) => {
+        const code = await codeOf(issuer)
+        await writer.update(tableOf(oauth2AuthorizationCodes), { code }, { plugin: null })
+        return isExchanged({ grant_type: 'authorization_code', code }, issuer, receiver)
+      })
+      expect(found).deep.equal(takersOfTokens)
+    })
   })
 
   it('ends access tokens after token_expiration, and rows after refresh_token_ttl', async () => {

@@ -80,9 +80,9 @@ export const oauth2 = defineShippedPlugin({
   open(host) {
     const server = new EndpointServer(host, model)
     return {
-      access(request, config, { catalog, once }) {
+      access(request, config, { catalog, once, plugin }) {
         const endpoint = endpointOf(request)
-        if (endpoint) return server.answer(endpoint, { request, config, catalog, once })
+        if (endpoint) return server.answer(endpoint, { request, plugin, config, catalog, once })
         const token = takeToken(request, config.hide_credentials === true)
         return andThen(token, (token) => identifyBearer(request, token, catalog, host.clock.now()))
       },
@@ -99,6 +99,10 @@ const model: OAuthModel = {
   tokens: oauth2Token,
   columns: { client: 'credential_id', place: 'api_id' },
   placeOf: ({ api }) => String(api.id),
+  mayTake({ request, config }, grant) {
+    if ('code' in grant) return grant.api_id === (config.global_credentials === true ? null : request.api.id)
+    return grant.api_id === null || grant.api_id === request.api.id
+  },
   urisOf: ({ redirect_uri }) => redirect_uri as readonly string[],
   refreshSeconds: () => 14 * 86_400,
   usesFragment: false,

@@ -25,7 +25,7 @@ export class EndpointServer {
 
   async answer(
     endpoint: Endpoint,
-    ask: Pick<EndpointRequest, 'request' | 'config' | 'catalog' | 'once'>,
+    ask: Pick<EndpointRequest, 'request' | 'plugin' | 'config' | 'catalog' | 'once'>,
   ): Promise<PluginAnswer> {
     const common = { model: this.#model, grants: this.#grants }
     try {

@@ -3,8 +3,9 @@
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { PluginHost, Where } from '../../plugin-api/host.ts'
 import type { AccessTools } from '../../plugin-api/plugin.ts'
-import type { PluginRequest } from '../../plugin-api/request.ts'
+import type { Table } from '../../tables/define.ts'
 import { isMeantAsReference } from '../../tables/reference-text.ts'
+import type { Receiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
 
 /** Client, user and scope of a code or token. */
@@ -15,8 +16,7 @@ export interface Grant {
 }
 
 /** A request to an endpoint, with the configuration that applies. */
-export interface GrantRequest {
-  readonly request: PluginRequest
+export interface GrantRequest extends Receiver {
   readonly config: JsonObject
   readonly once: AccessTools['once']
 }
@@ -34,7 +34,8 @@ export class GrantStore {
   /** @param more  what the exchange of the code is bound to */
   makeCode(ask: GrantRequest, grant: Grant, more: Row): Promise<Row> {
     const { random, writer } = this.#host
-    const values = { ...this.#rowOf(ask, grant), ...more, code: random.hex(16) }
+    const issuer = 'plugin' in this.#model.codes.fields && { plugin: String(ask.plugin.id) }
+    const values = { ...this.#rowOf(ask, grant), ...issuer, ...more, code: random.hex(16) }
     return this.#once(ask, () => writer.insert(this.#model.codes, values))
   }
 
@@ -47,10 +48,10 @@ export class GrantStore {
 
   /** Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI. */
   tokenForCode(ask: GrantRequest, client: Row, code: Where): Promise<Row | null> {
-    const { codes, tokens, columns, bindsDefaultUri } = this.#model
-    const where = { ...code, [columns.client]: String(client.id), [columns.place]: this.#placeOf(ask) }
+    const { codes, columns, bindsDefaultUri } = this.#model
+    const where = { ...code, [columns.client]: String(client.id) }
     const values = this.#pair(ask.config, true)
-    const exchange = (where: Where) => this.#host.writer.exchange(codes, where, tokens, values)
+    const exchange = (where: Where) => this.#exchange(ask, codes, where, values)
     return this.#once(ask, async () => {
       const token = await exchange(where)
       if (token || bindsDefaultUri || code.redirect_uri === undefined) return token
@@ -66,14 +67,19 @@ export class GrantStore {
     const pair = this.#pair(ask.config, true)
     const isReused = ask.config.reuse_refresh_token === true && pair.refresh_token !== null
     const values = isReused ? { ...pair, refresh_token: refreshToken } : pair
-    const exchange = (place: string | null) =>
-      this.#host.writer.exchange(tokens, { ...where, [columns.place]: place }, tokens, values)
-    const place = this.#model.placeOf(ask.request)
-    return this.#once(ask, async () => (await exchange(place)) ?? (place === null ? null : exchange(null)))
+    return this.#once(ask, () => this.#exchange(ask, tokens, where, values))
   }
 
   async revoke({ id }: Row): Promise<void> {
     await this.#host.writer.remove(this.#model.tokens, { id: String(id) })
+  }
+
+  /** Replaces a code or a token by a new token. A grant that this plugin may not take stays valid. */
+  async #exchange(ask: GrantRequest, from: Table, where: Where, values: Row): Promise<Row | null> {
+    const { writer } = this.#host
+    const grant = await writer.read(from, where)
+    if (!grant || !this.#model.mayTake(ask, grant)) return null
+    return writer.exchange(from, where, this.#model.tokens, values)
   }
 
   /** A grant is bound to its service or API, so a second run of `access` for another one must not get the first grant. */

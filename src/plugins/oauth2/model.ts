@@ -2,6 +2,7 @@
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { PluginRequest } from '../../plugin-api/request.ts'
 import type { Table } from '../../tables/define.ts'
+import type { Receiver } from './grant-binding.ts'
 import type { ParameterRules } from './parameters.ts'
 import type { OAuthError } from './responses.ts'
 
@@ -13,6 +14,8 @@ export interface OAuthModel extends ParameterRules {
   /** Columns of codes and tokens: for the ID of the client, and of the API or service that accepts the token. */
   readonly columns: { readonly client: string; readonly place: string }
   placeOf(request: PluginRequest): string | null
+  /** Whether the receiver may exchange the row of a code or of a refresh token. */
+  mayTake(receiver: Receiver, grant: Row): boolean
   urisOf(client: Row): readonly string[]
   /** Lifetime of refresh tokens in seconds; 0: unlimited. */
   refreshSeconds(config: JsonObject): number

@@ -1,4 +1,4 @@
-import { described, text, to, withoutEffect } from '../../model/fields.ts'
+import { described, text, to } from '../../model/fields.ts'
 import type { Entity } from '../../model/schema.ts'
 import { grantFields } from './grant-fields.ts'
 
@@ -13,7 +13,10 @@ export const oauth2AuthorizationCodes: Entity = {
   secrets: ['code'],
   fields: {
     ...grantFields,
-    plugin: withoutEffect(to('plugins', { default: null, on_delete: 'cascade' }), 'Troop leaves it empty'),
+    plugin: described(
+      to('plugins', { default: null, on_delete: 'cascade' }),
+      'The plugin that issued the code. No other plugin with `global_credentials` exchanges it.',
+    ),
     code: described(
       text({ auto: true, required: false, unique: true }),
       'The code that the application exchanges for a token.',

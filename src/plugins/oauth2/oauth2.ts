@@ -32,6 +32,7 @@ import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { isUsableClient } from './client.ts'
 import { EndpointServer } from './endpoint-server.ts'
 import type { Endpoint } from './endpoints.ts'
+import { mayTakeGrant, type Receiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
 import { oauth2AuthorizationCodes } from './oauth2-authorization-codes.ts'
 import { oauth2Credentials } from './oauth2-credentials.ts'
@@ -107,7 +108,7 @@ export const oauth2 = defineShippedPlugin({
           ),
           global_credentials: described(
             flag(false),
-            'Issues tokens that are bound to no service, and accepts the tokens of all services.',
+            'Issues tokens that are bound to no service, and accepts such tokens. It accepts no token that is bound to another service.',
           ),
           auth_header_name: described(
             text({ default: 'authorization', format: fieldName }),
@@ -145,11 +146,12 @@ export const oauth2 = defineShippedPlugin({
       table: clients,
     })
     return {
-      access(request, config, { catalog, once }) {
+      access(request, config, { catalog, once, plugin }) {
         const endpoint = endpointOf(request)
-        if (!endpoint) return authenticate(authenticator, { request, config, catalog, clock: host.clock })
+        if (!endpoint)
+          return authenticate(authenticator, { request, plugin, config, catalog, clock: host.clock })
         return request.incoming.method === 'POST'
-          ? server.answer(endpoint, { request, config, catalog, once })
+          ? server.answer(endpoint, { request, plugin, config, catalog, once })
           : refuseMethod(request, endpoint)
       },
     }
@@ -162,6 +164,7 @@ const model: OAuthModel = {
   tokens,
   columns: { client: 'credential', place: 'service' },
   placeOf: ({ service }) => (service?.id as string | undefined) ?? null,
+  mayTake: mayTakeGrant,
   urisOf: ({ redirect_uris }) => (redirect_uris ?? []) as readonly string[],
   refreshSeconds: ({ refresh_token_ttl }) => Number(refresh_token_ttl),
   usesFragment: true,
@@ -192,8 +195,7 @@ function refuseMethod({ incoming: { method } }: PluginRequest, endpoint: Endpoin
 }
 
 /** A request that has to present an access token. */
-interface Access {
-  readonly request: PluginRequest
+interface Access extends Receiver {
   readonly config: AuthenticationConfig & {
     readonly auth_header_name: string | null
     readonly hide_credentials: boolean
@@ -225,18 +227,15 @@ function findClient(access: Access): Found {
   return andThen(token, (found) => (found instanceof Denial ? found : acceptToken(found, access)))
 }
 
-function findToken(
-  presented: PresentedToken | undefined,
-  { request, config, catalog, clock }: Access,
-): Found {
+function findToken(presented: PresentedToken | undefined, access: Access): Found {
+  const { config, catalog, clock } = access
   if (presented === undefined) return missing
   if (presented === null || isMeantAsReference(presented)) return invalid
   const nowMs = clock.now()
   return andThen(catalog.one(tokens, byAccessToken, presented), (token) => {
     if (!token || isOver(token, nowMs)) return invalid
-    if (config.global_credentials) return token
-    if (token.service === null) return unwanted
-    return token.service === request.service?.id ? token : invalid
+    if (token.service === null && !config.global_credentials) return unwanted
+    return mayTakeGrant(access, token) ? token : invalid
   })
 }
 
