@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import fs, { closeSync, openSync } from 'node:fs'
-import { chmod, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { chmod, chown, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -63,6 +63,7 @@ describe('pid lock file', () => {
     const hold = 'echo $$ >&3; echo held; exec sleep 60'
     const stdio = ['ignore', 'pipe', 'inherit', openSync(path, 'a', 0o644)] as const
     await chmod(dir, 0o755)
+    await chown(path, nobody, nobody)
     const holder = spawn(requireProgram(this, 'setpriv'), [...words, 'sh', '-c', hold], { stdio: [...stdio] })
     closeSync(stdio[3])
     await once(holder.stdout as NodeJS.ReadableStream, 'data')

@@ -120,6 +120,17 @@ export async function lockHolder(path: string): Promise<LockHolder | undefined> 
   }
 }
 
+/** True if the holder has ended without a release, as in a crash. False if the system has no such locks. */
+export async function isAbandoned(path: string): Promise<boolean> {
+  const handle = await ifExists(open(path, 'r'))
+  if (!handle) return false
+  try {
+    return (await flock(handle, 'shared')) === 'locked'
+  } finally {
+    await handle.close()
+  }
+}
+
 /** The lines of the file. Namespaces have unique numbers while they are in use, but only within one running kernel. */
 async function ownPlace(): Promise<readonly [hostName: string, boot: string, pids: string, network: string]> {
   const orUnknown = (read: Promise<string>) => read.catch(() => 'unknown')

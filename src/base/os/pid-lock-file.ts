@@ -5,7 +5,7 @@ import { type FileHandle, link, open, rename, rm } from 'node:fs/promises'
 import { codeOf, TroopError } from '../errors.ts'
 import type { Random } from '../random.ts'
 import { ifExists } from './if-exists.ts'
-import { hasOpenForWriting, isAt, isRunning } from './process.ts'
+import { hasOpenForWriting, isAt, isOfOtherUser, isRunning } from './process.ts'
 
 /** After that many changes of the owner during an attempt, the lock counts as taken. */
 const attemptsMax = 10
@@ -58,9 +58,12 @@ export class PidLockFile {
   }
 }
 
-/** The pid of the lock's owner; undefined if it is free. */
-export async function lockHolderPid(path: string): Promise<number | undefined> {
-  return (await look(path))?.claimant
+/**
+ * The pid of the lock's owner; undefined if it is free.
+ * @param isHeld  what the caller knows otherwise; it decides about a process whose descriptors are hidden
+ */
+export async function lockHolderPid(path: string, isHeld?: boolean): Promise<number | undefined> {
+  return (await look(path, isHeld))?.claimant
 }
 
 /** Locked while the file of a dead process is replaced. */
@@ -100,12 +103,15 @@ async function replaceDead(temporary: string, path: string, random: Random): Pro
  * Returns undefined if there is no file. A file without an owner stays until it is replaced: a release removes the file
  * first.
  */
-async function look(path: string): Promise<{ readonly claimant: number | undefined } | undefined> {
+async function look(
+  path: string,
+  isHeld?: boolean,
+): Promise<{ readonly claimant: number | undefined } | undefined> {
   const handle = await ifExists(open(path, 'r'))
   if (!handle) return undefined
   try {
     const file = await handle.stat({ bigint: true })
-    const claimant = await claimantIn(await handle.readFile('utf8'), file)
+    const claimant = await claimantIn(await handle.readFile('utf8'), file, isHeld)
     if (claimant !== undefined) return { claimant }
     // The open handle prevents reuse of the inode.
     return (await isAt(path, file)) ? { claimant } : undefined
@@ -116,13 +122,15 @@ async function look(path: string): Promise<{ readonly claimant: number | undefin
 
 /**
  * A process with this pid that does not hold the file open is a different one: pids are reused, and repeat in
- * containers. If that is unknown, a running process counts as the owner.
+ * containers. If that is unknown, a running process of the user who made the file counts as the owner.
  */
-async function claimantIn(text: string, file: BigIntStats): Promise<number | undefined> {
+async function claimantIn(text: string, file: BigIntStats, isHeld?: boolean): Promise<number | undefined> {
   const pid = /^\d+$/.test(text.trim()) ? Number(text) : 0
   if (pid === 0 || !(await isRunning(pid))) return undefined
-  const holds = (await hasOpenForWriting(pid, file)) ?? (await isRunning(pid))
-  return holds ? pid : undefined
+  const holds =
+    (await hasOpenForWriting(pid, file)) ?? isHeld ?? !(await isOfOtherUser(pid, Number(file.uid)))
+  // The descriptors of a process that has just ended are hidden, too.
+  return holds && (await isRunning(pid)) ? pid : undefined
 }
 
 async function linkNew(temporary: string, path: string): Promise<boolean> {

@@ -14,6 +14,15 @@ export async function processName(pid: number): Promise<string | undefined> {
   return (await statusOf(pid))?.program
 }
 
+/** True if the process certainly runs as another user than `uid`. */
+export async function isOfOtherUser(pid: number, uid: number): Promise<boolean> {
+  const status = await ifVisible(() => readFile(`/proc/${pid}/status`, 'utf8'))
+  const uids = /^Uid:\s+(.+)$/m.exec(status ?? '')?.[1]?.split(/\s+/)
+  if (uids) return !uids.includes(String(uid))
+  // Without /proc, a signal still tells the processes of this user from those of others.
+  return uid === process.geteuid?.() && signalError(pid) === 'EPERM'
+}
+
 /** Returns the id of the process that listens on a TCP port. */
 export async function listeningProcess(port: number): Promise<number | undefined> {
   const tables = ['tcp', 'tcp6'].map((name) => ifVisible(() => readFile(`/proc/net/${name}`, 'utf8')))
@@ -114,13 +123,17 @@ export function sendSignal(pid: number, signal: NodeJS.Signals): void {
   }
 }
 
+/** EPERM means that the process belongs to another user. */
 function exists(pid: number): boolean {
+  return [undefined, 'EPERM'].includes(signalError(pid))
+}
+
+function signalError(pid: number): string | undefined {
   try {
     process.kill(pid, 0)
-    return true
+    return undefined
   } catch (error) {
-    // The process belongs to another user.
-    return codeOf(error) === 'EPERM'
+    return codeOf(error)
   }
 }
 

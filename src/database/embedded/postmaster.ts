@@ -3,7 +3,7 @@
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ifExists } from '../../base/os/if-exists.ts'
-import { hasWorkingDir, isRunning, processName } from '../../base/os/process.ts'
+import { hasWorkingDir, isOfOtherUser, isRunning, processName } from '../../base/os/process.ts'
 
 export interface Postmaster {
   readonly pid: number
@@ -57,13 +57,15 @@ export function parsePostmaster(text: string): Postmaster | undefined {
 
 /**
  * Returns true if the process is certainly not the server in `data`: another program, or a Postgres with another
- * working directory. Directories are compared by inode, since several paths can lead to one. False if the system does
- * not tell.
+ * working directory. Directories are compared by inode, since several paths can lead to one. If the working
+ * directory is hidden, the user decides: Postgres runs only as the owner of its data.
  */
 async function isForeign(pid: number, data: string): Promise<boolean> {
   const program = await processName(pid)
   if (program !== undefined && !program.includes('postgres')) return true
-  return (await hasWorkingDir(pid, await stat(data, { bigint: true }))) === false
+  const directory = await stat(data, { bigint: true })
+  const worksThere = await hasWorkingDir(pid, directory)
+  return worksThere === undefined ? isOfOtherUser(pid, Number(directory.uid)) : !worksThere
 }
 
 async function read(path: string): Promise<string> {

@@ -114,7 +114,7 @@ export class NodeClient {
   }
 
   async #isRunning(): Promise<boolean> {
-    return (await lockHolderPid(this.#dir.pidFile)) === this.pid
+    return (await lockHolderPid(this.#dir.pidFile, true)) === this.pid
   }
 }
 

@@ -4,13 +4,13 @@ import { mkdir, rm, stat } from 'node:fs/promises'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { ContainerLock } from '../../base/os/container-lock.ts'
+import { type ContainerLock, isAbandoned } from '../../base/os/container-lock.ts'
 import type { PidLockFile } from '../../base/os/pid-lock-file.ts'
 import { syncFolder } from '../../base/os/sync-folder.ts'
 import type { Random } from '../../base/random.ts'
 import { type ControlAccess, readCopyId, writeControlAccess } from '../../control/token.ts'
 import type { Seal } from '../../local-copy/receipt-file.ts'
-import { acquirePidFile, lockWorkingDir, type WorkingDir } from './working-dir.ts'
+import { acquirePidFile, lockWorkingDir, removeStalePidFile, type WorkingDir } from './working-dir.ts'
 
 /** Commands miss the node for at most this long. A check costs a few system calls. */
 const checkIntervalMs = 1000
@@ -46,8 +46,10 @@ export class NodeFiles implements Seal {
    * @throws {NodeRunning} {NodeElsewhere} if a node runs or starts in the directory
    */
   static async acquire(dir: WorkingDir, random: Random): Promise<NodeFiles> {
+    const hasCrashed = await isAbandoned(dir.lockFile)
     const lock = await lockWorkingDir(dir)
     try {
+      if (hasCrashed) await removeStalePidFile(dir)
       return new NodeFiles(dir, random, lock, await acquirePidFile(dir.pidFile, random))
     } catch (error) {
       await lock.release()

@@ -1,7 +1,7 @@
 // The working directory of a node, which only one node can use at a time.
 import { access, constants, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ContainerLock, lockHolder } from '../../base/os/container-lock.ts'
+import { ContainerLock, isAbandoned, lockHolder } from '../../base/os/container-lock.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { lockHolderPid, PidLockFile, takeoverLockPath } from '../../base/os/pid-lock-file.ts'
 import type { Random } from '../../base/random.ts'
@@ -122,7 +122,13 @@ export async function lockWorkingDir(dir: WorkingDir): Promise<ContainerLock> {
 export async function findNodePid(dir: WorkingDir): Promise<number | undefined> {
   const holder = await lockHolder(dir.lockFile)
   if (holder && !holder.sharesPids) throw new NodeElsewhere(dir.path, holder.hostName)
-  return lockHolderPid(dir.pidFile)
+  if (holder) return lockHolderPid(dir.pidFile, true)
+  return lockHolderPid(dir.pidFile, (await isAbandoned(dir.lockFile)) ? false : undefined)
+}
+
+/** Removes the pid file of a crashed node, whose pid any process may have by now. The caller has the lock. */
+export async function removeStalePidFile({ pidFile }: WorkingDir): Promise<void> {
+  if ((await lockHolderPid(pidFile, false)) === undefined) await rm(pidFile, { force: true })
 }
 
 /**
