@@ -1,6 +1,8 @@
 // Asks an Admin API: the one that `--admin` names, or that of this machine's node.
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import { parseAdminToken } from '../base/admin-token.ts'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
+import { allTokens } from '../config/admin-tokens.ts'
 import type { Config } from '../config/config.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import { AdminFailed } from './errors.ts'
@@ -35,10 +37,10 @@ export function namedAdmin(given: string): AdminAccess {
 export async function adminOf(node: NodeClient, config: Config): Promise<AdminAccess> {
   const { admin_listen: address } = (await node.ask((client) => client.status())).listeners
   if (!address) throw new AdminFailed('admin_listen', 'this node has not opened it')
-  const [given] = [config.admin_api_token ?? [], config.admin_api_tokens, config.admin_api_read_tokens].flat()
+  const [given] = allTokens(config)
   // A node that listens everywhere is reached on this machine as well.
   const url = `http://${address.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:')}`
-  return { url, token: given?.replace(/^[\w.-]+:(?=.)/, ''), user: await node.signedUser() }
+  return { url, token: given && parseAdminToken(given).secret, user: await node.signedUser() }
 }
 
 /**

@@ -8,6 +8,7 @@ import { type Address, formatAddress, isLoopback } from '../base/net/address.ts'
 import { formatListeners, type Listener } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
+import { requiresToken, tokenWarnings } from './admin-tokens.ts'
 import { defaultBodyBudget } from './body-budget.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import { pairFaults, settingOf } from './key-pairs.ts'
@@ -104,7 +105,12 @@ export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfi
     kongConfPath: loaded.kongConfPath,
     places: loaded.places,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
-    warnings: [...loaded.warnings, ...shortOfFiles(config, filesMax), ...listenerWarnings(config)],
+    warnings: [
+      ...loaded.warnings,
+      ...shortOfFiles(config, filesMax),
+      ...listenerWarnings(config),
+      ...tokenWarnings(config),
+    ],
   }
 }
 
@@ -156,16 +162,20 @@ export function reloadedConfig(before: Config, after: Config): Config {
 }
 
 /** The configuration with the present content of its secret files. A file with a fault leaves its secret as it is. */
-export async function rotatedConfig(
-  before: Config,
-): Promise<{ config: Config; rotated: SettingName[]; faults: ConfigIssue[] }> {
-  const { values, faults } = await readSecretFiles(before)
+export async function rotatedConfig(before: Config): Promise<{
+  config: Config
+  rotated: SettingName[]
+  faults: ConfigIssue[]
+  warnings: readonly ConfigIssue[]
+}> {
+  const { values, faults, warnings } = await readSecretFiles(before, 'watch')
   const after = { ...before, ...values } as Config
   const { applied, restart } = changedSettings(before, after)
   const reason = 'this change takes effect on a restart'
   return {
     config: reloadedConfig(before, after),
     rotated: applied,
+    warnings,
     faults: [...faults, ...restart.map((property) => ({ property, reason }))],
   }
 }
@@ -231,11 +241,9 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Conf
 function contradictions(loaded: Loaded): ConfigIssue[] {
   const { values } = loaded
   const faults: ConfigIssue[] = []
-  const hasToken =
-    [values.admin_api_token ?? [], values.admin_api_tokens, values.admin_api_read_tokens].flat().length > 0
   for (const property of adminSettings) {
     const address = values[property]?.find(({ host }) => !isLoopback(host))
-    if (!address || hasToken || values.admin_api_insecure) continue
+    if (!address || requiresToken(values) || values.admin_api_insecure) continue
     // Compose files of Kong do this. The gateway starts, and its Admin API serves only this machine.
     if (loaded.fromKong.includes(property)) continue
     faults.push({

@@ -68,7 +68,7 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
   return {
     ...merged,
     faults: [...faults, ...merged.faults, ...(await unreadableFiles(merged, hidden)), ...templates.faults],
-    warnings: [...ofKong.warnings, ...templates.warnings],
+    warnings: [...ofKong.warnings, ...merged.warnings, ...templates.warnings],
     fromKong,
     kongConfPath: confPath,
   }
@@ -130,8 +130,8 @@ function faultOf(
 }
 
 /** A secret that is given twice is refused, since a rotation of the unused one would go unnoticed. */
-async function withSecretFiles(loaded: Merged): Promise<Merged> {
-  const read = await readSecretFiles(loaded.values)
+async function withSecretFiles(loaded: Merged): Promise<Merged & Pick<Loaded, 'warnings'>> {
+  const read = await readSecretFiles(loaded.values, 'load')
   const faults = [...read.faults]
   const places = new Map(loaded.places)
   for (const { property, holds } of listSecretFiles(loaded.values)) {
@@ -142,7 +142,7 @@ async function withSecretFiles(loaded: Merged): Promise<Merged> {
   }
   const placed = faults.map((fault) => ({ ...fault, place: places.get(fault.property as SettingName) }))
   const values = { ...loaded.values, ...read.values }
-  return { ...loaded, values, places, faults: [...loaded.faults, ...placed] }
+  return { ...loaded, values, places, faults: [...loaded.faults, ...placed], warnings: read.warnings }
 }
 
 /** Kong starts with a template that it cannot use, so a file that one of its variables names gets only a warning. */

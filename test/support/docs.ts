@@ -90,11 +90,24 @@ troop are ignored. \`TROOP_ADMIN_TOKEN\` is no setting: it holds the token that 
 ### Secrets from files
 
 Each secret setting has a second form that ends in \`_file\`, such as \`postgres.password_file\` or \`TROOP_ADMIN_API_TOKEN_FILE\`. Give one of
-the two forms. Line ends after the secret are ignored, and a list has one element in each line.
+the two forms. Line ends after the secret are ignored. Save the file as UTF-8, or as UTF-16 with a byte order mark.
 
 A node reads these files every second, so a rotation needs no reload. That includes a Secret that Kubernetes mounts, unless it is mounted
 with \`subPath\`. If a file is missing, empty or not valid, a node does not start; a running node keeps the former secret and logs a warning.
 Of a URL, a running node takes only a new password.
+
+Files of admin tokens and of cluster keys have one entry in each line, or several with commas between them. Empty lines are ignored, and a
+\`#\` at the start of a line or after a blank begins a comment. \`admin_api_token_file\` has a single entry, of which a comma is a part.
+
+\`\`\`
+# Team payments
+deploy:3f9c1b7e5a0d4c62b8e1
+gus@example.com: 9d04e6a1c7b35f28d0aa    # until March
+\`\`\`
+
+**A file of admin tokens never keeps a former token.** A line that is not valid, such as one with a blank in its name, admits nobody, and
+the other lines count. An empty file admits nobody, and the Admin APIs still ask for a token. The same holds if the file is deleted or
+becomes unreadable while the node runs. \`troop check\` and the log name such lines by number, and warn of tokens with fewer than 16 characters.
 
 ${sections.join('\n')}
 ## Settings without effect

@@ -205,6 +205,7 @@ const sideDoors: readonly string[] = [
   'src/catalog/apply.ts',
   'src/catalog/catalog-copy.ts',
   'src/catalog/keys.ts',
+  'src/config/admin-tokens.ts',
   'src/config/kong-env/sources.ts',
   'src/control/readiness.ts',
   'src/database/embedded/embedded.ts',

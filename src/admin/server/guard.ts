@@ -2,25 +2,22 @@
 // requests to the Admin API: the Origin check refuses them, the Host check also after DNS rebinding.
 
 import { isIP, type Socket } from 'node:net'
-import type { Middleware } from 'koa'
+import type { Context, Middleware } from 'koa'
 import type { Clock } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Address, formatAddress, isLoopback, unbracketed } from '../../base/net/address.ts'
 import { copyHeader } from './copy-reads.ts'
 import { AdminExposed, forbidden, unauthorized } from './errors.ts'
-import { KnownTokens } from './known-tokens.ts'
+import { KnownTokens, presentedToken, type TokenOptions } from './known-tokens.ts'
 import { limitToReading, rightsHeader } from './rights.ts'
 import { readyPaths } from './routes/information.ts'
 
-export interface GuardOptions {
+export interface GuardOptions extends TokenOptions {
   /** The HTTP and HTTPS listeners. */
   readonly listens: readonly Address[]
   /** This machine's name, an allowed Host. */
   readonly hostname: string
-  /** Bearer tokens. Without any, here or in `readTokens`, every client is let in. With `name:token`, events record the name as their actor. */
-  readonly tokens: readonly string[]
-  /** Like `tokens`, but they only read, and see no secret. */
-  readonly readTokens: readonly string[]
   /** Returns the name in the `X-Troop-User` of a command on this machine. It replaces the actor, and grants no access. */
   readonly verifyUser?: (signed: string) => string | undefined
   /** Web origins whose pages may use the Admin API, e.g. `https://admin.example.com`. */
@@ -57,6 +54,7 @@ export function createGuard(options: GuardOptions): Middleware {
   if (exposed && !options.isLocalOnly) throw new AdminExposed(formatAddress(exposed))
   const hosts = allowedHosts(options)
   const tokens = new KnownTokens(options)
+  const logWrongToken = wrongTokenLogger(options)
   const refusedOrigins = new RefusedOrigins(options.logger)
 
   return async (ctx, next) => {
@@ -66,7 +64,8 @@ export function createGuard(options: GuardOptions): Middleware {
       return next()
     }
     const host = ctx.get('Host')
-    const key = tokens.find(ctx)
+    const key = tokens.find(ctx.req)
+    if (!key && needsToken(options) && presentedToken(ctx.req) !== '') logWrongToken(ctx)
     // These paths take any Host while the API is closed, so opening it must not refuse them. A token is still asked for below.
     const takesAnyHost = options.isLocalOnly && publicPaths.has(ctx.path) && !isFromThisMachine(socket)
     if (!key && !takesAnyHost && !isAllowedHost(host, hosts, options.insecure, socket.localAddress)) {
@@ -104,14 +103,23 @@ export function createGuard(options: GuardOptions): Middleware {
 
 /** Returns a listener that other machines can reach, unless it has a token or `insecure` is set. */
 export function findExposed(
-  options: Pick<GuardOptions, 'listens' | 'tokens' | 'readTokens' | 'insecure'>,
+  options: TokenOptions & Pick<GuardOptions, 'listens' | 'insecure'>,
 ): Address | undefined {
   if (needsToken(options) || options.insecure) return undefined
   return options.listens.find(({ host }) => !isLoopback(host))
 }
 
-export function needsToken({ tokens, readTokens }: Pick<GuardOptions, 'tokens' | 'readTokens'>): boolean {
-  return tokens.length + readTokens.length > 0
+export function needsToken({ tokens, readTokens, requiresToken = false }: TokenOptions): boolean {
+  return requiresToken || tokens.length + readTokens.length > 0
+}
+
+/** Logs neither the token, which may be a typo away from a valid one, nor the path, which can hold a key. */
+function wrongTokenLogger({ logger, clock }: GuardOptions): (ctx: Context) => void {
+  const throttle = new LogThrottle(clock)
+  return ({ ip: client, method, state: { requestId } }) =>
+    throttle.log('token', (keptBack) =>
+      logger.warn('Admin API token refused', { client, method, requestId, keptBack }),
+    )
 }
 
 /** Both ends count: the sidecar of a service mesh passes other machines on from 127.0.0.6 to the address of the pod. */

@@ -1,9 +1,7 @@
-// The tokens of an Admin API. It finds the one that a request presents, and logs wrong ones.
+// The tokens of an Admin API. It finds the one that a request presents.
 import { createHash, timingSafeEqual } from 'node:crypto'
-import type { Context } from 'koa'
-import type { Clock } from '../../base/clock.ts'
-import { LogThrottle } from '../../base/logs/log-throttle.ts'
-import type { Logger } from '../../base/logs/logger.ts'
+import type { IncomingMessage } from 'node:http'
+import { parseAdminToken } from '../../base/admin-token.ts'
 
 export interface KnownToken {
   readonly name: string | undefined
@@ -11,55 +9,60 @@ export interface KnownToken {
   readonly digest: Buffer
 }
 
-interface TokenOptions {
+export interface TokenOptions {
+  /** Bearer tokens. With `name:token`, events record the name as their actor. */
   readonly tokens: readonly string[]
+  /** Like `tokens`, but they only read, and see no secret. */
   readonly readTokens: readonly string[]
-  readonly logger: Logger
-  readonly clock: Clock
+  /** With true, two empty lists admit nobody. By default, they admit everybody. */
+  readonly requiresToken?: boolean
 }
 
 export class KnownTokens {
   readonly #tokens: readonly KnownToken[]
-  readonly #logger: Logger
-  readonly #logThrottle: LogThrottle
 
-  constructor({ tokens, readTokens, logger, clock }: TokenOptions) {
+  constructor({ tokens, readTokens }: TokenOptions) {
     // The first match counts, so a token that is in both lists can only read.
     this.#tokens = [
-      ...readTokens.map((text) => parseToken(text, true)),
-      ...tokens.map((text) => parseToken(text, false)),
+      ...readTokens.flatMap((text) => acceptedForms(text, true)),
+      ...tokens.flatMap((text) => acceptedForms(text, false)),
     ]
-    this.#logger = logger
-    this.#logThrottle = new LogThrottle(clock)
+  }
+
+  get names(): string[] {
+    return this.#tokens.flatMap(({ name }) => name ?? [])
+  }
+
+  find(request: IncomingMessage): KnownToken | undefined {
+    return this.#tokens.length === 0 ? undefined : this.#findByDigest(digestOf(presentedToken(request)))
+  }
+
+  /** Whether a token of an earlier list has the same rights in this one. */
+  has({ digest, isReader }: KnownToken): boolean {
+    return this.#findByDigest(digest)?.isReader === isReader
   }
 
   /** Compares all digests, each in constant time, so that the duration reveals nothing about a token. */
-  find(ctx: Context): KnownToken | undefined {
-    const presented = presentedToken(ctx)
-    const given = digest(presented)
-    const [found] = this.#tokens.filter((token) => timingSafeEqual(token.digest, given))
-    if (!found && presented !== '' && this.#tokens.length > 0) this.#logRefusal(ctx)
+  #findByDigest(given: Buffer): KnownToken | undefined {
+    const [found] = this.#tokens.filter(({ digest }) => timingSafeEqual(digest, given))
     return found
   }
-
-  /** The line has neither the token, which may be a typo away from a valid one, nor the path, which can hold a key. */
-  #logRefusal({ ip: client, method, state: { requestId } }: Context): void {
-    this.#logThrottle.log('token', (keptBack) =>
-      this.#logger.warn('Admin API token refused', { client, method, requestId, keptBack }),
-    )
-  }
-}
-
-function parseToken(text: string, isReader: boolean): KnownToken {
-  const [, name, token = text] = /^([\w.-]+):(.+)$/.exec(text) ?? []
-  return { name, isReader, digest: digest(token) }
 }
 
 /** Tools for Kong send the token of its commercial edition in a header of its own. */
-function presentedToken(ctx: Context): string {
-  return /^Bearer +(\S+) *$/i.exec(ctx.get('Authorization'))?.[1] ?? ctx.get('Kong-Admin-Token')
+export function presentedToken({ headers }: IncomingMessage): string {
+  return (
+    /^Bearer +(\S+) *$/i.exec(headers.authorization ?? '')?.[1] ?? String(headers['kong-admin-token'] ?? '')
+  )
 }
 
-function digest(token: string): Buffer {
+/** Up to 0.4.0 an e-mail address was no name, so its owner may still send the whole text. */
+function acceptedForms(text: string, isReader: boolean): KnownToken[] {
+  const { name, secret } = parseAdminToken(text)
+  const forms = name?.includes('@') ? [secret, text] : [secret]
+  return forms.map((form) => ({ name, isReader, digest: digestOf(form) }))
+}
+
+function digestOf(token: string): Buffer {
   return createHash('sha256').update(token).digest()
 }

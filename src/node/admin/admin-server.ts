@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type Koa from 'koa'
 import { EventStreams } from '../../admin/server/event-streams.ts'
 import type { GuardOptions } from '../../admin/server/guard.ts'
+import { TokenConnections } from '../../admin/server/token-connections.ts'
 import type { Clock } from '../../base/clock.ts'
 import { http } from '../../base/http/http.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -28,7 +29,7 @@ const checkEveryMs = 5000
 
 /** An Admin API without its event streams, which survive a reload. */
 export interface AdminSetup
-  extends Pick<GuardOptions, 'tokens' | 'readTokens' | 'origins' | 'logger' | 'clock'> {
+  extends Pick<GuardOptions, 'tokens' | 'readTokens' | 'requiresToken' | 'origins' | 'logger' | 'clock'> {
   readonly tlsPolicy?: TlsPolicy
   /** The trusted senders of PROXY headers. Default: no load balancer. */
   readonly trustedIps?: readonly string[]
@@ -47,6 +48,7 @@ export class AdminServer {
   readonly #clock: Clock
   readonly #logger: Logger
   readonly #streams: EventStreams
+  readonly #tokenConnections: TokenConnections
   readonly #clients: AdminClients
   readonly #accessLog: AdminAccessLog | undefined
   #setup: AdminSetup
@@ -58,6 +60,7 @@ export class AdminServer {
     this.#clock = setup.clock
     this.#logger = setup.logger
     this.#streams = new EventStreams(setup)
+    this.#tokenConnections = new TokenConnections(setup)
     this.#accessLog = setup.accessLog && new AdminAccessLog(setup.accessLog, setup.clock)
     this.#setup = setup
     this.#app = this.#createApp(setup)
@@ -70,7 +73,10 @@ export class AdminServer {
   start(listener: Listener): Promise<Address> {
     const options = { connectionsCheckingInterval: Math.min(checkEveryMs, this.#limits.headMs / 4) }
     const server = listener.ssl ? this.#createTlsServer(options) : http.createServer(options)
-    const handle: RequestListener = (request, response) => this.#app(request, response)
+    const handle: RequestListener = (request, response) => {
+      this.#tokenConnections.track(request)
+      return this.#app(request, response)
+    }
     this.#clients.watch(server, listener.ssl ? 'secureConnection' : 'connection', handle)
     if (listener.proxyProtocol) this.#expectProxyHeaders(server)
     server.on('connection', (socket: Socket) => this.#track(socket))
@@ -90,6 +96,7 @@ export class AdminServer {
     this.#pair = pair ?? this.#pair
     // Streams end, so that their clients have to authenticate again.
     if (!isDeepStrictEqual(accessRules(setup), accessRules(this.#setup))) this.#streams.endAll()
+    this.#tokenConnections.reload(setup)
     this.#setup = setup
   }
 
@@ -147,6 +154,6 @@ export class AdminServer {
   }
 }
 
-function accessRules({ tokens, readTokens, origins }: AdminSetup): unknown {
-  return { tokens, readTokens, origins }
+function accessRules({ tokens, readTokens, requiresToken, origins }: AdminSetup): unknown {
+  return { tokens, readTokens, requiresToken, origins }
 }

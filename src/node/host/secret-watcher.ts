@@ -9,13 +9,16 @@ import { listSecretFiles } from '../../config/secret-files.ts'
 /** The files are small. Polling also sees a swapped link and a network file system, which `fs.watch` misses. */
 const intervalMs = 1000
 
+/** A change counts if a second read confirms it, since editors empty or move a file while they save it. */
+const settleMs = 100
+
 export class SecretWatcher {
   readonly #config: () => Config
   readonly #onRotated: (config: Config) => void
   readonly #clock: Clock
   readonly #logger: Logger
   readonly #stopping = new AbortController()
-  #faults: readonly ConfigIssue[] = []
+  #logged: readonly ConfigIssue[] = []
 
   /** @param onRotated  called with the new secrets, until `config` returns them */
   constructor(
@@ -48,19 +51,25 @@ export class SecretWatcher {
 
   async #read(): Promise<void> {
     const before = this.#config()
-    const { config: after, rotated, faults } = await rotatedConfig(before)
+    const { config: after, rotated, faults, warnings } = await rotatedConfig(before)
+    if (rotated.length > 0) {
+      await this.#clock.sleep(settleMs, this.#stopping.signal)
+      if (!isDeepStrictEqual((await rotatedConfig(before)).config, after)) return
+    }
     // A reload in the meantime has read the files itself.
     if (this.#config() !== before || this.#stopping.signal.aborted) return
-    for (const fault of faults) {
-      if (this.#faults.some((known) => isDeepStrictEqual(known, fault))) continue
-      this.#logger.warn('secret file not used, the former secret stays', {
-        setting: fault.property,
-        reason: fault.reason,
-      })
-    }
-    this.#faults = faults
+    this.#logNew('secret file not used, the former secret stays', faults)
+    this.#logNew('token file needs attention', warnings)
+    this.#logged = [...faults, ...warnings]
     if (rotated.length === 0) return
     this.#onRotated(after)
     if (this.#config() === after) this.#logger.info('secrets read again', { settings: rotated })
+  }
+
+  #logNew(message: string, issues: readonly ConfigIssue[]): void {
+    for (const issue of issues) {
+      if (this.#logged.some((known) => isDeepStrictEqual(known, issue))) continue
+      this.#logger.warn(message, { setting: issue.property, reason: issue.reason })
+    }
   }
 }

@@ -3,6 +3,7 @@
 import { hostname } from 'node:os'
 import type { JsonObject } from '../../base/json.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
+import { requiresToken } from '../../config/admin-tokens.ts'
 import { maskConfiguration } from '../../config/config.ts'
 import { verifyUser } from '../../control/local-user.ts'
 import { ChangeLog } from '../../history/change-log.ts'
@@ -76,6 +77,7 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
     hostname: hostname(),
     tokens: [config.admin_api_token ?? [], config.admin_api_tokens].flat(),
     readTokens: config.admin_api_read_tokens,
+    requiresToken: requiresToken(config),
     verifyUser: (signed) => verifyUser(signed, node.controlToken),
     origins: config.admin_api_origins,
     insecure: config.admin_api_insecure,

@@ -1,0 +1,28 @@
+// Closes the connections of an admin token when the token is removed. The guard checks a request only when
+// it begins, so a client could otherwise hold back the body of a write, and send it later.
+import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+import { type KnownToken, KnownTokens, type TokenOptions } from './known-tokens.ts'
+
+export class TokenConnections {
+  /** A reverse proxy uses one connection for many callers, so only its latest request counts. */
+  readonly #latestTokens = new Map<Socket, KnownToken | undefined>()
+  #tokens: KnownTokens
+
+  constructor(options: TokenOptions) {
+    this.#tokens = new KnownTokens(options)
+  }
+
+  track(request: IncomingMessage): void {
+    const { socket } = request
+    if (socket.destroyed) return
+    if (!this.#latestTokens.has(socket)) socket.once('close', () => this.#latestTokens.delete(socket))
+    this.#latestTokens.set(socket, this.#tokens.find(request))
+  }
+
+  /** Closes the connections whose token is gone, or has other rights now. */
+  reload(options: TokenOptions): void {
+    this.#tokens = new KnownTokens(options)
+    for (const [socket, token] of this.#latestTokens) if (token && !this.#tokens.has(token)) socket.destroy()
+  }
+}

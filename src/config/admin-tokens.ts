@@ -1,0 +1,98 @@
+// The settings and files with admin tokens. A mistake in a file is a warning, and its line admits nobody:
+// refusing the whole file would keep the tokens valid that the same edit has removed.
+import { parseAdminToken } from '../base/admin-token.ts'
+import { splitList } from '../base/list.ts'
+import type { ConfigIssue } from './errors.ts'
+import { parseListFile } from './list-file.ts'
+import { type SettingName, settings, type Values } from './settings.ts'
+
+const tokenSettings = ['admin_api_token', 'admin_api_tokens', 'admin_api_read_tokens'] as const
+
+type TokenSetting = (typeof tokenSettings)[number]
+
+export interface TokenFile {
+  readonly value: Values[TokenSetting]
+  /** They quote nothing from the file, since any part of a bad line can be a secret. */
+  readonly warnings: readonly string[]
+}
+
+/** That many random hex digits have 64 bits, which nobody guesses over a network. */
+const advisedLength = 16
+
+export function isTokenSetting(name: SettingName): name is TokenSetting {
+  return tokenSettings.some((setting) => setting === name)
+}
+
+/** Returns the tokens of all settings, those that can write first. */
+export function allTokens(values: Values): string[] {
+  return tokenSettings.flatMap((name) => values[name] ?? [])
+}
+
+/** A file of tokens turns authentication on, even if it is empty. */
+export function requiresToken(values: Values): boolean {
+  return allTokens(values).length > 0 || tokenSettings.some((name) => values[`${name}_file`] !== undefined)
+}
+
+/** Warns of doubtful tokens that are not from a file. */
+export function tokenWarnings(values: Values): ConfigIssue[] {
+  const direct = tokenSettings.filter((name) => values[`${name}_file`] === undefined)
+  return direct.flatMap((property) =>
+    doubtsAbout([values[property] ?? []].flat()).map((reason) => ({ property, reason })),
+  )
+}
+
+/** Returns the value of `setting` that admits nobody. */
+export function withoutTokens(setting: TokenSetting, reason: string): TokenFile {
+  const value = settings[setting].type === 'list' ? [] : undefined
+  return { value, warnings: [`the file admits nobody: ${reason}`] }
+}
+
+export function parseTokenFile(setting: TokenSetting, bytes: Buffer): TokenFile {
+  const isList = settings[setting].type === 'list'
+  const lines = parseListFile(bytes)
+  if (lines.length === 0) return withoutTokens(setting, 'it has no token')
+  if (!isList && lines.length > 1)
+    return withoutTokens(setting, 'it has several lines, which need admin_api_tokens_file')
+  const tokens: string[] = []
+  const warnings: string[] = []
+  for (const { number, text } of lines) {
+    const entries = (isList ? splitList(text.replace(/,#.*/s, '')) : [text]).map(joinName)
+    const mistake = entries.map(findMistake).find((found) => found !== undefined)
+    if (mistake) {
+      warnings.push(`line ${number} admits nobody: ${mistake}`)
+    } else {
+      tokens.push(...entries)
+      warnings.push(...doubtsAbout(entries).map((doubt) => `line ${number} ${doubt}`))
+    }
+  }
+  return { value: isList ? tokens : tokens[0], warnings }
+}
+
+/** Removes the blanks around the colon after a name. */
+function joinName(entry: string): string {
+  const joined = entry.replace(/\s*:\s*/, ':')
+  return parseAdminToken(joined).name === undefined ? entry : joined
+}
+
+const mistakes: readonly (readonly [pattern: RegExp, reason: string])[] = [
+  [/\0/, 'it is not saved as UTF-8'],
+  [/:$/, 'no token follows the colon'],
+  [/\s/, 'names and tokens have no blanks, and a comment begins with #'],
+  [/[^\x21-\x7e]/, 'names and tokens have only visible ASCII characters'],
+  // Examples: `//carl:token`, `;carl:token`, `[payments]`, `-----`.
+  [/^(\/\/|;)[\w.@+-]+:|^\[[\w.-]+\]$|^[-=_*/;]+$/, 'a comment or a heading begins with #'],
+]
+
+function findMistake(entry: string): string | undefined {
+  return mistakes.find(([pattern]) => pattern.test(entry))?.[1]
+}
+
+function doubtsAbout(entries: readonly string[]): string[] {
+  const tokens = entries.map(parseAdminToken)
+  const doubts: string[] = []
+  if (tokens.some(({ secret }) => secret.length < advisedLength))
+    doubts.push(`has a token of fewer than ${advisedLength} characters, which can be guessed`)
+  if (tokens.some(({ name, secret }) => name === undefined && secret.includes(':')))
+    doubts.push('has no word or e-mail address before a colon, so the whole text is the token')
+  return doubts
+}
