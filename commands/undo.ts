@@ -9,7 +9,13 @@ import {
   askReport,
 } from '../src/cli/config/applying-command.ts'
 import { momentFlag } from '../src/cli/config/moment.ts'
-import { openingLines, parseUndone, undoneLines, wordsOfUndone } from '../src/cli/config/undo-words.ts'
+import {
+  matchedLines,
+  openingLines,
+  parseUndone,
+  undoneLines,
+  wordsOfUndone,
+} from '../src/cli/config/undo-words.ts'
 import type { ReportedError } from '../src/reports/configuration-change.ts'
 import { nameOfRange, type UndoReport, type UndoRequest, undoReport } from '../src/reports/undo.ts'
 
@@ -39,7 +45,7 @@ export class Undo extends ApplyingCommand {
     until: momentFlag('with --since, only changes up to this'),
     by: Flags.string({
       helpValue: '<author>',
-      description: 'only changes whose author has this in the name',
+      description: 'only changes of this author; a part of a name if nobody has exactly this one',
     }),
     tags: Flags.string({
       helpValue: '<a,b>',
@@ -59,15 +65,15 @@ export class Undo extends ApplyingCommand {
     const request = { ...undone, message: flags.message }
     const plan = await askReport(admin, '/config/undo/plan', request, 'Planning', undoReport)
     if (plan.outcome === 'refused') return this.end(plan, 'the undo', flags)
-    if (!flags.json) this.#printUndo(plan)
+    if (!flags.json) this.#printUndo(plan, flags.by)
     if (flags['dry-run']) return this.endDryRun(plan, subjectOf(plan), flags)
     const refusal = await agreement(plan, flags)
     if (refusal) return this.end({ ...plan, outcome: 'refused', errors: [refusal] }, 'the undo', flags)
     await this.#undo(admin, plannedChanges(undone, plan), plan, flags)
   }
 
-  #printUndo(plan: UndoReport): void {
-    this.printLines([...undoneLines(plan, systemClock.now()), ''])
+  #printUndo(plan: UndoReport, by: string | undefined): void {
+    this.printLines([...matchedLines(plan, by), ...undoneLines(plan, systemClock.now()), ''])
     this.printPlan(plan, openingLines(plan, this.output.paint))
   }
 

@@ -11,7 +11,7 @@ import { describeEnds, findPosition } from './moment.ts'
 import { reportSteps } from './row-reports.ts'
 import { entityCalled, findSubject, type HistorySources } from './subject.ts'
 
-export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'actor' | 'tags'> {
+export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'actor' | 'actors' | 'tags'> {
   readonly subject: { readonly kind: string; readonly name: string } | undefined
   /** Only the changes of this row, without those of its parts. The id may have any form. */
   readonly row?: { readonly kind: string; readonly id: string } | undefined

@@ -20,6 +20,8 @@ export interface ChangeSearch {
   readonly rowId?: string | undefined
   /** A part of the actor, in any letter case. */
   readonly actor: string | undefined
+  /** The actor must be exactly one of these. */
+  readonly actors?: readonly string[] | undefined
   readonly hiddenActors: readonly string[]
   /** A row must have all of them, before or after the change. */
   readonly tags: readonly string[]
@@ -141,6 +143,20 @@ export async function findNewest(
   return undefined
 }
 
+/** Returns the actors of the whole log that have `part` in their name, in any letter case. */
+export async function listActors(log: ChangeLog, part: string): Promise<string[]> {
+  const { oldest, head } = await log.ends()
+  const actors = new Set<string>()
+  for (let after = oldest; after < head; after += pageLimits.searchedMax) {
+    const window = { after, until: after + pageLimits.searchedMax }
+    const rows = await log.select<{ actor: string }>(sql`
+      select distinct ${member('actor')} as actor from events
+      where ${isWithin(window)} and position = first and ${hasInActor(part)}`)
+    for (const { actor } of rows) actors.add(actor)
+  }
+  return [...actors]
+}
+
 /** Returns the events of some tables in a window, oldest first. */
 export async function readTables(
   log: ChangeLog,
@@ -183,17 +199,29 @@ function isWithin({ after, until }: Window, position = sql`position`): RawBuilde
   return sql`${position} > ${after} and ${position} <= ${until}`
 }
 
-function conditionOf({ tables, rowId, actor, hiddenActors, tags }: ChangeSearch): RawBuilder<unknown> {
+function conditionOf({
+  tables,
+  rowId,
+  actor,
+  actors,
+  hiddenActors,
+  tags,
+}: ChangeSearch): RawBuilder<unknown> {
   const hasTags = (image: string) => sql`body::jsonb -> ${image} -> 'tags' @> ${JSON.stringify(tags)}::jsonb`
   const idOf = (image: string) => sql`body::jsonb -> ${image} ->> 'id'`
   const conditions = [
     sql`${member('entity')} = any(${tables}::text[])`,
     sql`${member('actor')} <> all(${hiddenActors}::text[])`,
     ...(rowId === undefined ? [] : [sql`${rowId} in (${idOf('old')}, ${idOf('new')})`]),
-    ...(actor === undefined ? [] : [sql`strpos(lower(${member('actor')}), lower(${actor})) > 0`]),
+    ...(actor === undefined ? [] : [hasInActor(actor)]),
+    ...(actors === undefined ? [] : [sql`${member('actor')} = any(${actors}::text[])`]),
     ...(tags.length > 0 ? [sql`(${hasTags('old')} or ${hasTags('new')})`] : []),
   ]
   return sql.join(conditions, sql` and `)
+}
+
+function hasInActor(part: string): RawBuilder<unknown> {
+  return sql`strpos(lower(${member('actor')}), lower(${part})) > 0`
 }
 
 function isAbout(subjects: readonly string[], seed = 0): RawBuilder<unknown> {

@@ -1,9 +1,11 @@
 // Finds the changes that people mean by `troop undo route orders` or `troop undo --since 10m --by deck`. The history
-// chooses them, so `troop history` with the same words shows them.
+// chooses them, so `troop history` with the same words shows them. It may show more authors: see authors.ts.
 import { codeOf, describeError } from '../base/errors.ts'
+import { joinWithAnd } from '../base/list.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Moment, ReportedError } from '../reports/configuration-change.ts'
 import type { UndoRange, UndoRequest } from '../reports/undo.ts'
+import { type AuthorSources, findAuthors } from './authors.ts'
 import { type HistoryRequest, readHistory } from './change-history.ts'
 import { describeEnds, findPosition } from './moment.ts'
 import type { HistorySources } from './subject.ts'
@@ -23,7 +25,7 @@ const everything: HistoryRequest = {
 
 /** Returns the changes that a request names, or why there are none. */
 export async function chooseChanges(
-  sources: HistorySources,
+  sources: HistorySources & AuthorSources,
   request: UndoRequest,
 ): Promise<UndoRange | ReportedError> {
   const { position, since, until = position, actor, tags = [], entity = '', name = '' } = request
@@ -55,16 +57,18 @@ async function findLastChange(
 }
 
 async function findMatching(
-  sources: HistorySources,
+  sources: HistorySources & AuthorSources,
   filters: Pick<HistoryRequest, 'until' | 'actor' | 'tags'> & { readonly since: Moment },
 ): Promise<UndoRange | ReportedError> {
   const pruned = await findPruned(sources, filters.since)
   if (pruned) return pruned
+  const actors = filters.actor === undefined ? undefined : await findAuthors(sources, filters.actor)
+  const actor = actors ? undefined : filters.actor
   const only: Position[] = []
   let until: Moment | null | undefined = filters.until
   // The planner refuses a range of more changes.
   while (until !== null && only.length <= eventsMax) {
-    const page = await readHistory(sources, { ...everything, ...filters, until })
+    const page = await readHistory(sources, { ...everything, ...filters, actor, actors, until })
     only.push(...page.data.map(({ position }) => position))
     until = page.until
   }
@@ -72,7 +76,9 @@ async function findMatching(
   if (newest !== undefined && oldest !== undefined) return { position: oldest, until: newest, only }
   return impossible(
     'the log has no change of the configuration that matches',
-    'troop history lists the changes.',
+    actors
+      ? `Only the changes of ${joinWithAnd(actors)} count, since that is a whole name.`
+      : 'troop history lists the changes.',
   )
 }
 

@@ -613,6 +613,31 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
+    it('prefers a whole name from anywhere in the history to a part of a name', async () => {
+      await addConsumer('luc', 'earlier')
+      const since = await head()
+      const addresses = ['admin-api 10.0.0.1', 'admin-api 10.0.0.11']
+      for (const [index, author] of ['ci', 'CI', 'lucia', 'user:mira', 'samira', ...addresses].entries())
+        await addConsumer(author, `by-${index}`)
+      for (const [actor, authors] of Object.entries({
+        ci: ['ci'],
+        Ci: ['ci', 'CI'],
+        'token:ci': ['ci'],
+        mira: ['user:mira'],
+        'user:mira': ['user:mira'],
+        'token:mira': [],
+        'token:': [],
+        '10.0.0.1': ['admin-api 10.0.0.1'],
+        'admin-api 10.0.0.1': ['admin-api 10.0.0.1'],
+        'admin-api': addresses,
+        ira: ['user:mira', 'samira'],
+        luc: [],
+      })) {
+        const matched = (await plan({ since, actor })).undoes.map((change) => change.actor)
+        expect(matched, actor).to.deep.equal(authors)
+      }
+    })
+
     it('says so if nothing matches', async () => {
       expect(reasons(await undo({ since: 0, actor: 'nobody' }))).to.deep.equal([
         'the log has no change of the configuration that matches',

@@ -7,13 +7,14 @@ import { chooseChanges } from '../../../history/chosen-changes.ts'
 import { UndoPlanner } from '../../../history/undo-planner.ts'
 import { type UndoRange, undoRequest } from '../../../reports/undo.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'
+import { KnownTokens, type TokenOptions } from '../../server/known-tokens.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
 import { count, jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'
 import { deliverResult, parseRequest, sendResult } from '../configuration-results.ts'
 import { readInput } from '../input.ts'
 
-interface UndoRouteOptions extends ServiceOptions, DeliveryOptions {
+interface UndoRouteOptions extends ServiceOptions, DeliveryOptions, TokenOptions {
   readonly changeLog: ChangeLog
 }
 
@@ -29,7 +30,10 @@ const request = objectOf(
     },
     until: { ...moment, description: 'the position of the last change of a range; with `since` also a time' },
     since: { ...moment, description: 'in place of `position`: the changes after this position or time' },
-    actor: { ...text, description: 'only the changes whose author has this in the name' },
+    actor: {
+      ...text,
+      description: 'only the changes of this author; a part of a name if nobody has exactly this one',
+    },
     tags: { type: 'array', items: text, description: 'only the changes of a row that has all of these' },
     entity: { ...text, description: 'with `name`, for the last change of an entity; for example `routes`' },
     name: { ...text, description: 'the name or the id of the entity' },
@@ -59,6 +63,7 @@ const charactersPerEvent = 20
 
 export function undoRoutes(options: UndoRouteOptions): readonly Route[] {
   const { changeLog } = options
+  const sources = { ...options, tokenNames: new KnownTokens(options).names }
   const run = createRun({ ...options, undoPlanner: new UndoPlanner(options) })
 
   const countEvents = async ({ position, until = position }: UndoRange): Promise<number> => {
@@ -68,7 +73,7 @@ export function undoRoutes(options: UndoRouteOptions): readonly Route[] {
 
   const answer = async (ctx: RouterContext, actor?: string): Promise<void> => {
     const asked = parseRequest(undoRequest, (await readInput(ctx)).input)
-    const range = await chooseChanges(options, asked)
+    const range = await chooseChanges(sources, asked)
     if ('code' in range) return send(ctx, 400, undoRefusal([range]))
     const { until: _, ...rest } = asked
     const located = { ...rest, ...range }
