@@ -15,6 +15,7 @@ import * as compression from './compression.ts'
 import * as consumerGroups from './consumer-groups.ts'
 import * as credentials from './credentials.ts'
 import * as datastoreIdentity from './datastore-identity.ts'
+import * as datastoreNotes from './datastore-notes.ts'
 import * as datastoreParts from './datastore-parts.ts'
 import * as gateway from './gateway.ts'
 import * as groupHistory from './group-history.ts'
@@ -79,4 +80,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0019_canary': canary,
   '0020_window_limits': windowLimits,
   '0021_plugin_requirements': pluginRequirements,
+  '0022_datastore_notes': datastoreNotes,
 }

@@ -21,6 +21,9 @@ export class ConfigImportKong extends TroopCommand {
     'dry-run': Flags.boolean({
       description: 'count the entities, name all that Troop cannot run, and write nothing',
     }),
+    replace: Flags.boolean({
+      description: 'delete all entities of the gateway first, in the same transaction',
+    }),
     timeout: timeoutFlag('time for running nodes to confirm', 60_000),
     config: configFlag,
   }
@@ -33,6 +36,7 @@ export class ConfigImportKong extends TroopCommand {
       loaded: await this.loadConfiguration(flags.config),
       from,
       schema,
+      replace: flags.replace,
       printer: this.printer,
     }
     const { planImport, runImport } = await import('../../src/cli/config/kong-import.ts')

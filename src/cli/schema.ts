@@ -34,7 +34,7 @@ export interface Schema {
   /** @param report  called with a line for each step */
   migrate(report: (line: string) => void): Promise<void>
   /** See `importIfDue`. */
-  importIfDue(report: (line: string) => void): Promise<void>
+  importIfDue(report: (line: string) => void): Promise<unknown>
   /** Says how to bring Kong's configuration over, unless the first start will do that. */
   reportKongTables(report: (line: string) => void): Promise<void>
   /** See `agreeToDatastore`. */

@@ -90,7 +90,7 @@ export const settings = {
   kong_import: {
     type: 'boolean',
     default: true,
-    help: 'With `kong_env`, the first start in a database with the tables of Kong 3 [imports them](../from-kong/import.md). With false, the gateway begins empty.',
+    help: 'With `kong_env`, the first start in a database with the tables of Kong 3 [imports them](../from-kong/import.md). With false, the gateway begins empty, is ready after a refused import, and does not warn of later changes to these tables.',
   },
   vault_env_prefix: {
     type: 'text',

@@ -54,6 +54,7 @@ const doubtfulStates: ReadonlySet<string | undefined> = new Set([
 
 export class Gate {
   #user: GateUser | undefined
+  #onOtherCluster: (() => void) | undefined
   /** Undefined while the gate is closed. */
   #fingerprint: string | undefined
   #inspecting: Promise<string> | undefined
@@ -62,6 +63,11 @@ export class Gate {
   /** Without a user, any cluster counts as ours. */
   attach(user: GateUser): void {
     this.#user = user
+  }
+
+  /** Calls `listener` each time that the gate refuses the tables of another cluster. */
+  onOtherCluster(listener: () => void): void {
+    this.#onOtherCluster = listener
   }
 
   /**
@@ -122,6 +128,7 @@ export class Gate {
     const held = await this.#user?.heldCluster()
     if (held === undefined || held === cluster) return
     if (flaw?.kind === 'no-tables') throw refusalOf(flaw)
+    this.#onOtherCluster?.()
     throw new DatastoreUnusable(
       'other-cluster',
       'the datastore belongs to another cluster, which has no routes',

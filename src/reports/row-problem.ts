@@ -17,6 +17,11 @@ export type RowProblem = z.infer<typeof rowProblem>
 /** Most problems that a node reports. Its log has the others. */
 export const problemsMax = 100
 
+/** A warning about the datastore as a whole. */
+export function datastoreProblem(id: string, reason: string): RowProblem {
+  return { entity: 'datastore', id, name: null, field: null, closes: false, reason }
+}
+
 /** For example `routes admin (5b1f…), paths: the regular expression …`. */
 export function describeProblem({ entity, id, name, field, reason }: RowProblem): string {
   const row = name === null ? id : `${name} (${id})`

@@ -120,10 +120,10 @@ describe('nodes on a Postgres that cannot be used', () => {
     const { stdout } = await cluster.troop(node, 'status')
     expect(stdout).to.include('has no tables of troop').and.include('troop migrations up')
 
-    // A new pod has no copy, so it creates the tables. A sign-up through it is no configuration yet.
+    // A new pod has no copy, so it creates the tables.
     const added = await cluster.addNode()
     await added.launch()
-    expect(await cluster.write(added)).to.equal('201 1/1')
+    expect(await cluster.write(added)).to.equal('503 nowhere')
     await cluster.removeNode(added)
     await cluster.troop(node, 'migrations', 'up', '--unattended')
     await cluster.kill(node)

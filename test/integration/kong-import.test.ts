@@ -5,6 +5,7 @@ import { silentLogger } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Config } from '../../src/config/config.ts'
 import { Database } from '../../src/database/database.ts'
+import { noteExpectation, readExpectations } from '../../src/database/notes.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { agreeToDatastore, migrateDatastore } from '../../src/node/host/datastore.ts'
 import { foundCluster } from '../../src/node/host/stored-configuration.ts'
@@ -185,11 +186,13 @@ describe("the import of Kong's tables @slow", () => {
     await kong.query('drop sequence troop_beside_public.troop_may_be_empty')
 
     await foundCluster(database, services)
-    expect(await start(), 'a node has run').to.equal(0)
+    await noteExpectation(database.primary, 'other-cluster')
+    expect(await start(), 'other nodes hold a newer configuration').to.equal(0)
     await kong.query(
-      `delete from troop_beside_public.cluster; update schema_meta set executed = '{015_270_to_280}'`,
+      `delete from troop_beside_public.datastore_notes; update schema_meta set executed = '{015_270_to_280}'`,
     )
     expect(await start(), 'Kong 2.8').to.equal(0)
+    expect(await readExpectations(database.primary)).to.deep.equal(['import-refused'])
 
     await kong.query(
       `update schema_meta set executed = '{016_280_to_300}'; update plugins set name = 'own' where name = 'cors'`,
@@ -198,5 +201,86 @@ describe("the import of Kong's tables @slow", () => {
     expect(lines.at(-1)).to.include('(own): this gateway does not have the plugin')
     await kong.query(`delete from plugins where name = 'own'`)
     expect([await start(), await start()]).to.deep.equal([1, 1])
+  })
+
+  async function besideKong() {
+    const kong = await filledKong()
+    const database = connect(kong)
+    await migrateDatastore(database, kong08Plugins, services, () => {})
+    const own = (text: string) =>
+      kong.query(`set search_path = troop_beside_public; ${text}; reset search_path`)
+    // New tables would hold each start back.
+    await own(`update migrations_core_gateway set timestamp = '2020-01-01'`)
+    /** Returns the number of imports so far, and the warning. */
+    const start = async (settings: Partial<Config> = {}) => {
+      const config = { kong_env: true, kong_import: true, apply: [], ...settings } as Config
+      const warning = await importIfDue(database, config, options)
+      return `${await countImports(kong)} ${warning ?? 'silent'}`
+    }
+    return { kong, database, own, start }
+  }
+
+  const replaceKey = `update keyauth_credentials set key = key || '+' where key like 'key-0%'`
+
+  it('imports a changed Kong again only if that loses nothing, and else warns', async () => {
+    const { kong, own, start } = await besideKong()
+    expect([await start(), await start()]).to.deep.equal(['1 silent', '1 silent'])
+    await kong.query(replaceKey)
+    const warned = /^1 Kong's tables have changed.*--replace/
+    expect(await start({ kong_import: false })).to.equal('1 silent')
+    expect(await start({ apply: ['kong.yml'] })).to.match(warned)
+
+    await own(`insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version)
+      values ('other', '127.0.0.1:9', 'alive', 3600, '99.0.0')`)
+    expect(await start(), 'a node runs').to.match(warned)
+    await own(`update nodes set status = 'left'; update gateway_acls set "group" = 'own'`)
+    expect(await start(), 'the gateway has changed').to.match(warned)
+    await own(`update gateway_acls set "group" = 'staff'`)
+    await kong.query(`update plugins set name = 'own' where name = 'cors'`)
+    expect(await start(), 'a row is refused').to.match(warned)
+    await kong.query(`delete from plugins where name = 'own'`)
+    expect(await Promise.all([start(), start()])).to.deep.equal(['2 silent', '2 silent'])
+
+    await kong.query('truncate workspaces, ca_certificates cascade')
+    expect(await start(), 'Kong is emptied').to.equal('2 silent')
+  })
+
+  it('warns of each kind of change without a record, and never imports again', async () => {
+    const { kong, database, own, start } = await besideKong()
+    const source = { options: database.options }
+    const changes = [
+      replaceKey,
+      'delete from acls',
+      `insert into consumers (id, username) values (gen_random_uuid(), 'new')`,
+    ]
+    for (const [index, change] of changes.entries()) {
+      await transferKong(database, { ...options, source, onFinding: () => {}, replaces: 'all' })
+      await own(
+        `delete from datastore_notes; delete from gateway_jwt_secrets; update gateway_services set retries = 1`,
+      )
+      expect(await start(), 'only the gateway has changed').to.equal(`${index + 1} silent`)
+      await own('delete from datastore_notes')
+      await kong.query(change)
+      for (const outcome of [await start(), await start()])
+        expect(outcome, change).to.include(`${index + 1} Kong's tables have changed`)
+    }
+  })
+
+  it('leaves alone a gateway that was emptied on purpose, or filled from another database', async () => {
+    const { database, own, start } = await besideKong()
+    await own(`insert into consumers (username) values ('ann')`)
+    await own('delete from consumers')
+    expect(await start()).to.equal('0 silent')
+    const source = { options: await filledKong('3.9', 3) }
+    await transferKong(database, { ...options, source, onFinding: () => {} })
+    expect(await start()).to.equal('1 silent')
+  })
+
+  it('goes on warning of a refusal after a script has added a route', async () => {
+    const { kong, own, start } = await besideKong()
+    await kong.query(`update plugins set name = 'own' where name = 'cors'`)
+    await start()
+    await own(`insert into apis (name, request_path, upstream_url) values ('a', '/a', 'http://127.0.0.1')`)
+    expect(await start()).to.match(/^0 the import from Kong was refused.*--replace/)
   })
 })

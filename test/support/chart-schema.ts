@@ -76,6 +76,7 @@ function networkValues(): JsonObject {
       loadBalancerClass: text,
       loadBalancerSourceRanges: texts,
     }),
+    adminService: table({ readyOnly: flag }),
     serviceMonitor: table({ enabled: flag, interval: text, labels: textsByName }),
   }
 }

@@ -211,6 +211,7 @@ const sideDoors: readonly string[] = [
   'src/database/embedded/embedded.ts',
   'src/database/log-indexes.ts',
   'src/database/migrate.ts',
+  'src/database/notes.ts',
   'src/database/tables.ts',
   'src/dev/shell.ts',
   'src/event-log/digest.ts',

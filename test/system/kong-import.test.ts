@@ -1,14 +1,23 @@
 // Nodes and commands that take over a database of Kong. integration/kong-import.test.ts has the rows and the conditions.
+
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
+import { isServing } from '../../src/control/readiness.ts'
+import { workingDirAt } from '../../src/node/host/working-dir.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
+import { troopProgram } from '../support/bundle.ts'
 import { CommandLine } from '../support/command-line.ts'
 import { countImports, fingerprintOfKong, kongDatabase } from '../support/kong-database.ts'
 import { fillKong, guards, kongLogin } from '../support/kong-rows.ts'
+import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import { NodeProcess, patientCluster } from '../support/node-process.ts'
 import type { TestDatabase } from '../support/postgres.ts'
+import { checkOutRelease } from '../support/released-checkout.ts'
 
 describe("the import of Kong's tables by processes @slow", () => {
   let releases: AsyncDisposableStack
@@ -34,6 +43,20 @@ describe("the import of Kong's tables by processes @slow", () => {
       expect([await statusOf(consumer), await statusOf(99)], guard).to.deep.equal([200, 401])
     }
   }
+
+  /** Returns the output of a command, which must succeed. */
+  async function troop({ configPath }: NodeProcess, ...words: string[]): Promise<string> {
+    return (await promisify(execFile)(process.execPath, [troopProgram, ...words, '-c', configPath])).stdout
+  }
+
+  async function stop(node: NodeProcess): Promise<void> {
+    node.signal('SIGTERM')
+    await node.ended()
+  }
+
+  const revokeInKong = (key: string) => kong.query('delete from keyauth_credentials where key = $1', [key])
+  const statusOfKey = async (node: NodeProcess, apikey: string) =>
+    (await node.call('/key-auth', { headers: { apikey } })).status
 
   /** The tokens come last, so a lock on their table holds the import with all other rows written. */
   async function killHalfway(node: NodeProcess): Promise<void> {
@@ -88,5 +111,69 @@ describe("the import of Kong's tables by processes @slow", () => {
     const behind = `select from nodes where coalesce(applied, 0) < (select max(position) from events)`
     expect(await group.database.query(behind)).to.have.length(0)
     await expectLogins(node, 0)
+  })
+
+  it('is healthy but not ready after a refusal, until a start imports the corrected tables', async () => {
+    await kong.query(`update plugins set name = 'own' where name = 'cors'`)
+    const node = await prepareNode()
+    await node.launch()
+    const statusOf = async (path: string) => (await node.askGateway('GET', path)).status
+    expect(await Promise.all(['/status/ready', '/health', '/routes'].map(statusOf))).to.deep.equal([
+      503, 200, 200,
+    ])
+    expect((await node.askGateway('DELETE', '/consumers/ann')).status).to.equal(204)
+    expect(await isServing(workingDirAt(join(node.dir, 'work')).controlFile, systemClock)).to.equal(true)
+    expect(await troop(node, 'status')).to.match(/not ready.*the import from Kong was refused/)
+
+    await kong.query(`delete from plugins where name = 'own'`)
+    await (await prepareNode()).launch()
+    await until(async () => (await statusOf('/ready')) === 200)
+    await expectLogins(node, 0)
+  })
+
+  it('imports again after a return to Kong, and warns of a Kong that goes on writing', async () => {
+    const node = await prepareNode()
+    await node.launch()
+    await stop(node)
+    await revokeInKong('key-0')
+    expect(await troop(node, 'config', 'import-kong', '--dry-run')).to.include(
+      'have changed since the import',
+    )
+    await node.launch()
+    expect([await statusOfKey(node, 'key-0'), await statusOfKey(node, 'key-1')]).to.deep.equal([401, 200])
+
+    await revokeInKong('key-1')
+    await node.logged(/may differ from Kong's tables/)
+    expect(await troop(node, 'status')).to.include('import-kong --replace')
+  })
+
+  it('serves an import of 0.4.0 beside that version, and replaces it only on request', async function () {
+    const release = releases.adopt(await checkOutRelease(this, '7fb5500b'), (made) => made.remove())
+    const [older, node] = [await prepareNode(), await prepareNode()]
+    older.how = { checkout: release.dir }
+    await older.launch()
+    const exported = (await older.askGateway('GET', '/config')).body.config
+    await revokeInKong('key-0')
+    expect(await troop(node, 'config', 'import-kong', '--dry-run')).to.include(
+      'have changed since the import',
+    )
+    await node.launch()
+    expect(node.output).to.include("Warning: Kong's tables have changed")
+    expect((await node.askGateway('GET', '/config')).body.config)
+      .to.equal(exported)
+      .and.include('key-0')
+
+    await stop(older)
+    await older.launch()
+    for (const one of [older, node]) {
+      const { headers } = await one.askGateway('PATCH', '/consumers/user-0', { custom_id: one.dir })
+      expect(headers.get('x-troop-applied')).to.equal('2/2')
+      await expectLogins(one, 0)
+    }
+    await troop(node, 'config', 'import-kong', '--replace')
+    for (const one of [older, node]) {
+      expect(await statusOfKey(one, 'key-0')).to.equal(401)
+      await expectLogins(one, 1)
+    }
   })
 })

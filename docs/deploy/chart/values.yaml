@@ -86,6 +86,11 @@ service:
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
 
+# The Admin API's Service includes pods that are not ready, so that a pod without a configuration can get one.
+adminService:
+  # With true, no call meets a pod that starts or stops, and only `kubectl port-forward` reaches an unready one.
+  readyOnly: false
+
 # Needs the Prometheus Operator.
 serviceMonitor:
   enabled: false

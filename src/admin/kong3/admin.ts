@@ -80,7 +80,7 @@ export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
   const routes = createRoutes(options)
   requireFreePaths(routes)
   const largeRoutes = routes.filter(({ bodyBytesMax }) => bodyBytesMax !== undefined)
-  app.use(dispatch(routerOf(routes), answerOtherMethod, largeRoutes))
+  app.use(dispatch(routerOf(routes, options.requireWritable), answerOtherMethod, largeRoutes))
   return app
 }
 

@@ -16,7 +16,10 @@ export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock'
   readonly random: Random
 }
 
-export interface AdminServerOptions extends OpenServerOptions, GuardOptions {}
+export interface AdminServerOptions extends OpenServerOptions, GuardOptions {
+  /** Throws while the node takes no changes. Default: it always takes them. */
+  readonly requireWritable?: () => Promise<void>
+}
 
 /**
  * Returns an app that has authorised a request before the middleware that its caller adds.
@@ -40,16 +43,20 @@ export function createOpenServer(options: OpenServerOptions): Koa {
   return app
 }
 
-export function routerOf(routes: readonly Route[]): Router {
+export function routerOf(routes: readonly Route[], requireWritable?: () => Promise<void>): Router {
   const router = new Router({ sensitive: true })
-  for (const route of routes) router[route.method](route.path, checkingRights(route))
+  for (const route of routes) router[route.method](route.path, checkingRights(route, requireWritable))
   return router
 }
 
 /** A route is closed to readers unless it says otherwise, so a new one cannot give a secret away by an oversight. */
-function checkingRights({ handle, isForReaders }: Route): Route['handle'] {
-  return (ctx) => {
+function checkingRights(
+  { method, handle, isForReaders }: Route,
+  requireWritable?: () => Promise<void>,
+): Route['handle'] {
+  return async (ctx) => {
     if (isReader(ctx) && !isForReaders) throw notForReaders()
+    if (method !== 'get' && !isForReaders) await requireWritable?.()
     return handle(ctx)
   }
 }

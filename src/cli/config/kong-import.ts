@@ -6,10 +6,12 @@ import { silentLogger } from '../../base/logs/logger.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { LoadedConfig } from '../../config/config.ts'
 import type { DatabaseOptions } from '../../database/database.ts'
+import { noteExpectation } from '../../database/notes.ts'
 import { openDatastore } from '../../node/host/datastore.ts'
 import { loadPlugins } from '../../node/host/plugins.ts'
 import { waitForNodes } from '../../node/kong-import/confirmation.ts'
-import { KongNotFound } from '../../node/kong-import/errors.ts'
+import { ImportRefused, KongNotFound } from '../../node/kong-import/errors.ts'
+import { compareWithKong } from '../../node/kong-import/kong-changes.ts'
 import type { Inventory } from '../../node/kong-import/kong-reader.ts'
 import { withKongSnapshot } from '../../node/kong-import/kong-snapshot.ts'
 import { readKong, requireWhole, type Transfer, transferKong } from '../../node/kong-import/transfer.ts'
@@ -22,6 +24,8 @@ export interface ImportRequest {
   /** The URL of Kong's database. Default: the gateway's own database. */
   readonly from: string | undefined
   readonly schema: string | undefined
+  /** True if the gateway's entities are to be deleted in the same transaction. */
+  readonly replace: boolean
   readonly printer: Printer
 }
 
@@ -29,9 +33,23 @@ const services = { clock: systemClock, random: systemRandom, logger: silentLogge
 
 /** Needs no datastore of Troop, so that it can run while Kong still serves from an old Postgres. */
 export async function planImport(request: ImportRequest): Promise<void> {
-  const inventory = await readKong(await transferOf(request))
+  const transfer = await transferOf(request)
+  const inventory = await readKong(transfer)
   printCounts(request.printer, inventory)
+  await warnOfEarlierImports(transfer, request.printer)
   requireWhole(inventory)
+}
+
+async function warnOfEarlierImports(transfer: Transfer, printer: Printer): Promise<void> {
+  const comparisons = await compareWithKong(transfer.source, transfer).catch((error) => {
+    printer.line('warn', `An earlier import in this database could not be checked: ${describeError(error)}`)
+    return []
+  })
+  for (const { gateway } of comparisons.filter(({ hasChanged }) => hasChanged))
+    printer.line('warn', `Kong's tables have changed since the import into the schema ${gateway}`, [
+      'unless the next start imports again, that gateway accepts keys that Kong has revoked since',
+      `"troop config import-kong --replace" replaces all of its entities by Kong's`,
+    ])
 }
 
 /** Returns the names of the running nodes that have not confirmed the import within `limitMs`. */
@@ -43,9 +61,11 @@ export async function runImport(request: ImportRequest, limitMs: number): Promis
   return withSchema(loaded, async (schema) => {
     printer.line('info', `Importing into ${schema.description}`)
     await schema.migrate((line) => printer.step(line))
-    const committed = await transferKong(schema.database, transfer)
+    const committed = await transferKong(schema.database, transfer).catch(async (error) => {
+      if (error instanceof ImportRefused) await noteExpectation(schema.database.primary, 'import-refused')
+      throw error
+    })
     printCounts(printer, committed.value)
-    // This comes last, since a start imports nothing by itself once the cluster is founded.
     await schema.foundCluster().catch((error) => {
       printer.line('warn', `The next node that starts will found the cluster: ${describeError(error)}`)
     })
@@ -60,6 +80,7 @@ async function transferOf(request: ImportRequest): Promise<Transfer> {
     source: { options: await sourceOptions(request), schema },
     plugins: await loadPlugins(loaded.config.custom_plugins, loaded.path),
     services,
+    replaces: request.replace ? 'all' : undefined,
     report: (line) => printer.line('info', line),
     onFinding: ({ severity, text }) => printer.line(severity, text),
   }

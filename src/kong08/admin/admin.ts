@@ -74,7 +74,7 @@ export function createKong08Admin(options: Kong08AdminOptions): Koa {
 }
 
 export function createRouter(options: Kong08AdminOptions): Router {
-  return routerOf(createRoutes(options))
+  return routerOf(createRoutes(options), options.requireWritable)
 }
 
 /** As in 0.8, HEAD is accepted on every path. */

@@ -26,7 +26,7 @@ export class ImportRefused extends TroopError {
 export class GatewayNotEmpty extends TroopError {
   constructor(table: string) {
     super('gateway-not-empty', `nothing was imported, since the gateway has rows in ${table} already`, {
-      hint: 'to replace all of its data, run "troop migrations reset" first; that leaves the tables of Kong alone',
+      hint: 'to replace all of its entities by those of Kong, add --replace',
     })
   }
 }

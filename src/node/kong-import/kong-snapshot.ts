@@ -73,14 +73,19 @@ export class KongSnapshot implements References {
   }
 
   /** Asks the catalog, since `information_schema` hides the tables that the user may not read. */
-  tables(): Promise<KongTable[]> {
+  tables(schema = this.schema): Promise<KongTable[]> {
     const tables = sql<KongTable>`
       select relname as name,
         array(select attname::text from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns,
         array(select p.relname::text from pg_constraint join pg_class p on p.oid = confrelid where conrelid = c.oid) as parents
       from pg_class c join pg_namespace n on n.oid = relnamespace
-      where nspname = ${sql.lit(this.schema)} and relkind in ('r', 'p') order by relname`
+      where nspname = ${sql.lit(schema)} and relkind in ('r', 'p') order by relname`
     return query(this.#read, tables)
+  }
+
+  /** Runs a statement without parameters. */
+  query<T>(statement: RawBuilder<T>): Promise<T[]> {
+    return query(this.#read, statement)
   }
 
   /** Counts the rows that have not expired. */

@@ -1,39 +1,112 @@
-// Decides whether a gateway beside Kong's tables imports them by itself, and explains why it is empty otherwise. Every start
-// loads this file, so it loads the import only when that is due. The migrations must have run.
+// Decides whether a gateway beside Kong's tables imports them by itself, and warns if it lacks what they
+// have. Every start loads this file, so it loads the import only on demand. The migrations must have run.
 import { sql } from 'kysely'
+import { codeOf, describeError } from '../../base/errors.ts'
 import { appliedNames, type Config } from '../../config/config.ts'
 import { isAgreed } from '../../database/agreement.ts'
 import type { Database } from '../../database/database.ts'
+import { one } from '../../database/migration-session.ts'
+import { hasNote, hasRoutes, readExpectations, waitForOtherCluster } from '../../database/notes.ts'
+import { addRecord, type ImportRecord, readRecord } from './import-record.ts'
 import type { Transfer } from './transfer.ts'
 
-type Options = Omit<Transfer, 'source' | 'onFinding'>
+export type ImportOptions = Omit<Transfer, 'source' | 'onFinding' | 'replaces'>
+
+/** Says that the gateway lacks something of Kong's tables. */
+export interface Difference {
+  readonly warning: string
+  /** The record of the import, if Kong's tables have changed since. */
+  readonly outdated?: ImportRecord
+}
 
 const remedy = 'to bring the configuration over, run "troop config import-kong"'
 
-/** Call it before a node registers, and before a start script writes to the gateway. @throws see `takeOver` */
-export async function importIfDue(database: Database, config: Config, options: Options): Promise<void> {
-  if (!(await isImportDue(database, config))) return
-  const { takeOver } = await import('./takeover.ts')
-  await takeOver(database, options)
+const waysToSettle = `"troop config import-kong --replace" replaces all entities of the gateway by Kong's, and TROOP_KONG_IMPORT=false keeps them without a warning`
+
+/** Nodes write a heartbeat every 10 s. */
+const hasRunningNodes = sql<boolean>`exists (
+  select from nodes where status <> 'left' and last_seen > clock_timestamp() - interval '30 s')`
+
+/** The log is complete and has no entity. This also holds after a refusal by 0.4.0, which left no note. */
+const isUnused = sql<boolean>`(exists (select from events where position = 0)
+  and not exists (select from events where body::jsonb ->> 'entity' not in ('log', 'nodes')))`
+
+/**
+ * Call it before a node registers, and before a start script writes to the gateway.
+ * @returns the warning that it has reported, if the gateway still lacks something of Kong's tables
+ * @throws see `takeOver`
+ */
+export async function importIfDue(
+  database: Database,
+  config: Config,
+  options: ImportOptions,
+): Promise<string | undefined> {
+  if (!(await heedsKong(database, config))) return undefined
+  const takeOver = async (replaces?: ImportRecord) =>
+    (await import('./takeover.ts')).takeOver(database, { ...options, replaces })
+  if (importsByItself(config)) await waitForOtherCluster(database.primary, options.services.clock)
+  if ((await isImportDue(database, config)) && (await takeOver())) return undefined
+  let difference = await findDifference(database, options)
+  if (difference?.outdated?.own != null && importsByItself(config) && (await isAlone(database))) {
+    if (await takeOver(difference.outdated)) return undefined
+    // A node that starts at the same time may have imported the changes.
+    difference = await findDifference(database, options)
+  }
+  if (difference) options.report(`Warning: ${difference.warning}`)
+  return difference?.warning
 }
 
-/** The first registration founds the cluster, so an import stays due however often a start has failed before it. */
+/** True if the gateway lies beside Kong's tables, and is not told to ignore them. */
+export async function heedsKong(database: Database, config: Config): Promise<boolean> {
+  return config.kong_import && (await database.placement()).avoided !== undefined
+}
+
+/** The first import stays due however often it has failed. It writes only to a gateway without entities. */
 export async function isImportDue(database: Database, config: Config): Promise<boolean> {
-  if (!config.kong_env || !config.kong_import || appliedNames(config).length > 0) return false
-  if ((await database.placement()).avoided === undefined) return false
-  const isUnused = sql`select where not ${isAgreed} and not exists (select from cluster)`
-  return (await isUnused.execute(database.primary)).rows.length > 0
+  if (!importsByItself(config) || !(await heedsKong(database, config))) return false
+  const query = sql<{ isDue: boolean }>`
+    select not (${isAgreed} or ${hasRoutes} or ${hasNote('other-cluster')})
+      and (${hasNote('import-refused')} or (${isUnused} and not ${hasNote('imported')})) as "isDue"`
+  return (await one(database.primary, query)).isDue
+}
+
+/** Reads all of Kong's entities, unless the import was refused or came from another database. */
+export async function findDifference(
+  database: Database,
+  options: Pick<ImportOptions, 'plugins' | 'services'>,
+): Promise<Difference | undefined> {
+  const { primary } = database
+  if ((await readExpectations(primary)).includes('import-refused')) {
+    // Without routes, the node is not ready and says why.
+    if (!(await isConfigured(database))) return undefined
+    return { warning: `the import from Kong was refused, so its entities may be missing; ${waysToSettle}` }
+  }
+  const stored = await readRecord(primary)
+  if (stored?.schema === null) return undefined
+  const { compareWithKong } = await import('./kong-changes.ts')
+  const source = { options: database.options, schema: stored?.schema }
+  try {
+    const [found] = await compareWithKong(source, options, (await database.placement()).schema)
+    if (found && !stored) await addRecord(primary, found.record)
+    if (!found?.hasChanged) return undefined
+    return {
+      warning: `Kong's tables have changed since the import, so a key that Kong has revoked may work here; ${waysToSettle}`,
+      outdated: found.record,
+    }
+  } catch (error) {
+    // A gateway must start without Kong's tables, also if the server has no connection left to read them.
+    if (!stored || codeOf(error) === 'kong-not-found') return undefined
+    return { warning: `changes in Kong since the import would go unnoticed: ${describeError(error)}` }
+  }
 }
 
 /** Says nothing once the gateway has a route or an API. */
 export async function reportKongTables(
   database: Database,
-  { services, report }: Pick<Options, 'services' | 'report'>,
+  { services, report }: Pick<ImportOptions, 'services' | 'report'>,
 ): Promise<void> {
   const { schema, avoided } = await database.placement()
-  if (avoided === undefined) return
-  const routes = sql`select from gateway_routes union all select from apis limit 1`
-  if ((await routes.execute(database.primary)).rows.length > 0) return
+  if (avoided === undefined || (await isConfigured(database))) return
   report(
     `Troop does not serve from Kong's tables in ${avoided}, and its own in ${schema} have no routes: ${remedy}`,
   )
@@ -42,4 +115,16 @@ export async function reportKongTables(
     schema,
     hint: remedy,
   })
+}
+
+function importsByItself(config: Config): boolean {
+  return config.kong_env && appliedNames(config).length === 0
+}
+
+async function isAlone({ primary }: Database): Promise<boolean> {
+  return (await sql`select where not ${hasRunningNodes}`.execute(primary)).rows.length > 0
+}
+
+async function isConfigured({ primary }: Database): Promise<boolean> {
+  return (await sql`select where ${hasRoutes}`.execute(primary)).rows.length > 0
 }

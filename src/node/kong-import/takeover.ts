@@ -1,8 +1,10 @@
-// The import that the first start beside Kong's tables runs by itself.
+// The import that a start beside Kong's tables runs by itself.
 import { describeError } from '../../base/errors.ts'
 import type { Database } from '../../database/database.ts'
+import { noteExpectation } from '../../database/notes.ts'
 import { asOutage } from '../../database/outage.ts'
 import { GatewayNotEmpty, ImportRefused, KongNotFound, KongUnreadable } from './errors.ts'
+import type { ImportRecord } from './import-record.ts'
 import type { Finding } from './kong-reader.ts'
 import { type Transfer, transferKong } from './transfer.ts'
 
@@ -13,28 +15,32 @@ const waysOn = '"troop config import-kong" repeats the import, and its --dry-run
 
 /**
  * Imports Kong's tables of the same database, unless another process has filled the gateway or Kong is older than 3.0.
- * A refused import is reported, and the gateway begins empty.
+ * A refused import is reported, and leaves the gateway as it was.
+ * @returns true if it has imported
  * @throws an outage, after which the import stays due
  */
 export async function takeOver(
   database: Database,
-  options: Omit<Transfer, 'source' | 'onFinding'>,
-): Promise<void> {
-  const { report, services } = options
+  options: Omit<Transfer, 'source' | 'onFinding'> & { readonly replaces: ImportRecord | undefined },
+): Promise<boolean> {
+  const { report, services, replaces } = options
   const findings = { warn: [] as string[], error: [] as string[] }
   const onFinding = ({ severity, text }: Finding) => {
     const kept = findings[severity]
     if (kept.length <= findingsShown) kept.push(kept.length < findingsShown ? text : 'and more')
   }
   try {
-    const source = { options: database.options }
+    const source = { options: database.options, schema: replaces?.schema ?? undefined }
     const { counts } = (await transferKong(database, { ...options, source, onFinding })).value
+    if (replaces) report("Kong's tables have changed since the last import, so this one replaces it")
     for (const finding of findings.warn) report(`Warning: ${finding}`)
     services.logger.info("Kong's tables are imported", Object.fromEntries(counts))
     report(
       `Imported from Kong: ${[...counts].map(([name, count]) => `${name} ${count}`).join(', ') || 'no rows'}`,
     )
+    return true
   } catch (error) {
+    if (error instanceof GatewayNotEmpty) return false
     if (error instanceof KongNotFound) report(`Not imported: ${error.message}; ${error.hint}`)
     else if (error instanceof ImportRefused || error instanceof KongUnreadable) {
       const outage = asOutage(error.cause)
@@ -42,6 +48,8 @@ export async function takeOver(
       const hint = `${error.hint}; ${waysOn}`
       report([`Not imported: ${describeError(error)}`, ...findings.error, hint].join('\n  '))
       services.logger.error("Kong's tables are not imported", { error, obstacles: findings.error, hint })
-    } else if (!(error instanceof GatewayNotEmpty)) throw error
+    } else throw error
+    await noteExpectation(database.primary, 'import-refused')
+    return false
   }
 }

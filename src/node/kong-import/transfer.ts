@@ -1,4 +1,6 @@
-// Writes Kong's entities into an empty gateway, in one transaction. DESIGN.md has the invariants.
+// Writes Kong's entities into the gateway, in one transaction. DESIGN.md has the invariants.
+
+import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Committed, Database } from '../../database/database.ts'
@@ -14,10 +16,13 @@ import { toRefusal, toViolation } from '../../store/constraints.ts'
 import { AlreadyExists, DoesNotExist } from '../../store/errors.ts'
 import { insertRows } from '../../store/row-changes.ts'
 import type { SystemServices } from '../host/datastore.ts'
-import { entitiesOf, pluginTypes } from '../host/plugins.ts'
+import { pluginTypes } from '../host/plugins.ts'
 import { GatewayNotEmpty, ImportRefused } from './errors.ts'
+import { type ImportRecord, ownDigest, ownTables, readRecord, replaceRecord } from './import-record.ts'
+import { kongDigest } from './kong-changes.ts'
 import { type Finding, type Inventory, KongReader, type ReaderOptions } from './kong-reader.ts'
-import { type KongSource, readLimitMs, withKongSnapshot } from './kong-snapshot.ts'
+import { type KongSnapshot, type KongSource, readLimitMs, withKongSnapshot } from './kong-snapshot.ts'
+import { planTables } from './table-plan.ts'
 
 export interface Transfer {
   readonly source: KongSource
@@ -26,6 +31,8 @@ export interface Transfer {
   /** Called with a line for each step. */
   readonly report: (line: string) => void
   readonly onFinding: (finding: Finding) => void
+  /** Which entities of the gateway may go: all, or those of this import if unchanged. Default: none. */
+  readonly replaces?: 'all' | ImportRecord | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -44,14 +51,17 @@ const settings = {
   idle_in_transaction_session_timeout: readLimitMs,
 }
 
-/** Reads and checks Kong's entities. Without `take`, this is a dry run. @throws {KongNotFound} {KongUnreadable} */
-export function readKong(transfer: Transfer, take?: ReaderOptions['take']): Promise<Inventory> {
-  const { source, plugins, services, report, onFinding } = transfer
-  const model = new GatewayModel({ plugins: pluginTypes(plugins), ...services })
-  return withKongSnapshot(source, (snapshot) => {
-    report(`Reading Kong's tables in the schema ${snapshot.schema}`)
-    return new KongReader(snapshot, { model, onFinding, ...(take && { take }) }).read()
-  })
+/** Selects a text that two sessions share only if they are in the same database. */
+const placeQuery = sql<{ place: string }>`
+  select current_database() || '@' || extract(epoch from pg_postmaster_start_time()) as place`
+
+/**
+ * The dry run: reads and checks Kong's entities.
+ * @throws {KongNotFound} {KongUnreadable}
+ */
+export function readKong(transfer: Transfer): Promise<Inventory> {
+  const { onFinding } = transfer
+  return withKong(transfer, (snapshot, model) => new KongReader(snapshot, { model, onFinding }).read())
 }
 
 /**
@@ -88,20 +98,60 @@ async function tryLock(trx: Kysely<Tables>): Promise<boolean> {
   return (await one(trx, sql<{ got: boolean }>`select pg_try_advisory_xact_lock(${key}) as got`)).got
 }
 
-async function fill(trx: Kysely<Tables>, transfer: Transfer): Promise<Inventory> {
-  await requireEmpty(trx, transfer.plugins)
-  await sql.raw(setConfig(settings, 'transaction')).execute(trx)
-  const inventory = await readKong(transfer, (entity, rows) => {
-    if (transfer.signal?.aborted) throw new WaitInterrupted('the import from Kong')
-    return insert(trx, entity, rows)
+function withKong<T>(
+  { source, plugins, services, report }: Transfer,
+  use: (snapshot: KongSnapshot, model: GatewayModel) => Promise<T>,
+): Promise<T> {
+  const model = new GatewayModel({ plugins: pluginTypes(plugins), ...services })
+  return withKongSnapshot(source, (snapshot) => {
+    report(`Reading Kong's tables in the schema ${snapshot.schema}`)
+    return use(snapshot, model)
   })
-  requireWhole(inventory)
-  return inventory
 }
 
-async function requireEmpty(trx: Kysely<Tables>, plugins: readonly Plugin[]): Promise<void> {
-  const tables = entitiesOf(plugins).filter(({ logged = true }) => logged)
-  const probes = tables.map(({ name }) => sql`(select ${sql.lit(name)} from ${sql.table(name)} limit 1)`)
+async function fill(trx: Kysely<Tables>, transfer: Transfer): Promise<Inventory> {
+  const { plugins, signal, onFinding } = transfer
+  await sql.raw(setConfig(settings, 'transaction')).execute(trx)
+  await makeRoom(trx, transfer)
+  const take: ReaderOptions['take'] = (entity, rows) => {
+    if (signal?.aborted) throw new WaitInterrupted('the import from Kong')
+    return insert(trx, entity, rows)
+  }
+  return withKong(transfer, async (snapshot, model) => {
+    const inventory = await new KongReader(snapshot, { model, onFinding, take }).read()
+    requireWhole(inventory)
+    const [source] = await snapshot.query(placeQuery)
+    await replaceRecord(trx, {
+      schema: source?.place === (await one(trx, placeQuery)).place ? snapshot.schema : null,
+      kong: await kongDigest(snapshot, planTables(model.entities.values(), await snapshot.tables())),
+      own: await ownDigest(trx, plugins),
+    })
+    return inventory
+  })
+}
+
+/** Other writers wait until the import ends, so that the record takes none of their rows for imported. */
+async function makeRoom(trx: Kysely<Tables>, { plugins, replaces }: Transfer): Promise<void> {
+  const tables = ownTables(plugins)
+  // An import that is bound to fail must not hold up the writes of a gateway in use.
+  if (replaces === undefined) await requireEmpty(trx, tables)
+  await sql`lock table ${sql.join(tables.map(sql.table))} in exclusive mode`.execute(trx)
+  if (replaces === undefined) return requireEmpty(trx, tables)
+  if (replaces !== 'all' && !(await isAsImported(trx, replaces, plugins)))
+    throw new GatewayNotEmpty('its tables')
+  for (const name of tables.toReversed()) await sql`delete from ${sql.table(name)}`.execute(trx)
+}
+
+async function isAsImported(
+  trx: Kysely<Tables>,
+  record: ImportRecord,
+  plugins: readonly Plugin[],
+): Promise<boolean> {
+  return isDeepStrictEqual(await readRecord(trx), record) && (await ownDigest(trx, plugins)) === record.own
+}
+
+async function requireEmpty(trx: Kysely<Tables>, tables: readonly string[]): Promise<void> {
+  const probes = tables.map((name) => sql`(select ${sql.lit(name)} from ${sql.table(name)} limit 1)`)
   const { used } = await one(trx, sql<{ used: string | null }>`select coalesce(${sql.join(probes)}) as used`)
   if (used !== null) throw new GatewayNotEmpty(used.replace(/^gateway_/, ''))
 }

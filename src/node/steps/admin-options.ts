@@ -43,6 +43,7 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
     publish: (written, waitMs) => agent.publish(written, waitMs),
     ackTimeoutMs: config['cluster.ack_timeout'],
     hasOnlyRoutes: () => agent.catalog.hasRows(gatewayTables.routes) && !agent.catalog.hasRows(api),
+    requireWritable: () => node.expected.requireWritable(),
     runApart: node.configurationProcesses.run,
     cluster: agent.cluster,
     activity: new ClusterActivity({
@@ -101,7 +102,7 @@ function connectionCounts(workers: WorkerPool): ReturnType<AdminApisOptions['sta
 }
 
 /** With the reason if the node should get no traffic. */
-function readinessOf({ life, workers, staleness, services }: WithMetrics): {
+function readinessOf({ life, workers, staleness, expected, services }: WithMetrics): {
   ready: boolean
   reason?: string
 } {
@@ -109,5 +110,6 @@ function readinessOf({ life, workers, staleness, services }: WithMetrics): {
   if (workers.running === 0) return { ready: false, reason: 'no worker runs' }
   if (staleness?.deadline && new Deadline(staleness.deadline, services.clock).hasPassed())
     return { ready: false, reason: 'configuration not confirmed up to date within cluster.max_staleness' }
+  if (expected.lack) return { ready: false, reason: expected.lack }
   return { ready: true }
 }

@@ -4,6 +4,7 @@ import { TroopError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
 import { Database } from '../../database/database.ts'
 import { neededMigrations } from '../../database/migrate.ts'
+import { noteExpectation } from '../../database/notes.ts'
 import {
   type Datastore,
   migrationModules,
@@ -35,6 +36,7 @@ export async function openDatabase(node: WithStatus): Promise<WithDatabase> {
     needed: () => neededMigrations(migrationModules(setup.plugins)),
   })
   life.resources.defer('database', () => closeDatabase(database, services))
+  warnOtherCluster(database, services)
   // Between datacenters, a new connection costs a request too many round trips.
   if (setup.config['cluster.profile'] === 'wan') database.keepWarm()
   else database.keepOne()
@@ -53,6 +55,21 @@ async function loadPlugins({ options, setup, services }: WithStatus): Promise<No
   if (config.strict_start) for (const error of loaded.failures.values()) throw error
   logSharedNames(services.logger.scope('node'), loaded.plugins, [])
   return withPlugins(setup, loaded)
+}
+
+/** Leaves a note in an empty datastore of another cluster, which keeps its nodes from serving it. */
+function warnOtherCluster({ gate, ungated }: Database, { logger }: SystemServices): void {
+  let isWriting = false
+  gate.onOtherCluster(() => {
+    if (isWriting) return
+    isWriting = true
+    void noteExpectation(ungated, 'other-cluster')
+      // The table of notes may not exist yet. The next inspection tries again.
+      .catch((error) => logger.debug('no note was left for the other cluster', { error }))
+      .finally(() => {
+        isWriting = false
+      })
+  })
 }
 
 /** Does not wait for an unresponsive server. */

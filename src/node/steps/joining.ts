@@ -1,5 +1,6 @@
 // Starts the agent (agent/startup.ts): migrations, registration and the load of all whole tables. Without Postgres the node
 // serves from its local copy, or waits.
+import { waitForOtherCluster } from '../../database/notes.ts'
 import { ChangeLog } from '../../history/change-log.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { PluginHosts } from '../admin/plugin-hosts.ts'
@@ -7,8 +8,10 @@ import { WaitingRoom } from '../admin/waiting-room.ts'
 import { LogIndexer } from '../agent/log-indexer.ts'
 import { Sweeper } from '../agent/sweeper.ts'
 import { migrateDatastore, migratePatiently, requireOwnVersion } from '../host/datastore.ts'
+import { bringsConfiguration } from '../host/own-configuration.ts'
 import { entitiesOf, reportMissingPlugins, requirePlugins, requireRoutePlugins } from '../host/plugins.ts'
 import { importIfDue, reportKongTables } from '../kong-import/kong-tables.ts'
+import { KongWatcher } from '../kong-import/kong-watcher.ts'
 import { HistoryReach } from '../metrics/history-reach.ts'
 import { byEntity } from '../workers/row-writer.ts'
 import { type Controlled, openControl } from './control.ts'
@@ -18,6 +21,7 @@ import type { WithWorkers } from './workers.ts'
 export interface Joined extends Controlled {
   readonly pluginHosts: PluginHosts
   readonly waitingRoom: WaitingRoom
+  readonly kongWatcher: KongWatcher
 }
 
 export async function joinCluster(launched: WithWorkers): Promise<Joined> {
@@ -66,7 +70,13 @@ function prepareToJoin(launched: WithWorkers): Joined {
   })
   later.pluginHosts = pluginHosts
   later.waitingRoom = life.resources.use('waiting room', waitingRoom)
-  return { ...launched, pluginHosts, historyReach, waitingRoom }
+  const kongWatcher = new KongWatcher({
+    database,
+    config: setup.config,
+    plugins: () => setup.plugins,
+    services,
+  })
+  return { ...launched, pluginHosts, historyReach, waitingRoom, kongWatcher }
 }
 
 async function prepareDatastore(node: Joined): Promise<void> {
@@ -74,19 +84,22 @@ async function prepareDatastore(node: Joined): Promise<void> {
   const { plugins, pluginFailures: failures } = setup
   const migrate = options.foreground && !setup.config.strict_start ? migratePatiently : migrateDatastore
   await migrate(node.database, plugins, node.services, options.report, node.life.interruption)
+  // Nodes on the embedded Postgres keep no copies, and a node with files fills the datastore anyway.
+  if (setup.config.database !== undefined && !(await bringsConfiguration(setup.config)))
+    await waitForOtherCluster(node.database.primary, node.services.clock)
   const importing = {
     plugins,
     services: node.services,
     report: options.report,
     signal: node.life.interruption,
   }
-  await importIfDue(node.database, setup.config, importing)
+  node.kongWatcher.setWarning(await importIfDue(node.database, setup.config, importing))
   await reportKongTables(node.database, importing)
   if (setup.config.strict_start) await requirePlugins(plugins, agent.store)
   else await reportMissingPlugins({ plugins, failures }, agent.store, options.report)
 }
 
-function startUpkeep({ setup, services, life, agent, database }: Joined): void {
+function startUpkeep({ setup, services, life, agent, database, kongWatcher }: Joined): void {
   const { clock, logger } = services
   const entities = () => entitiesOf(setup.plugins)
   const sweeper = new Sweeper({ ...services, logger: logger.scope('node'), database, entities })
@@ -94,4 +107,5 @@ function startUpkeep({ setup, services, life, agent, database }: Joined): void {
   const isAway = () => agent.isAway()
   const indexer = new LogIndexer({ database, isAway, clock, logger: logger.scope('event-log') })
   life.resources.use('log indexer', indexer).start()
+  life.resources.use('kong watcher', kongWatcher).start()
 }

@@ -1,6 +1,9 @@
 // Starts to watch the stored rows for problems, which `troop status` and the page list.
 import { withTimeout } from '../../base/clock.ts'
+import { api } from '../../kong08/entities/api.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { readSuspects } from '../../store/suspect-rows.ts'
+import { ExpectedConfiguration } from '../problems/expected-configuration.ts'
 import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
 import { problemSources } from '../problems/problem-sources.ts'
 import type { WithFiles } from './files.ts'
@@ -8,6 +11,7 @@ import type { NodeSetup } from './node-setup.ts'
 
 export interface WithProblems extends WithFiles {
   readonly problems: ProblemMonitor
+  readonly expected: ExpectedConfiguration
 }
 
 /** The start waits this long for the check of stored rows, so that `troop status` has its result. A large one goes on. */
@@ -16,11 +20,17 @@ const firstScanMs = 500
 export async function watchProblems(node: WithFiles): Promise<WithProblems> {
   const { setup, later, agent } = node
   const { clock, logger } = node.services
+  const expected = await watchExpectations(node)
   const problems = new ProblemMonitor({
     catalog: agent.catalog,
     log: agent.events,
     readSuspects: (tables) => readSuspects(node.database, tables),
-    otherProblems: () => [...(later.jobs?.problems ?? []), ...node.lostChanges.problems],
+    otherProblems: () => [
+      ...expected.problems,
+      ...node.kongWatcher.problems,
+      ...(later.jobs?.problems ?? []),
+      ...node.lostChanges.problems,
+    ],
     envPrefix: setup.config.vault_env_prefix,
     clock,
     logger: logger.scope('node'),
@@ -29,7 +39,23 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
   await withTimeout(clock, firstScanMs, problems.start(sourcesOf(setup)), () => new Error()).catch(
     () => undefined,
   )
-  return { ...node, problems }
+  return { ...node, problems, expected }
+}
+
+async function watchExpectations(node: WithFiles): Promise<ExpectedConfiguration> {
+  const { agent, services } = node
+  const expected = new ExpectedConfiguration({
+    database: node.database,
+    log: agent.events,
+    isConfigured: () => agent.catalog.hasRows(gatewayTables.routes) || agent.catalog.hasRows(api),
+    waived: node.setup.config.kong_import ? [] : ['import-refused'],
+    clock: services.clock,
+    logger: services.logger.scope('node'),
+  })
+  const firstRead = node.life.resources.use('expected configuration', expected).start()
+  if (expected.lack && !agent.isAway()) await firstRead
+  for (const { reason } of expected.problems) node.options.report(`Warning: ${reason}`)
+  return expected
 }
 
 export function sourcesOf({ config, plugins, pluginFailures, proxy, adminPair }: NodeSetup): ProblemSources {

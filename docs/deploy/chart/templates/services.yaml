@@ -48,6 +48,7 @@ metadata:
   labels: {{- include "troop.labels" . | nindent 4 }}
 spec:
   selector: {{- include "troop.selector" . | nindent 4 }}
+  publishNotReadyAddresses: {{ not (.Values.adminService).readyOnly }}
   ports:
     - {name: admin, port: 8001, targetPort: admin}
 {{- end }}

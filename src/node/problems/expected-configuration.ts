@@ -1,0 +1,134 @@
+// A node that has reason to expect a configuration, and has no route and no API, is not ready. It stays
+// healthy and keeps its Admin API open, so that it can get one.
+import type { LogView } from '../../admin/server/log-view.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Database } from '../../database/database.ts'
+import { DatastoreUnusable } from '../../database/errors.ts'
+import { forgetOtherCluster, readExpectations } from '../../database/notes.ts'
+import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
+
+const consent = '"troop migrations up" agrees to an empty gateway'
+
+/** `/ready` shows a cause without a token, so no cause may name an address or an entity. */
+const reasons = {
+  'other-cluster': {
+    cause: 'nodes of another cluster hold a configuration that its database lacks',
+    remedy: `restore a dump, or import the copy of such a node (docs/guides/lost-database.md); ${consent}`,
+  },
+  'import-refused': {
+    cause: 'the import from Kong was refused',
+    remedy: `remove the obstacles and run "troop config import-kong", or apply a file; ${consent}`,
+  },
+  unread: {
+    cause: 'Postgres has not yet said whether it should have one',
+    remedy: 'check the connection to Postgres',
+  },
+} as const
+
+export type Reason = keyof typeof reasons
+
+export interface ExpectedConfigurationDeps {
+  readonly database: Database
+  readonly log: Pick<LogView, 'watch'>
+  /** True if the node has a route or an API. */
+  readonly isConfigured: () => boolean
+  /** The reasons that the node's settings overrule. */
+  readonly waived: readonly Reason[]
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** A person's agreement is no event, so a node that waits reads the notes at this interval. */
+const pollMs = 500
+
+export class ExpectedConfiguration {
+  readonly #deps: ExpectedConfigurationDeps
+  #reason: Reason | undefined = 'unread'
+  /** Reads take turns, so that an older result cannot replace a newer one. */
+  #reading = Promise.resolve()
+  #isStopped = false
+  #poll: Timer | undefined
+  #watch: { end(): void } | undefined
+
+  constructor(deps: ExpectedConfigurationDeps) {
+    this.#deps = deps
+  }
+
+  /** Why the node is not ready; undefined if it has a configuration or expects none. */
+  get lack(): string | undefined {
+    const reason = this.#unmet
+    return reason && `the node has no configuration, and ${reasons[reason].cause}`
+  }
+
+  get problems(): readonly RowProblem[] {
+    const reason = this.#unmet
+    return reason ? [datastoreProblem(reason, `not ready: ${this.lack}; ${reasons[reason].remedy}`)] : []
+  }
+
+  /**
+   * A write would not reach the nodes of another cluster, and a single route would replace all of theirs.
+   * @throws {DatastoreUnusable} beside such nodes
+   */
+  async requireWritable(): Promise<void> {
+    // A person may have agreed since the last read.
+    if (this.#unmet === 'other-cluster') await this.#read()
+    if (this.#unmet !== 'other-cluster') return
+    throw new DatastoreUnusable('other-cluster', `${this.lack}; ${reasons['other-cluster'].remedy}`)
+  }
+
+  /** Resolves after the first read. Never rejects. */
+  start(): Promise<void> {
+    this.#watch = this.#deps.log.watch({
+      apply: () => {
+        if (this.#unmet) this.#readLater()
+      },
+      onGap: () => void this.#read(),
+    })
+    return this.#read()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#watch?.end()
+    this.#poll?.cancel()
+  }
+
+  get #unmet(): Reason | undefined {
+    return this.#reason && !this.#deps.isConfigured() ? this.#reason : undefined
+  }
+
+  #read(): Promise<void> {
+    this.#reading = this.#reading
+      .then(() => this.#readReason())
+      .catch((error) => {
+        this.#deps.logger.debug('the notes of the datastore could not be read', { error })
+        this.#readLater()
+      })
+    return this.#reading
+  }
+
+  async #readReason(): Promise<void> {
+    const { database, isConfigured, waived, logger } = this.#deps
+    const former = this.#reason
+    let noted = await readExpectations(database.primary)
+    if (noted.includes('other-cluster') && isConfigured()) {
+      await forgetOtherCluster(database.primary)
+      noted = await readExpectations(database.primary)
+    }
+    this.#reason = noted.find((name) => !waived.includes(name))
+    const reason = this.#unmet
+    if (!reason) return
+    if (reason !== former)
+      logger.error('the node is not ready', { reason: this.lack, hint: reasons[reason].remedy })
+    this.#readLater()
+  }
+
+  #readLater(): void {
+    if (this.#isStopped) return
+    this.#poll ??= this.#deps.clock.after(pollMs, () => {
+      this.#poll = undefined
+      void this.#read()
+    })
+  }
+}

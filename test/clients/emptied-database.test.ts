@@ -1,0 +1,110 @@
+// A node without a copy starts on a database that was emptied under a running node.
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
+import { until } from '../support/log.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+import { PgBouncer } from '../support/pgbouncer.ts'
+import { requireProgram } from '../support/program.ts'
+
+describe('a new node beside the nodes of another cluster, behind PgBouncer', () => {
+  let cluster: KeyedCluster
+  let pooler: PgBouncer
+  let old: NodeProcess
+  let added: NodeProcess
+
+  before(async function () {
+    const program = requireProgram(this, 'pgbouncer')
+    cluster = await KeyedCluster.start(this)
+    const server = {
+      host: '127.0.0.1',
+      port: cluster.postgres.port,
+      user: 'gateway',
+      password: 'secret',
+      database: 'gateway',
+    }
+    pooler = await PgBouncer.start(program, server, { server_login_retry: 1 })
+    old = await prepareNode()
+    await old.launch()
+    await cluster.configure(old)
+    await cluster.settled()
+  })
+  beforeEach(async () => {
+    added = await prepareNode()
+  })
+  afterEach(() => cluster.removeNode(added))
+  after(async () => {
+    await cluster?.remove()
+    await pooler?.stop()
+  })
+
+  async function prepareNode(): Promise<NodeProcess> {
+    const node = await cluster.addNode()
+    await node.configure({ postgres: { ...pooler.address } })
+    return node
+  }
+
+  const readinessOf = async (node: NodeProcess) => (await node.askGateway('GET', '/ready')).status
+
+  async function expectRecovery(): Promise<void> {
+    await cluster.settled()
+    for (const node of cluster.nodes) expectRight(await cluster.visit(node))
+    expect(await readinessOf(added)).to.equal(200)
+    await until(async () => (await cluster.sql('select name from datastore_notes')) === '')
+  }
+
+  it('is healthy, not ready and closed to writes from its first moment, until a copy is imported', async () => {
+    await cluster.loseDatabase()
+    await added.launch()
+    expect([await readinessOf(added), await readinessOf(old)]).to.deep.equal([503, 200])
+    const writes = await Promise.all([
+      added.askGateway('DELETE', '/consumers/caller-2'),
+      added.askGateway('POST', '/routes', { paths: ['/new'] }),
+      added.askGateway('POST', '/config', { config: '_format_version: "3.0"' }),
+      added.ask('POST', '/consumers', { username: 'ann' }),
+    ])
+    for (const { status, text } of writes)
+      expect(`${status} ${text}`).to.match(/^503 .*another cluster.*troop migrations up.*nothing was changed/)
+    for (const path of ['/health', '/routes'])
+      expect((await added.askGateway('GET', path)).status).to.equal(200)
+    expect(added.output).to.include('Warning: not ready')
+    expectRight(await cluster.visit(old))
+
+    const file = join(old.dir, 'gateway.yml')
+    await cluster.troop(old, 'config', 'export', '--copy', '-o', file)
+    expect((await cluster.troop(added, 'config', 'import', file)).code).to.equal(0)
+    await expectRecovery()
+  })
+
+  it('ceases to be ready when an old node comes late, until a dump is restored', async () => {
+    const dump = join(old.dir, 'dump')
+    await cluster.client('pg_dump', '-F', 'custom', '-f', dump, 'gateway')
+    await cluster.kill(old)
+    await cluster.loseDatabase()
+    await added.launch()
+    expect(await readinessOf(added)).to.equal(200)
+    await old.launch()
+    await until(async () => (await readinessOf(added)) === 503)
+
+    await cluster.client(
+      'pg_restore',
+      '--clean',
+      '--if-exists',
+      '--single-transaction',
+      '-d',
+      'gateway',
+      dump,
+    )
+    await expectRecovery()
+  })
+
+  it('takes writes as soon as a person has agreed', async () => {
+    await cluster.loseDatabase()
+    await added.launch()
+    expect(await cluster.write(added)).to.equal('503 nowhere')
+    await cluster.troop(added, 'migrations', 'up')
+    expect(await cluster.write(added)).to.match(/^201/)
+    expect(await readinessOf(added)).to.equal(200)
+    await cluster.settled()
+  })
+})
