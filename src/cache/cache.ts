@@ -120,7 +120,7 @@ export class Cache<T> {
     return entry?.epoch === this.#epoch ? entry : undefined
   }
 
-  /** Returns a stale entry only. Events keep it correct, but it may be used only while the datastore is unreachable. */
+  /** Returns a stale entry only. Events keep it correct, but it may be used only if the datastore does not answer. */
   peekStale(key: string): Entry<T> | undefined {
     const entry = this.#entries.get(key)
     return entry && entry.epoch < this.#epoch ? entry : undefined

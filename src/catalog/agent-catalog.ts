@@ -2,7 +2,6 @@
 // receive every change in the tick in which it is applied.
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, withTimeout } from '../base/clock.ts'
-import { codeOf } from '../base/errors.ts'
 import type { Json, Row } from '../base/json.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
@@ -26,6 +25,7 @@ import {
   type CacheOperation,
   cacheOperations,
   idOf,
+  toCachedValue,
   toDrop,
 } from './apply.ts'
 import { CacheInspector } from './cache-inspector.ts'
@@ -40,8 +40,9 @@ import {
   FilterProjection,
   type FilterStats,
 } from './filter-projection.ts'
-import { cacheKey, isCachedUnder, isStorableKey, type KeyValues, keyPrefix, type Query } from './keys.ts'
+import { cacheKey, isStorableKey, type KeyValues, keyPrefix, type Query } from './keys.ts'
 import { createLoadProgressLogger } from './load-progress-logger.ts'
+import { LookupFallback } from './lookup-fallback.ts'
 import { packRows } from './packed-rows.ts'
 import { pullGapMs } from './position-waiters.ts'
 import { isProjected, type Patch, ProjectedTables } from './projected-tables.ts'
@@ -97,10 +98,6 @@ interface Prepared {
   readonly patches: readonly Patch[]
 }
 
-interface Answer extends Stamped<readonly Row[]> {
-  readonly isStale?: boolean
-}
-
 /** Its position is at most the one that is applied here. */
 export type LookupResult = FlightResult<CachedValue>
 
@@ -119,9 +116,6 @@ const purgeGapMs = 1000
 /** A copy that is asked first and takes longer than this is no faster than a far datastore. */
 const copyFirstLimitMs = 200
 
-/** As the last source, the copy gets the time to commit a large transaction first. */
-const copyLastLimitMs = 4000
-
 export class AgentCatalog implements Subscriber {
   readonly #options: AgentCatalogOptions
   #entities: ReadonlyMap<string, Table>
@@ -129,6 +123,7 @@ export class AgentCatalog implements Subscriber {
   #relations: Relations
   readonly #cache: Cache<CachedValue>
   readonly #flights: SingleFlight<CachedValue, Query>
+  readonly #fallback: LookupFallback
   readonly #logger: Logger
   readonly #lookupMs: number
   readonly #projected: ReadonlyMap<string, Table>
@@ -178,6 +173,13 @@ export class AgentCatalog implements Subscriber {
       send: (attempt) => void this.#read(attempt),
       flightsMax: options.flightsMax ?? 64,
       waitersMax: options.waitersMax ?? 20_000,
+    })
+    this.#fallback = new LookupFallback({
+      cache: this.#cache,
+      copy: options.copy,
+      applied: () => this.#applied.position,
+      clock: options.clock,
+      logger: this.#logger,
     })
     this.#filter = options.filter && this.#createFilter(options.filter)
     this.#broadcaster = new ChangeBroadcaster(
@@ -265,7 +267,7 @@ export class AgentCatalog implements Subscriber {
   /**
    * Returns the value from memory, or reads it once for all callers.
    * @param isWaiting  false once the caller needs no result any more
-   * @throws {LookupUnavailable} if the datastore can't be asked and no entry may be served; the cause says why
+   * @throws {LookupUnavailable} if neither the datastore nor the node's own data answer; the cause says why
    */
   async find(
     entity: Table,
@@ -287,21 +289,11 @@ export class AgentCatalog implements Subscriber {
     try {
       const load = this.#load(key, query, () => isOpen && isWaiting())
       const timeout = () => new LookupTimeout(this.#lookupMs)
-      return await withTimeout(this.#options.clock, this.#lookupMs, load, timeout)
+      const limited = withTimeout(this.#options.clock, this.#lookupMs, load, timeout)
+      return await this.#fallback.answer(key, query, limited)
     } catch (cause) {
       this.#logger.debug('lookup failed', { family: lookup.prefix, error: cause })
-      const stale = cause instanceof LookupTimeout && this.#cache.peekStale(key)
-      if (stale) return this.#resultOf(stale, true)
-      isOpen = false
-      // The datastore fell silent during the lookup, or before its answer could be applied.
-      const isSilent = cause instanceof LookupTimeout || codeOf(cause) === 'not-reached'
-      const copied = isSilent && (await this.#copy?.find(query, copyLastLimitMs))
-      if (!copied) throw new LookupUnavailable(key, cause)
-      return {
-        value: this.#valueOf(key, lookup, copied.value),
-        position: copied.stamp.position,
-        isStale: true,
-      }
+      throw new LookupUnavailable(key, cause)
     } finally {
       isOpen = false
     }
@@ -634,37 +626,30 @@ export class AgentCatalog implements Subscriber {
   async #load(key: string, query: Query, isWaiting: () => boolean): Promise<LookupResult> {
     while (isWaiting()) {
       const resets = this.#resets
-      if (this.#isOutOfReach(key) && this.#copy?.has(query.entity)) this.#cache.delete(key)
       const entry = this.#cache.peek(key)
-      const found = entry ? this.#resultOf(entry, false) : await this.#flights.load(key, query, isWaiting)
+      const found = entry ? this.#resultOf(entry) : await this.#flights.load(key, query, isWaiting)
       if (found.position > this.#applied.position) await this.#waitForPosition(found.position, resets)
       if (resets === this.#resets) return found
     }
     throw new LookupTimeout(this.#lookupMs)
   }
 
-  /** True if the entry is ahead of the applied position, and the events up to it can't be read. */
-  #isOutOfReach(key: string): boolean {
-    const entry = this.#cache.peek(key) ?? this.#cache.peekStale(key)
-    return entry !== undefined && entry.position > this.#applied.position && this.#options.isAway()
-  }
-
   /** Events keep entries correct, so the value is also correct at the position that is applied now. */
-  #resultOf({ value, position }: Entry<CachedValue>, isStale: boolean): LookupResult {
-    return { value, position: Math.max(position, this.#applied.position), isStale }
+  #resultOf({ value, position }: Entry<CachedValue>): LookupResult {
+    return { value, position: Math.max(position, this.#applied.position), isStale: false }
   }
 
   async #read(attempt: Attempt<CachedValue, Query>): Promise<void> {
     try {
       await this.#loaded.promise
-      const { value: rows, stamp, isStale } = await this.#readAnySource(attempt)
-      attempt.resolve(this.#valueOf(attempt.key, attempt.query.lookup, rows), stamp.position, isStale)
+      const { value: rows, stamp } = await this.#readAnySource(attempt)
+      attempt.resolve(toCachedValue(attempt.key, attempt.query.lookup, rows), stamp.position)
     } catch (error) {
       attempt.reject(error)
     }
   }
 
-  async #readAnySource({ key, query, round }: Attempt<CachedValue, Query>): Promise<Answer> {
+  async #readAnySource({ query, round }: Attempt<CachedValue, Query>): Promise<FoundRows> {
     const copy = this.#copy
     if (copy?.isFirstFor(query.entity)) {
       const copied = await copy.find(query, copyFirstLimitMs)
@@ -674,22 +659,14 @@ export class AgentCatalog implements Subscriber {
     try {
       return await this.#readDatastore(query, round)
     } catch (error) {
-      const answer = codeOf(error) === 'datastore-away' && (await this.#readInOutage(key, query))
-      if (!answer) throw error
-      return answer
+      this.#fallback.report(query, error)
+      const replicated = await this.#readReplica(query, 'replica-only').catch(() => undefined)
+      if (!replicated) throw error
+      return replicated
     }
   }
 
-  /** The copy's answer is stale, so that it is read again once the datastore is back. */
-  async #readInOutage(key: string, query: Query): Promise<Answer | undefined> {
-    const read = await this.#readReplica(query, 'replica-only').catch(() => undefined)
-    // The flight falls back on a purged entry, which is as good as the copy and needs no disk.
-    if (read || this.#cache.peekStale(key)) return read
-    const copied = await this.#copy?.find(query, copyLastLimitMs)
-    return copied && { ...copied, isStale: true }
-  }
-
-  async #readDatastore(query: Query, round: number): Promise<Answer> {
+  async #readDatastore(query: Query, round: number): Promise<FoundRows> {
     if (this.#options.isAway()) throw new DatastoreMarkedDown()
     const resets = this.#resets
     const read = round === 0 ? await this.#readReplica(query, 'replica') : undefined
@@ -711,7 +688,7 @@ export class AgentCatalog implements Subscriber {
     for (const { lookup, key: value, rows } of related) {
       const key = cacheKey(lookup, [value])
       if (this.#cache.peek(key)) continue
-      this.#cache.fill(key, this.#valueOf(key, lookup, rows), stamp.position, stamp)
+      this.#cache.fill(key, toCachedValue(key, lookup, rows), stamp.position, stamp)
     }
   }
 
@@ -793,14 +770,6 @@ export class AgentCatalog implements Subscriber {
   #contradicts(head: Stamp, sent: Stamp): boolean {
     const applied = [sent, this.#applied].find(({ position }) => position === head.position)
     return head.position < sent.position || (applied !== undefined && applied.digest !== head.digest)
-  }
-
-  /** Leaves out rows that Postgres considers equal but that have another key: their events would not change this entry. */
-  #valueOf(key: string, lookup: Lookup, rows: readonly Row[]): CachedValue | null {
-    const own = rows.filter((row) => isCachedUnder(key, lookup, row))
-    if (lookup.many) return own
-    if (own.length > 1) throw new TypeError(`${lookup.prefix}: ${own.length} rows have the same unique key`)
-    return own[0] ?? null
   }
 }
 

@@ -5,7 +5,7 @@ import type { Position } from '../base/stamp.ts'
 import type { Cache } from '../cache/cache.ts'
 import type { RowChange } from '../event-log/event.ts'
 import type { Lookup, Table } from '../tables/define.ts'
-import { isInAllLists, keyOfRow } from './keys.ts'
+import { isCachedUnder, isInAllLists, keyOfRow } from './keys.ts'
 
 /** A row, or the list of rows of a `many` lookup. */
 export type CachedValue = Row | readonly Row[]
@@ -127,4 +127,12 @@ export function byCreation(a: Row, b: Row): number {
 
 export function idOf(row: Row): string {
   return String(row.id)
+}
+
+/** Leaves out rows that Postgres considers equal but that have another key: their events would not change this entry. */
+export function toCachedValue(key: string, lookup: Lookup, rows: readonly Row[]): CachedValue | null {
+  const own = rows.filter((row) => isCachedUnder(key, lookup, row))
+  if (lookup.many) return own
+  if (own.length > 1) throw new TypeError(`${lookup.prefix}: ${own.length} rows have the same unique key`)
+  return own[0] ?? null
 }

@@ -88,9 +88,9 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'stale entries are not served while Postgres is down',
-    'src/cache/single-flight.ts',
-    "codeOf(error) === 'datastore-away' && this.#cache",
-    "codeOf(error) === 'nothing' && this.#cache",
+    'src/cache/cache.ts',
+    'return entry && entry.epoch < this.#epoch ? entry : undefined',
+    'return undefined',
   ),
   one(
     'a load is returned before its position is applied',
@@ -432,9 +432,15 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'the copy is not asked while Postgres is down',
-    'src/catalog/agent-catalog.ts',
-    'const copied = await this.#copy?.find(query, copyLastLimitMs)',
-    'const copied = undefined as Answer | undefined',
+    'src/catalog/lookup-fallback.ts',
+    'if (!copied) return undefined',
+    'return undefined',
+  ),
+  one(
+    'the copy is asked only after known errors',
+    'src/catalog/lookup-fallback.ts',
+    'if (!found) throw error',
+    "if (!found || codeOf(error) === 'datastore-error') throw error",
   ),
   one(
     'a page of the fill overwrites a newer event',

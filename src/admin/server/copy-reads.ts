@@ -1,9 +1,10 @@
-// Answers reads from the node's local copy while the datastore is away. Only the handlers of GET are ever given the copy, and
+// Answers reads from the node's local copy if the datastore fails. Only the handlers of GET are ever given the copy, and
 // a request reads either the datastore or the copy, never both.
 import type { RouterContext } from '@koa/router'
 import { codeOf } from '../../base/errors.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { RowSearch, Store } from '../../store/store.ts'
+import { toErrorResponse, unexpected } from './errors.ts'
 import type { Route } from './route.ts'
 
 export const copyHeader = 'X-Troop-Copy-Position'
@@ -54,9 +55,15 @@ export function orFromCopy(copy: CopyView | undefined, fromDatastore: Handle, fr
     try {
       await fromDatastore(ctx)
     } catch (error) {
-      if (isAway || codeOf(error) !== 'datastore-away' || !(await tryCopy(ctx, copy, fromCopy))) throw error
+      if (isAway || !isDatastoreFailure(error) || !(await tryCopy(ctx, copy, fromCopy))) throw error
     }
   }
+}
+
+/** True for any failure of the datastore that is not the fault of the request. */
+function isDatastoreFailure(error: unknown): boolean {
+  const { status } = toErrorResponse(error, false) ?? unexpected
+  return status >= 500 && (codeOf(error)?.startsWith('datastore-') ?? false)
 }
 
 /** Returns false if the copy cannot answer. A 404 from the copy has the header, too. */

@@ -1,7 +1,6 @@
-// Reads the log from other nodes while the datastore is unreachable. Received events are checked against the hash
+// Reads the log from other nodes if the datastore does not answer. Received events are checked against the hash
 // chain.
 import { z } from 'zod'
-import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import { extendsChain } from '../../event-log/digest.ts'
@@ -51,8 +50,7 @@ export class PeerLog implements EventLog {
     try {
       return await log.read(applied, eventsMax)
     } catch (error) {
-      const page =
-        codeOf(error) === 'datastore-away' && !isAway() ? await this.#fetchFromPeers(applied) : undefined
+      const page = isAway() ? undefined : await this.#fetchFromPeers(applied)
       if (page) return page
       throw error
     }

@@ -2,11 +2,14 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../database/database.ts'
-import { DatastoreError, isBusy } from '../../database/errors.ts'
+import { DatastoreError } from '../../database/errors.ts'
 import type { Credentials, HeartbeatResult, NodeIdentity, RegisteredNode, Registry } from './registry.ts'
 
 /** Actor of registration events. */
 const actor = 'cluster'
+
+/** SQLSTATEs of a function that is denied or missing (42), or that the server does not support (0A). */
+const deniedStates = /^(42|0A)/
 
 export class PostgresRegistry implements Registry {
   readonly #database: Database
@@ -164,8 +167,8 @@ export class PostgresRegistry implements Registry {
     try {
       return (await query.execute(this.#database.primary)).rows[0]?.id ?? ''
     } catch (error) {
-      // A busy server must not pass for another one, whose datastore would count as a copy.
-      if (error instanceof DatastoreError && !isBusy(error)) return ''
+      // A failing server must not pass for another one, whose datastore would count as a copy.
+      if (error instanceof DatastoreError && deniedStates.test(error.sqlState ?? '')) return ''
       throw error
     }
   }

@@ -101,7 +101,7 @@ describe('SingleFlight', () => {
     expect((await second).value).to.equal('value')
   })
 
-  it('returns a stale entry only if the datastore is unreachable', async () => {
+  it('returns a stale entry after any failure of the load', async () => {
     const { cache, join, last } = setUp()
     const filled = join('a')
     last().resolve('kept', 1)
@@ -111,9 +111,9 @@ describe('SingleFlight', () => {
     last().reject(new TroopError('datastore-away', 'gone'))
     expect(await away).to.deep.equal({ value: 'kept', position: 1, isStale: true })
     expect(cache.get('a'), 'still purged').to.equal(undefined)
-    const refused = failure(join('a'))
-    last().reject(new TroopError('datastore-error', 'no such column'))
-    expect(await refused).to.equal('datastore-error')
+    const refused = join('a')
+    last().reject(new Error('no such column'))
+    expect(await refused).to.deep.equal(await away)
   })
 
   it('loads again for waiting callers after a reset to a lower position', async () => {

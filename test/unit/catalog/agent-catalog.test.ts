@@ -339,7 +339,7 @@ describe('AgentCatalog', () => {
     expect(catalog.applied.position).to.equal(1)
   })
 
-  it('returns a stale entry if the datastore is unreachable, and fails otherwise', async () => {
+  it('returns a stale entry after any failure of the datastore', async () => {
     const { datastore, follower, catalog, findKey } = await loaded()
     datastore.commit(create(credential, cred(1, 'k')), create(credential, cred(2, 'gone')))
     follower.apply()
@@ -354,7 +354,8 @@ describe('AgentCatalog', () => {
     expect(await failure(findKey('gone'))).to.equal('unknown datastore-away')
     expect(await failure(findKey('never asked'))).to.equal('unknown datastore-away')
     datastore.answers = () => new TroopError('datastore-error', 'full')
-    expect(await failure(findKey('k'))).to.equal('unknown datastore-error')
+    expect(await findKey('k')).to.deep.include({ value: cred(1, 'k'), isStale: true })
+    expect(await failure(findKey('gone'))).to.equal('unknown datastore-error')
     datastore.answers = () => undefined
     expect((await findKey('k')).isStale).to.equal(false)
     expect((await findKey('never asked')).value).to.equal(null)

@@ -1,0 +1,98 @@
+// Answers a lookup from the node's own data if the datastore fails or is late, whatever the reason.
+//
+// Events keep purged entries and the local copy at the applied position, so these answers are never outdated.
+import type { Clock } from '../base/clock.ts'
+import { codeOf } from '../base/errors.ts'
+import { LogThrottle } from '../base/logs/log-throttle.ts'
+import type { Logger } from '../base/logs/logger.ts'
+import type { Position } from '../base/stamp.ts'
+import type { Cache, FlightResult } from '../cache/cache.ts'
+import { type CachedValue, toCachedValue } from './apply.ts'
+import type { CatalogCopy } from './catalog-copy.ts'
+import type { Query } from './keys.ts'
+
+type Result = FlightResult<CachedValue>
+
+export interface LookupFallbackDeps {
+  readonly cache: Cache<CachedValue>
+  readonly copy: CatalogCopy | undefined
+  readonly applied: () => Position
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** Time after which a lookup is late. It allows for a new connection, or a round trip to another continent. */
+const patienceMs = 500
+
+/** The copy gets the time to commit a large transaction first. */
+const copyLimitMs = 4000
+
+export class LookupFallback {
+  readonly #deps: LookupFallbackDeps
+  readonly #logThrottle: LogThrottle
+  /** While a load is late, further lookups do not wait: each request would pay the patience several times. */
+  readonly #lateLoads = new Set<Promise<Result>>()
+
+  constructor(deps: LookupFallbackDeps) {
+    this.#deps = deps
+    this.#logThrottle = new LogThrottle(deps.clock)
+  }
+
+  /**
+   * Returns the result of `load`, or the node's own. A late load goes on, and still fills the cache.
+   * @throws the error of `load` if the node has no data for the key
+   */
+  async answer(key: string, query: Query, load: Promise<Result>): Promise<Result> {
+    const substitute = this.#whenLate(load).then(async () => (await this.#findLocally(key, query)) ?? load)
+    try {
+      return await Promise.race([load, substitute])
+    } catch (error) {
+      const found = await this.#findLocally(key, query)
+      if (!found) throw error
+      return found
+    }
+  }
+
+  /** Logs a failed read, which requests may never show. An outage has log lines of its own. */
+  report({ lookup }: Query, error: unknown): void {
+    if (codeOf(error) === 'datastore-away') return
+    this.#logThrottle.log(lookup.prefix, (keptBack) =>
+      this.#deps.logger.warn('lookup not answered by the datastore', {
+        family: lookup.prefix,
+        error,
+        keptBack,
+      }),
+    )
+  }
+
+  /** Stays pending if `load` ends in time. */
+  #whenLate(load: Promise<Result>): Promise<void> {
+    const late = Promise.withResolvers<void>()
+    if (this.#lateLoads.size > 0) late.resolve()
+    const timer = this.#deps.clock.after(patienceMs, () => {
+      this.#lateLoads.add(load)
+      late.resolve()
+    })
+    const onEnd = () => {
+      timer.cancel()
+      this.#lateLoads.delete(load)
+    }
+    load.then(onEnd, onEnd)
+    return late.promise
+  }
+
+  /** The result counts as purged, so the next lookup asks the datastore again. */
+  async #findLocally(key: string, query: Query): Promise<Result | undefined> {
+    const { cache, copy, applied } = this.#deps
+    const purged = cache.peekStale(key)
+    if (purged && purged.position <= applied())
+      return { value: purged.value, position: applied(), isStale: true }
+    const copied = await copy?.find(query, copyLimitMs)
+    if (!copied) return undefined
+    const { position } = copied.stamp
+    const value = toCachedValue(key, query.lookup, copied.value)
+    // An event that came during the read may have changed the value.
+    if (position === applied()) cache.fill(key, value, position, copied.stamp, true)
+    return { value, position, isStale: true }
+  }
+}

@@ -1,0 +1,54 @@
+import { expect } from 'chai'
+import { nextTurn } from '../../../src/base/event-loop.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { Cache, type FlightResult } from '../../../src/cache/cache.ts'
+import type { CachedValue } from '../../../src/catalog/apply.ts'
+import type { Query } from '../../../src/catalog/keys.ts'
+import { LookupFallback } from '../../../src/catalog/lookup-fallback.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
+
+describe('LookupFallback', () => {
+  const purged = { value: { id: 'purged' }, position: 5, isStale: true }
+  const read = { value: { id: 'read' }, position: 5, isStale: false }
+
+  function setUp(entryPosition: number) {
+    const clock = new ManualClock()
+    const cache = new Cache<CachedValue>({ maxBytes: 100_000 })
+    cache.addStale('key', purged.value, entryPosition)
+    const fallback = new LookupFallback({
+      cache,
+      copy: undefined,
+      applied: () => 5,
+      clock,
+      logger: silentLogger,
+    })
+    const ask = () => {
+      const load = Promise.withResolvers<FlightResult<CachedValue>>()
+      const answer = fallback.answer('key', {} as Query, load.promise)
+      return { load, outcome: () => Promise.race([answer, nextTurn().then(() => 'waits')]) }
+    }
+    return { clock, ask }
+  }
+
+  it('gives the datastore 500 ms, and no time while another load is late', async () => {
+    const { clock, ask } = setUp(3)
+    const first = ask()
+    clock.advance(499)
+    expect(await first.outcome()).to.equal('waits')
+    clock.advance(1)
+    expect(await first.outcome()).to.deep.equal(purged)
+    expect(await ask().outcome()).to.deep.equal(purged)
+    first.load.resolve(read)
+    await nextTurn()
+    expect(await ask().outcome()).to.equal('waits')
+  })
+
+  it('waits for a late load if the purged entry is ahead of the node', async () => {
+    const { clock, ask } = setUp(6)
+    const { load, outcome } = ask()
+    clock.advance(500)
+    expect(await outcome()).to.equal('waits')
+    load.resolve(read)
+    expect(await outcome()).to.deep.equal(read)
+  })
+})
