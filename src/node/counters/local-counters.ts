@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import { usedOf, type WindowCount, withAdded } from '../../base/window-count.ts'
 import type { Ask, Counting, Tally } from '../../plugin-api/host.ts'
 import type { LocalWindowCounting, WindowAsk, WindowTally } from '../../plugin-api/shipped.ts'
-import { CountersAway } from '../host/errors.ts'
+import { CountersAway } from '../../plugin-kit/limits/errors.ts'
 
 /** Clients that can be counted at once, in 8.5 MB. The system allocates memory when it is first used. */
 const identifiersMax = 2 ** 17

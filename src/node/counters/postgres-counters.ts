@@ -4,7 +4,7 @@ import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Database } from '../../database/database.ts'
 import type { CountRequest, CountResult } from '../../plugin-kit/limits/batch.ts'
-import { CountersAway } from '../host/errors.ts'
+import { CountersAway } from '../../plugin-kit/limits/errors.ts'
 
 /**
  * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is noticed.
@@ -85,7 +85,7 @@ export class PostgresCounters {
     for (const [table, group] of Map.groupBy(numbered, ({ request }) => request.table)) {
       const body = JSON.stringify(group.map(({ request }) => request))
       const query = sql<CountedRow>`select * from ${sql.id(`count_${table}`)}(${body}::jsonb)`
-      const { rows } = await query.execute(this.#options.database.primary)
+      const { rows } = await query.execute(this.#options.database.urgent)
       for (const { place, granted, used_now: used, left_ms: leftMs } of rows) {
         results[group[place]?.number as number] = { granted, used, leftMs }
       }

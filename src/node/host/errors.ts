@@ -146,13 +146,6 @@ export class WorkerFailed extends TroopError {
   }
 }
 
-/** The result is unknown, or the request was not counted. */
-export class CountersAway extends TroopError {
-  constructor(message: string, cause?: unknown) {
-    super('counters-away', message, { cause })
-  }
-}
-
 /** The result is unknown, or nothing was written. */
 export class WriteFailed extends TroopError {
   /** Code of the original error. */

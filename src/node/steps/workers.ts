@@ -1,6 +1,7 @@
 // Launches the threads that proxy. They open their ports only when the configuration is complete (proxy.ts).
 import { listenerSettings, listenersOf } from '../../config/listeners.ts'
 import { PostgresCounters } from '../counters/postgres-counters.ts'
+import { UsedUpLimits } from '../counters/used-up-limits.ts'
 import { entitiesOf } from '../host/plugins.ts'
 import { listenersOnOnePort } from '../host/ports.ts'
 import { type RowWriter, rowWriter } from '../workers/row-writer.ts'
@@ -31,7 +32,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     catalog: agent.catalog,
     balancing: node.upstreams,
     places: node.places,
-    countBatch: (asks) => counters.count(asks),
+    countBatch: new UsedUpLimits((asks) => counters.count(asks), services.clock).count,
     stallLimitMs: config.worker_timeout,
     apisMax: config['metrics.apis_max'],
     rowWriter: writer,

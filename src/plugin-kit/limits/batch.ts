@@ -31,7 +31,11 @@ export interface CountResult {
 }
 
 /**
- * Returns results in the same order.
+ * Returns results in the same order; undefined for a request that was not counted.
  * @throws {CountersAway} if the batch was not counted, or the outcome is unknown
  */
-export type CountBatch = (requests: readonly CountRequest[]) => Promise<readonly CountResult[]>
+export type CountBatch = (requests: readonly CountRequest[]) => Promise<readonly (CountResult | undefined)[]>
+
+export function counterKey({ table, api, identifier, limits, sizes, slides }: Counter): string {
+  return [table, api, identifier, ...limits, sizes, slides].join(' ')
+}

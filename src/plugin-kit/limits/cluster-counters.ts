@@ -9,8 +9,9 @@ import { roomOf, type WindowCount, withAdded } from '../../base/window-count.ts'
 import type { Ask, Counting, Tally } from '../../plugin-api/host.ts'
 import type { PluginCounters } from '../../plugin-api/plugin-counters.ts'
 import type { WindowAsk, WindowCounting, WindowTally } from '../../plugin-api/shipped.ts'
-import type { CountBatch, Counter, CountRequest, CountResult } from './batch.ts'
+import { type CountBatch, type Counter, type CountRequest, type CountResult, counterKey } from './batch.ts'
 import { CachedCounts } from './cached-counts.ts'
+import { CountersAway } from './errors.ts'
 import { windowCounterOf, windowCountsOf } from './window-batch.ts'
 
 /**
@@ -69,7 +70,7 @@ export class ClusterCounters implements Counting, WindowCounting {
   take(ask: Ask): Tally | Promise<Tally> {
     const counter = counterOf(ask)
     const { limits } = counter
-    const key = keyOf(counter)
+    const key = counterKey(counter)
     const now = this.#clock.monotonic()
     const cached = this.#cached.get(key)
     if (cached && cached.ageMs(now) < this.#cachedMs) {
@@ -93,7 +94,7 @@ export class ClusterCounters implements Counting, WindowCounting {
 
   add(ask: Ask, times: number): void {
     const counter = counterOf(ask)
-    const key = keyOf(counter)
+    const key = counterKey(counter)
     this.#cached.get(key)?.add(times)
     this.#force(key, counter, times)
     queueMicrotask(() => this.#send())
@@ -101,7 +102,7 @@ export class ClusterCounters implements Counting, WindowCounting {
 
   takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally> {
     const counter = windowCounterOf(ask)
-    const key = keyOf(counter)
+    const key = counterKey(counter)
     const now = this.#clock.monotonic()
     const cached = ask.ahead && this.#cached.get(key)
     if (cached && cached.ageMs(now) < this.#cachedMs && cached.covers(counter.limits, now)) {
@@ -144,7 +145,7 @@ export class ClusterCounters implements Counting, WindowCounting {
 
   #read<T>(counter: Counter, toCounts: (result: CountResult) => T): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#collect(keyOf(counter), counter).readers.push({
+      this.#collect(counterKey(counter), counter).readers.push({
         resolve: (result) => resolve(toCounts(result)),
         reject,
       })
@@ -195,18 +196,23 @@ export class ClusterCounters implements Counting, WindowCounting {
     const hasBacklog = this.#pending.size > 0
     try {
       const results = await this.#count(batch.map(toCountRequest))
-      for (const [i, pending] of batch.entries())
-        this.#resolve(pending, results[i] as CountResult, requestedAtMs)
-    } catch (error) {
-      for (const pending of batch) {
-        rejectCalls(pending, error)
-        this.#pluginCounters?.add('uncountedRequests', pending.passed)
+      for (const [i, pending] of batch.entries()) {
+        const result = results[i]
+        if (result) this.#resolve(pending, result, requestedAtMs)
+        else this.#reject(pending, new CountersAway('the datastore did not count the requests'))
       }
+    } catch (error) {
+      for (const pending of batch) this.#reject(pending, error)
       if (hasBacklog) this.#rejectBacklog(error)
-      this.#logThrottle.log('failed', (keptBack) =>
-        this.#logger.warn('requests could not be counted', { error, keptBack }),
-      )
     }
+  }
+
+  #reject(pending: PendingRequest, error: unknown): void {
+    rejectCalls(pending, error)
+    this.#pluginCounters?.add('uncountedRequests', pending.passed)
+    this.#logThrottle.log('failed', (keptBack) =>
+      this.#logger.warn('requests could not be counted', { error, keptBack }),
+    )
   }
 
   /** Calls beyond a full batch would otherwise wait for one time limit after the other. */
@@ -253,10 +259,6 @@ function rejectCalls({ waiters, readers }: PendingRequest, error: unknown): numb
 
 function counterOf({ table, api, identifier, limits }: Ask): Counter {
   return { table, api, identifier, limits: periods.map((period) => limits[period] ?? null) }
-}
-
-function keyOf({ table, api, identifier, limits, sizes, slides }: Counter): string {
-  return [table, api, identifier, ...limits, sizes, slides].join(' ')
 }
 
 function toCountRequest({ counter, waiters, forced }: PendingRequest): CountRequest {
