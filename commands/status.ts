@@ -78,7 +78,7 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
   const { pid } = node
   let status: NodeStatus
   try {
-    status = await node.ask((client) => client.status())
+    status = await node.ask((client) => client.status({ triesLogin: true }))
   } catch (error) {
     // The node may be healthy, but this user has no access.
     if (codeOf(error) === 'control-refused') throw error

@@ -80,6 +80,9 @@ const stopping = z
   .catch({ pauses: false })
 export type Stopping = z.infer<typeof stopping>
 
+/** With `triesLogin`, the node first tries whether Postgres accepts its login. Probes of health do without. */
+export const statusParams = z.object({ triesLogin: z.boolean().optional() }).nullish()
+
 export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
 
 export const forceLeaveParams = z.object({ name: z.string().min(1), prune: z.boolean() })
@@ -89,7 +92,7 @@ export const hello = z.object({ token: z.string(), protocol: z.literal(1) })
 
 /** Commands that a node executes for the command line. */
 export interface ControlMethods {
-  status(): Promise<NodeStatus>
+  status(params?: z.infer<typeof statusParams>): Promise<NodeStatus>
   /** Changes nothing if it fails. */
   reload(): Promise<Reloaded>
   /** Begins to stop the node, and returns once it has decided whether it leaves the cluster. */
@@ -156,7 +159,7 @@ export async function connectControl(file: string, clock: Clock): Promise<Contro
     throw error
   }
   return {
-    status: async () => nodeStatus.parse(await call('status')),
+    status: async (params) => nodeStatus.parse(await call('status', replyTimeoutMs, params)),
     reload: async () => reloaded.parse(await call('reload', reloadTimeoutMs)),
     stop: async () => stopping.parse(await call('stop')),
     quit: async () => stopping.parse(await call('quit')),

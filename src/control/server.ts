@@ -7,7 +7,14 @@ import type { Address } from '../base/net/address.ts'
 import { listen } from '../base/os/port.ts'
 import { requestQuestion } from '../reports/request-explanation.ts'
 import { RpcConnection } from '../rpc/rpc.ts'
-import { type ControlMethods, forceLeaveParams, hello, replyBytesMax, verifyParams } from './control.ts'
+import {
+  type ControlMethods,
+  forceLeaveParams,
+  hello,
+  replyBytesMax,
+  statusParams,
+  verifyParams,
+} from './control.ts'
 import { ControlRefused, ControlUnknown } from './errors.ts'
 import { sameToken } from './token.ts'
 
@@ -63,7 +70,7 @@ export async function createControlServer(options: ControlServerOptions): Promis
 function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
   const { token, methods, requireStarted, logger, clock } = options
   const commands = new Map<string, (params: unknown) => unknown>([
-    ['status', () => methods.status()],
+    ['status', (params) => methods.status(statusParams.parse(params))],
     ['reload', () => methods.reload()],
     ['stop', () => methods.stop()],
     ['quit', () => methods.quit()],

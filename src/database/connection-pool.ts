@@ -1,4 +1,5 @@
 // A pool of connections to one server, with a limited queue.
+import { addAbortListener } from 'node:events'
 import type { PostgresPool } from 'kysely'
 import { systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -6,10 +7,11 @@ import { Connection } from './connection.ts'
 import { DatastoreAway, DatastoreError, NoFreeConnection, ServerFull } from './errors.ts'
 import { isReadOnly, isServerFull, toDatastoreError } from './failure.ts'
 import { ListeningClient } from './listening-client.ts'
+import { LoginMonitor } from './login-monitor.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
 import { Session, type SessionConfig } from './session.ts'
-import { type PoolUse, SessionPool, type Thrift, WaitTimeout } from './session-pool.ts'
+import { type PoolUse, type Purpose, SessionPool, type Thrift, WaitTimeout } from './session-pool.ts'
 
 export type { PoolUse }
 
@@ -33,13 +35,20 @@ const roomRetryMs = 500
 
 const loadQuery = `select sum(numbackends)::float / current_setting('max_connections')::int as load from pg_stat_database`
 
+export interface PoolConfig extends SessionConfig {
+  readonly max: number
+  /** Time for which a statement waits for locks, all attempts together. */
+  readonly lockWaitMs: number
+}
+
 /** All errors are {DatastoreAway} or {DatastoreError}. */
 export class ConnectionPool implements PostgresPool {
   /** Required by kysely's type, but unused. */
   readonly options = {}
   readonly servers: ServerFinder
+  readonly logins: LoginMonitor
+  readonly #config: PoolConfig
   readonly #pool: SessionPool
-  readonly #max: number
   readonly #waitersMax: number
   /** Time for which a caller waits while the server refuses the pool's first connection. */
   #roomWaitMs = 0
@@ -47,8 +56,10 @@ export class ConnectionPool implements PostgresPool {
   #answers = 0
   readonly #ended = new AbortController()
 
-  constructor(config: SessionConfig & { readonly max: number }, servers: ServerFinder, logger: Logger) {
+  constructor(config: PoolConfig, servers: ServerFinder, logger: Logger) {
     this.servers = servers
+    this.#config = config
+    this.logins = new LoginMonitor(() => this.#tryLogin(), logger)
     this.#pool = new SessionPool({
       create: () => new Session({ ...config, link: servers.link() }),
       max: config.max,
@@ -56,12 +67,12 @@ export class ConnectionPool implements PostgresPool {
       fullWaitMs: config.query_timeout ?? 0,
       idleMs,
       onIdleLost: (error) => logger.debug('idle connection lost', { error }),
+      onOpened: () => this.logins.onAccepted(),
       onNotOpened: (error) => {
-        logger.debug('no further connection opened', { error })
+        this.logins.onFailed(error)
         if (!isServerFull(error)) servers.doubt()
       },
     })
-    this.#max = config.max
     this.#waitersMax = config.max * waitersPerConnection
   }
 
@@ -71,7 +82,7 @@ export class ConnectionPool implements PostgresPool {
 
   /** Keeps some connections open until `end`; see pool-warmer.ts. */
   keepWarm(): void {
-    this.#keepOpen(this.#max)
+    this.#keepOpen(this.#config.max)
   }
 
   /** Keeps one connection open until `end`, and opens others only for callers that have waited. */
@@ -91,32 +102,34 @@ export class ConnectionPool implements PostgresPool {
       readLoad: () => this.#readLoad(),
       keepWarm: (count: number) => this.#pool.keepWarm(count),
     }
+    this.logins.start()
     void keepPoolWarm(warmed, countMax, systemClock, this.#ended.signal)
   }
 
-  async connect(): Promise<Connection> {
-    return this.#connectionOf(await (this.#roomWaitMs > 0 ? this.#takeWhenRoom() : this.#take()))
+  connect(): Promise<Connection> {
+    return this.connectFor('read')
   }
 
-  /** Goes ahead of the callers that wait, even if their queue is full. */
-  async connectFirst(): Promise<Connection> {
-    return this.#connectionOf(await this.#take(true))
+  /** An urgent caller may wait even if the queue is full. */
+  async connectFor(purpose: Purpose): Promise<Connection> {
+    const waitsForRoom = this.#roomWaitMs > 0 && purpose !== 'urgent'
+    return this.#connectionOf(await (waitsForRoom ? this.#takeWhenRoom(purpose) : this.#take(purpose)))
   }
 
   /** Returns a client on one of the pool's connections. Other callers can use that again after `share`. */
   async listeningClient(): Promise<ListeningClient> {
-    return new ListeningClient(await this.#take(), {
+    return new ListeningClient(await this.#take('read'), {
       pool: this.#pool,
       connectionOf: (session) => this.#connectionOf(session),
       doubtServer: () => this.servers.doubt(),
     })
   }
 
-  async #takeWhenRoom(): Promise<Session> {
+  async #takeWhenRoom(purpose: Purpose): Promise<Session> {
     const deadline = systemClock.monotonic() + this.#roomWaitMs
     for (;;) {
       try {
-        return await this.#take()
+        return await this.#take(purpose)
       } catch (error) {
         if (!isServerFull(error)) throw error
         if (systemClock.monotonic() >= deadline) throw new ServerFull(error)
@@ -125,17 +138,17 @@ export class ConnectionPool implements PostgresPool {
     }
   }
 
-  async #take(isUrgent = false): Promise<Session> {
+  async #take(purpose: Purpose): Promise<Session> {
     if (!this.servers.current) await this.servers.find()
     if (this.#ended.signal.aborted) throw new DatastoreError('the connection pool is closed')
     const { waiting } = this.#pool.use
-    if (waiting >= this.#waitersMax && !isUrgent)
+    if (waiting >= this.#waitersMax && purpose !== 'urgent')
       throw new NoFreeConnection(`the queue for datastore connections is full (${waiting} waiting)`)
     const answersBefore = this.#answers
     for (;;) {
       const route = this.servers.current
       try {
-        return await this.#pool.take(isUrgent)
+        return await this.#pool.take(purpose)
       } catch (error) {
         const failure = this.#toError(error, this.#answers > answersBefore)
         if (!(failure instanceof DatastoreAway && (await this.servers.replaces(route, error)))) throw failure
@@ -150,8 +163,21 @@ export class ConnectionPool implements PostgresPool {
       this.#pool.giveBack(session, isBroken)
       if (isBroken) this.servers.doubt()
     }
-    const connection: Connection = new Connection(session, () => this.#answers++, giveBack)
+    const connection: Connection = new Connection(
+      session,
+      this.#config.lockWaitMs,
+      () => this.#answers++,
+      giveBack,
+    )
     return connection
+  }
+
+  async #tryLogin(): Promise<void> {
+    await this.servers.find()
+    const session = new Session({ ...this.#config, settings: {}, link: this.servers.link() })
+    using _onEnd = addAbortListener(this.#ended.signal, () => session.connection.stream.destroy())
+    await session.connect()
+    await session.close()
   }
 
   async #readLoad(): Promise<number> {
@@ -166,6 +192,7 @@ export class ConnectionPool implements PostgresPool {
   /** Closes each connection as soon as it is released. */
   end(): Promise<void> {
     this.#ended.abort()
+    this.logins.stop()
     this.servers.stop()
     return this.#pool.end()
   }

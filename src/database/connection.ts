@@ -1,5 +1,6 @@
 import type { PostgresCursor, PostgresPoolClient, PostgresQueryResult } from 'kysely'
 import { endsConnection, toDatastoreError } from './failure.ts'
+import { repeatWhileLocked } from './lock-wait.ts'
 import type { Placement } from './placement.ts'
 import type { Session } from './session.ts'
 import { opening } from './session-settings.ts'
@@ -15,12 +16,20 @@ export class Connection implements PostgresPoolClient {
   #failure: unknown
   /** Of each statement; undefined for that of the pool. */
   timeoutMs: number | undefined
+  /** Time for which the first statement of a transaction is repeated while it meets locks. */
+  lockWaitMs: number
   /** Takes the first statement of each transaction through the gate, which supplies its guard; see gated-pool.ts. */
   passGate: ((text: string, send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
   #guard: string | undefined
 
-  constructor(client: Session, onAnswer: () => void, giveBack: (isBroken: boolean) => void) {
+  constructor(
+    client: Session,
+    lockWaitMs: number,
+    onAnswer: () => void,
+    giveBack: (isBroken: boolean) => void,
+  ) {
     this.#client = client
+    this.lockWaitMs = lockWaitMs
     this.#onAnswer = onAnswer
     this.#giveBack = giveBack
     client.on('error', this.#fail)
@@ -49,12 +58,14 @@ export class Connection implements PostgresPoolClient {
   query<R>(cursor: PostgresCursor<R>): PostgresCursor<R>
   query(sql: unknown, parameters: readonly unknown[] = []): unknown {
     if (typeof sql !== 'string') throw new TypeError('cursors are not used here')
-    if (!this.passGate || !this.#client.settings.beginsTransaction(sql)) return this.#query(sql, parameters)
-    return this.passGate(sql, (guard) => this.#queryGuarded(sql, parameters, guard))
+    if (!this.#client.settings.beginsTransaction(sql)) return this.#query(sql, parameters)
+    if (!this.passGate) return this.#begin(sql, parameters)
+    return this.passGate(sql, (guard) => this.#begin(sql, parameters, guard))
   }
 
+  /** For a single statement outside of a transaction. */
   readonly queryUngated = (sql: string, parameters: readonly unknown[] = []): Promise<unknown> =>
-    this.#query(sql, parameters)
+    this.#begin(sql, parameters)
 
   /** Does nothing after a failure, since closing the connection rolls back too. */
   async rollback(): Promise<void> {
@@ -67,15 +78,17 @@ export class Connection implements PostgresPoolClient {
     this.#giveBack(discard || this.#failure !== undefined)
   }
 
-  /** Leaves no failed transaction open, since the gate may inspect the datastore and send the statement again. */
-  async #queryGuarded(sql: string, parameters: readonly unknown[], guard: string): Promise<unknown> {
+  /** Sends the first statement of a transaction. It leaves no failed transaction open, so it can be sent again. */
+  #begin(sql: string, parameters: readonly unknown[], guard?: string): Promise<unknown> {
     this.#guard = guard
-    try {
-      return await this.#query(sql, parameters, guard)
-    } catch (error) {
-      if (opening.test(sql)) await this.rollback()
-      throw error
-    }
+    return repeatWhileLocked(this.lockWaitMs, async () => {
+      try {
+        return await this.#query(sql, parameters, guard)
+      } catch (error) {
+        if (opening.test(sql)) await this.rollback()
+        throw error
+      }
+    })
   }
 
   async #query(sql: string, parameters: readonly unknown[], guard?: string): Promise<unknown> {

@@ -16,6 +16,8 @@ import { asRefusalOfWrites, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
 import type { NeededMigrations } from './inspection.ts'
 import type { ListeningClient } from './listening-client.ts'
+import { lockAttemptMs } from './lock-wait.ts'
+import type { LoginMonitor } from './login-monitor.ts'
 import type { Placement } from './placement.ts'
 import { clientConfig } from './route.ts'
 import { ServerFinder } from './server-finder.ts'
@@ -72,13 +74,15 @@ export interface DatabaseDeps {
 
 const undefinedObject = '42704'
 
+const usualQueryTimeoutMs = 5000
+
 /** The client waits longer than the server, so that the server's timeout error can arrive. */
 const answerGraceMs = 1000
 
 export class Database {
   /** For single statements. Errors are {DatastoreAway} or {DatastoreError}. */
   readonly primary: Kysely<Tables>
-  /** Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats and reads of the head. */
+  /** Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats, counts and the head. */
   readonly urgent: Kysely<Tables>
   /** For single statements that accept older data. Same as `primary` without a replica. */
   readonly replica: Kysely<Tables>
@@ -104,7 +108,7 @@ export class Database {
     this.primary = createKysely(this.#gatedPool)
     this.urgent = createKysely({
       options: {},
-      connect: () => this.#gatedPool.connectFirst(),
+      connect: () => this.#gatedPool.connectFor('urgent'),
       end: async () => {},
     })
     // Stamps show whether the replica is ours, but not whether it is whole.
@@ -133,6 +137,11 @@ export class Database {
   /** Returns a client for notifications, on a connection of the primary's pool. */
   listeningClient(): Promise<ListeningClient> {
     return this.#pool.listeningClient()
+  }
+
+  /** Tells whether the primary accepts new connections. */
+  get logins(): Pick<LoginMonitor, 'refusal' | 'check'> {
+    return this.#pool.logins
   }
 
   get options(): DatabaseOptions {
@@ -222,15 +231,17 @@ export class Database {
     work: (trx: Kysely<Tables>) => Promise<T>,
     { actor, message, timeoutMs, subject }: TransactionOptions,
   ): Promise<Committed<T>> {
-    const connection = await this.#gatedPool.connect()
+    const connection = await this.#gatedPool.connectFor('write')
+    if (timeoutMs !== undefined) connection.lockWaitMs = timeoutMs
     try {
       const opening = [
         'begin isolation level read committed',
         `set local troop.actor = ${literal(actor ?? '')}`,
+        // The guard has locked the tables by then, so this is the wait for rows and for the log.
+        `set local lock_timeout = ${connection.lockWaitMs}`,
       ]
       if (message) opening.push(`set local troop.message = ${literal(message)}`)
-      if (timeoutMs !== undefined)
-        opening.push(`set local statement_timeout = ${timeoutMs}`, `set local lock_timeout = ${timeoutMs}`)
+      if (timeoutMs !== undefined) opening.push(`set local statement_timeout = ${timeoutMs}`)
       if (subject !== undefined) opening.push(`select pg_advisory_xact_lock(${lockKeyOf(subject)})`)
       await connection.query(opening.join('; '))
       if (timeoutMs !== undefined) connection.timeoutMs = timeoutMs + answerGraceMs
@@ -253,7 +264,10 @@ export class Database {
    */
   async readTransaction<T>(work: (read: ReadBatch) => Promise<T>): Promise<T> {
     const connection = await this.#gatedPool.connect()
-    const opening = ['begin isolation level repeatable read read only']
+    const opening = [
+      'begin isolation level repeatable read read only',
+      `set local lock_timeout = ${connection.lockWaitMs}`,
+    ]
     try {
       return await work(async (statements) => {
         const texts = statements.map((statement) => statement.compile(this.primary).sql)
@@ -292,7 +306,11 @@ export class Database {
 
 /** @param destination  called again for each search, since passwords change */
 function createPool(destination: () => Destination, logger: Logger): ConnectionPool {
-  const config = { ...sessionConfig(destination()), max: destination().poolSize ?? 10 }
+  const config = {
+    ...sessionConfig(destination()),
+    max: destination().poolSize ?? 10,
+    lockWaitMs: lockWaitMsOf(destination()),
+  }
   const servers = new ServerFinder({
     candidates: () => listCandidates(destination()),
     timeoutMs: config.connectionTimeoutMillis as number,
@@ -301,16 +319,20 @@ function createPool(destination: () => Destination, logger: Logger): ConnectionP
   return new ConnectionPool(config, servers, logger)
 }
 
+/** Below the statement timeout, so that a blocked writer gets the more specific error. */
+function lockWaitMsOf({ queryTimeoutMs = usualQueryTimeoutMs }: Destination): number {
+  return Math.ceil(queryTimeoutMs * 0.8)
+}
+
 function sessionConfig(options: Destination): SessionConfig {
-  const { connectTimeoutMs = 3000, queryTimeoutMs = 5000, applicationName = 'troop' } = options
+  const { connectTimeoutMs = 3000, queryTimeoutMs = usualQueryTimeoutMs, applicationName = 'troop' } = options
   return {
     application_name: applicationName,
     connectionTimeoutMillis: connectTimeoutMs,
     query_timeout: queryTimeoutMs + answerGraceMs,
     settings: {
       statement_timeout: queryTimeoutMs,
-      // Below the statement timeout, so that a blocked writer gets the more specific error.
-      lock_timeout: Math.ceil(queryTimeoutMs * 0.8),
+      lock_timeout: Math.min(lockAttemptMs, lockWaitMsOf(options)),
       ...(!options.mayIdleInTransaction && { idle_in_transaction_session_timeout: queryTimeoutMs }),
       // Releases the locks of a dead connection after 10 + 3 × 5 s instead of two hours.
       tcp_keepalives_idle: 10,

@@ -4,9 +4,10 @@ import { schemaTables } from './parts.ts'
 
 /**
  * `tables` shows that the tables are the inspected ones, so their rows can be trusted. `triggers` also shows that a change
- * would reach the log. It costs the server about five times as much.
+ * would reach the log. It costs the server about five times as much. `transaction` also locks the tables that
+ * later statements may use, see lock-wait.ts.
  */
-export type Scope = 'tables' | 'triggers'
+export type Scope = 'tables' | 'triggers' | 'transaction'
 
 /** Changes with the server, the database and the table of the log. */
 const tables = `concat(extract(epoch from pg_postmaster_start_time()), '@', pg_relation_filepath(to_regclass('events')))`
@@ -16,8 +17,14 @@ function triggers(lowestOid: string, highestOid: string): string {
   return `(select count(*) from pg_trigger where tgrelid between ${lowestOid} and ${highestOid} and tgenabled <> 'D')`
 }
 
+/** The logged tables, and the tables that refer to them. A restore with `--clean` locks these before all others. */
+const lockedTables = sql`(
+  with logged as (select t.oid from ${schemaTables} t join pg_trigger on tgrelid = t.oid where tgname ~ '^(log|refuse)_')
+  select string_agg(quote_ident(name), ',' order by name) from ${schemaTables} t
+  where oid in (table logged union select conrelid from pg_constraint where confrelid in (table logged)))`
+
 export const currentFingerprint = sql<string>`(
-  select concat_ws(' ', ${sql.raw(tables)}, lowest, highest, ${sql.raw(triggers('lowest', 'highest'))})
+  select concat_ws(' ', ${sql.raw(tables)}, lowest, highest, ${sql.raw(triggers('lowest', 'highest'))}, ${lockedTables})
   from (select min(oid) as lowest, max(oid) as highest from ${schemaTables} t) span)`
 
 /**
@@ -25,9 +32,11 @@ export const currentFingerprint = sql<string>`(
  * the transaction ends: a restore drops all tables before it creates the first, so the transaction meets no half-filled one.
  */
 export function guardOf(fingerprint: string, scope: Scope): string {
-  const [place, lowest, highest, count] = fingerprint.split(' ')
+  const [place, lowest, highest, count, ...names] = fingerprint.split(' ')
   const conditions = [`${tables} = '${place}'`]
-  if (scope === 'triggers') conditions.push(`${triggers(`'${lowest}'`, `'${highest}'`)} = ${count}`)
-  return `select current_setting(case when ${conditions.join(' and ')} then 'role' else 'troop.datastore_has_changed' end)
+  if (scope !== 'tables') conditions.push(`${triggers(`'${lowest}'`, `'${highest}'`)} = ${count}`)
+  // Postgres locks the tables of an unused `with` query, but neither plans it nor demands rights for it.
+  const locks = scope === 'transaction' ? `with unused as (select from ${names.join(' ')}) ` : ''
+  return `${locks}select current_setting(case when ${conditions.join(' and ')} then 'role' else 'troop.datastore_has_changed' end)
     from (select count(*) from events where false) locked`
 }

@@ -6,6 +6,7 @@ import type { ConnectionPool } from './connection-pool.ts'
 import { guardOf, type Scope } from './fingerprint.ts'
 import type { Gate } from './gate.ts'
 import { inspect, type NeededMigrations } from './inspection.ts'
+import type { Purpose } from './session-pool.ts'
 import { opening } from './session-settings.ts'
 import { createKysely } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
@@ -28,12 +29,12 @@ export class GatedPool implements PostgresPool {
     this.#needed = needed
   }
 
-  async connect(): Promise<Connection> {
-    return this.#gated(await this.#pool.connect())
+  connect(): Promise<Connection> {
+    return this.connectFor('read')
   }
 
-  async connectFirst(): Promise<Connection> {
-    return this.#gated(await this.#pool.connectFirst())
+  async connectFor(purpose: Purpose): Promise<Connection> {
+    return this.#gated(await this.#pool.connectFor(purpose))
   }
 
   end(): Promise<void> {
@@ -56,6 +57,6 @@ export class GatedPool implements PostgresPool {
     const nowMs = systemClock.monotonic()
     if (!opening.test(text) && nowMs < this.#nextCountMs) return 'tables'
     this.#nextCountMs = nowMs + countIntervalMs
-    return 'triggers'
+    return opening.test(text) ? 'transaction' : 'triggers'
   }
 }

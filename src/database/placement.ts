@@ -36,8 +36,23 @@ export interface Placement {
   readonly inUse?: string
 }
 
-/** @param configured  the value of `postgres.schema` */
-export function choosePlacement(schemas: Schemas, configured: string | undefined): Placement {
+/**
+ * @param configured  the value of `postgres.schema`
+ * @param ofSession   the schema that the session had, which a pooler or another of its clients may have set. It counts
+ *                    only if it has a gateway and the user's search path has not, as with PgBouncer's `connect_query`.
+ */
+export function choosePlacement(
+  schemas: Schemas,
+  configured: string | undefined,
+  ofSession: string | null,
+): Placement {
+  const hasGateway = (name: string) =>
+    schemas.ofTroop.includes(name) || schemas.beside.includes(besidePrefix + name)
+  const isAdopted = ofSession !== null && hasGateway(ofSession) && !schemas.path.some(hasGateway)
+  return avoidKong(schemas, configured ?? (isAdopted ? ofSession : undefined))
+}
+
+function avoidKong(schemas: Schemas, configured: string | undefined): Placement {
   const { path, ofKong, ofTroop } = schemas
   const [first = 'public'] = path
   const wanted = configured ?? first

@@ -3,7 +3,9 @@
 // Opening a session takes up to seven round trips, and a statement takes one. So a caller gets the first session that
 // becomes free, whichever was opened for it. pg's own pool makes it wait for the new one.
 //
-// The invariant: while the pool has a session, the server's refusal of another one is passed to no caller.
+// The invariants:
+//   - While the pool has a session, the server's refusal of another one is passed to no caller.
+//   - Writes hold all open sessions only if there is just one. So other statements go on while writes wait for a lock.
 import { systemClock, type Timer } from '../base/clock.ts'
 import { nextTurn } from '../base/event-loop.ts'
 import { isServerFull } from './failure.ts'
@@ -19,9 +21,13 @@ export interface SessionPoolOptions {
   /** A session that is unused for this long is closed, or tested if it is to stay warm. */
   readonly idleMs: number
   readonly onIdleLost: (error: unknown) => void
+  readonly onOpened?: () => void
   /** Called when a further session did not open, and its caller waits for an existing one. */
   readonly onNotOpened?: (error: unknown) => void
 }
+
+/** `urgent` goes ahead of the other callers that wait. `write` is a transaction that may wait for long. */
+export type Purpose = 'urgent' | 'read' | 'write'
 
 export interface PoolUse {
   readonly inUse: number
@@ -60,6 +66,7 @@ export class WaitTimeout extends Error {
 }
 
 interface Waiter {
+  readonly purpose: Purpose
   readonly resolve: (session: Session) => void
   readonly reject: (error: unknown) => void
   timer: Timer
@@ -78,6 +85,8 @@ export class SessionPool {
   readonly #waiters = new Set<Waiter>()
   /** The waiters that are served first. */
   readonly #urgent = new Set<Waiter>()
+  /** The sessions that are lent to writes. */
+  readonly #writing = new Set<Session>()
   readonly #listeners = new Set<SessionListener>()
   /** For each listening session that is lent. */
   readonly #busyTimers = new Map<Session, Timer>()
@@ -105,13 +114,10 @@ export class SessionPool {
     return { inUse: this.size - idle, idle, waiting: this.#waiters.size - withOpening }
   }
 
-  /**
-   * @param isUrgent  goes ahead of the other callers that wait
-   * @throws {WaitTimeout} or the error of pg if the session that was opened for this caller fails
-   */
-  async take(isUrgent = false): Promise<Session> {
+  /** @throws {WaitTimeout} or the error of pg if the session that was opened for this caller fails */
+  async take(purpose: Purpose = 'read'): Promise<Session> {
     const session = this.#idle.at(-1)?.session
-    return session ? this.#lend(session) : this.#wait(isUrgent)
+    return session && this.#mayLend(session, purpose) ? this.#lend(session, purpose) : this.#wait(purpose)
   }
 
   /** Takes a certain session. Returns false if it is not idle. */
@@ -126,6 +132,7 @@ export class SessionPool {
    *                  A listening session is tested instead, since a full server would not replace it.
    */
   giveBack(session: Session, isBroken: boolean): void {
+    this.#writing.delete(session)
     if (isBroken) this.#discard(session)
     else this.#offer(session)
   }
@@ -158,11 +165,11 @@ export class SessionPool {
   /** Serves the callers that wait, and resolves when all sessions are closed. */
   end(): Promise<void> {
     this.#ended ??= Promise.withResolvers()
-    this.#close(...this.#idle.map(({ session }) => session))
+    this.#proceed()
     return this.#ended.promise
   }
 
-  #wait(isUrgent: boolean): Promise<Session> {
+  #wait(purpose: Purpose): Promise<Session> {
     const { promise, resolve, reject } = Promise.withResolvers<Session>()
     const { waitMs, fullWaitMs = 0 } = this.#options
     const giveUp = () => {
@@ -175,9 +182,9 @@ export class SessionPool {
       if (isFull) waiter.timer = systemClock.after(fullWaitMs, giveUp)
       else giveUp()
     })
-    const waiter = { resolve, reject, timer }
+    const waiter = { purpose, resolve, reject, timer }
     this.#waiters.add(waiter)
-    if (isUrgent) this.#urgent.add(waiter)
+    if (purpose === 'urgent') this.#urgent.add(waiter)
     this.#proceed()
     return promise
   }
@@ -197,9 +204,13 @@ export class SessionPool {
 
   /** Opens a session for each caller as far as there is room, or completes `end`. */
   #proceed(): void {
+    // A write can wait beside an idle session, until another write loses its session.
+    const idle = this.#idle.at(-1)?.session
+    if (idle) this.#handOver(idle)
     this.#openUpTo(this.thrift ? 1 : this.#options.max)
     if (this.thrift && this.#waiters.size > 0) this.#patience ??= this.#growLater(this.thrift)
     if (!this.#ended || this.#waiters.size > 0) return
+    if (this.#idle.length > 0) this.#close(...this.#idle.map(({ session }) => session))
     for (const session of this.#opening.keys()) session.connection.stream.destroy()
     if (this.size === 0) this.#ended.resolve()
   }
@@ -218,6 +229,8 @@ export class SessionPool {
 
   #openUpTo(size: number): void {
     const limit = systemClock.monotonic() < this.#pausedUntilMs ? 1 : Math.min(size, this.#options.max)
+    // Only writes wait beside idle sessions. If two are idle, further ones would not help them.
+    if (this.#idle.length > 1) return
     const withOpening = this.#waitersWithOpening()
     for (const waiter of this.#waiters) {
       if (this.size >= limit) break
@@ -233,6 +246,7 @@ export class SessionPool {
     try {
       await session.connect()
       this.#opening.delete(session)
+      this.#options.onOpened?.()
       this.#offer(session)
     } catch (error) {
       this.#opening.delete(session)
@@ -272,7 +286,26 @@ export class SessionPool {
     this.#close(session)
   }
 
-  #lend(session: Session): Session {
+  /** A pooler shares its few sessions among all nodes, so there writes get at most half of this pool. */
+  #mayLend(session: Session, purpose: Purpose): boolean {
+    if (purpose !== 'write' || this.#writing.size === 0) return true
+    const writes = this.#writing.size + 1
+    if (session.settings.isPooled && writes > this.#options.max / 2) return false
+    return writes < this.size - this.#opening.size
+  }
+
+  /** Lends a free session to the first caller that may have it. Returns false if there is no such caller. */
+  #handOver(session: Session): boolean {
+    const waiters = this.#urgent.size > 0 ? this.#urgent : this.#waiters
+    const waiter = waiters.values().find(({ purpose }) => this.#mayLend(session, purpose))
+    if (!waiter) return false
+    this.#dismiss(waiter)
+    waiter.resolve(this.#lend(session, waiter.purpose))
+    return true
+  }
+
+  #lend(session: Session, purpose: Purpose = 'read'): Session {
+    if (purpose === 'write') this.#writing.add(session)
     this.#leaveIdle(session)
     if (this.#listens(session)) this.#watchBusy(session, 1)
     return session
@@ -294,15 +327,8 @@ export class SessionPool {
   #offer(session: Session): void {
     if (!this.#sessions.has(session)) return
     this.#unwatchBusy(session)
-    const [waiter] = this.#urgent.size > 0 ? this.#urgent : this.#waiters
-    if (this.#retired.has(session) || (this.#ended && !waiter)) {
-      this.#close(session)
-    } else if (waiter) {
-      this.#dismiss(waiter)
-      waiter.resolve(this.#lend(session))
-    } else {
-      this.#enterIdle(session)
-    }
+    if (this.#retired.has(session) || (this.#ended && this.#waiters.size === 0)) this.#close(session)
+    else if (!this.#handOver(session)) this.#enterIdle(session)
   }
 
   /** A thrifty pool lends a listening session first, so that the others close. Any other pool lends it last. */
@@ -360,6 +386,7 @@ export class SessionPool {
     for (const session of sessions) {
       this.#leaveIdle(session)
       this.#endListening(session)
+      this.#writing.delete(session)
       if (this.#sessions.delete(session)) void session.close()
     }
     this.#proceed()

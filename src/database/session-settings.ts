@@ -4,7 +4,8 @@ import pg from 'pg'
 import { codeOf } from '../base/errors.ts'
 import { choosePlacement, type Placement, type Schemas, schemasQuery } from './placement.ts'
 
-export type Settings = Readonly<Record<string, string | number>>
+/** Null stands for the value that a new session has. */
+export type Settings = Readonly<Record<string, string | number | null>>
 
 type Scope = 'session' | 'transaction'
 
@@ -19,6 +20,8 @@ export interface Statement {
 export const opening = /^(begin|start transaction)\b[^;]*/
 
 const unknownSetting = '42704'
+
+const sessionSchemaQuery = 'select current_schema() as name'
 
 export class SessionSettings {
   readonly #client: pg.Client
@@ -52,13 +55,20 @@ export class SessionSettings {
     const { processID } = this.#client as pg.Client & { processID: number | null }
     const change = () => `${this.#setConfig('session')} where pg_backend_pid() = ${processID}`
     const results: unknown = await this.#client
-      .query(`${schemasQuery}; ${change()}`)
+      .query(
+        `${sessionSchemaQuery}; ${setConfig({ search_path: null }, 'transaction')}; ${schemasQuery}; ${change()}`,
+      )
       .catch((error) => this.#excuseOldServer(error))
     if (results === undefined) return
-    const [schemas, changed] = results as [pg.QueryResult<Schemas>, pg.QueryResult]
+    const [session, , schemas, changed] = results as [
+      pg.QueryResult,
+      unknown,
+      pg.QueryResult<Schemas>,
+      pg.QueryResult,
+    ]
     this.#isPooled = changed.rows.length === 0
     const { schema: configured } = this.#placement
-    this.#placement = choosePlacement(schemas.rows[0] as Schemas, configured)
+    this.#placement = choosePlacement(schemas.rows[0] as Schemas, configured, session.rows[0].name)
     if (this.#placement.schema !== configured) await this.#client.query(change())
   }
 
@@ -89,12 +99,10 @@ export class SessionSettings {
     if (!rows[0].old) throw error
   }
 
+  /** Always sets the search path: pg_dump and pg_restore empty it, and a pooler hands their session on. */
   #setConfig(scope: Scope): string {
     const { schema } = this.#placement
-    return setConfig(
-      { ...this.#settings, ...(schema && { search_path: pg.escapeIdentifier(schema) }) },
-      scope,
-    )
+    return setConfig({ ...this.#settings, search_path: schema ? pg.escapeIdentifier(schema) : null }, scope)
   }
 
   /** The statements of one text share a transaction. */
@@ -120,7 +128,7 @@ export class SessionSettings {
 export function setConfig(settings: Settings, scope: Scope): string {
   const calls = Object.entries(settings).map(
     ([name, value]) =>
-      `set_config('${name}', ${pg.escapeLiteral(String(value))}, ${scope === 'transaction'})`,
+      `set_config('${name}', ${value === null ? 'null' : pg.escapeLiteral(String(value))}, ${scope === 'transaction'})`,
   )
   return `select ${calls.join(', ')}`
 }

@@ -70,6 +70,28 @@ describe('a connection through PgBouncer', () => {
     }
   })
 
+  for (const path of ['', 'information_schema']) {
+    it(`finds its tables in a session whose search path another program has set to "${path}"`, async () => {
+      await open({ default_pool_size: 1 })
+      await pooler.query(`select set_config('search_path', '${path}', false)`)
+      const genesis = sql`select from events where position = ${0}`
+      expect((await genesis.execute(database.primary)).rows).to.have.length(1)
+      const { value } = await database.transaction((trx) => genesis.execute(trx), { actor: null })
+      expect(value.rows).to.have.length(1)
+    })
+  }
+
+  it("stays with a gateway to which only the pooler's search path leads", async () => {
+    await open({ default_pool_size: 1 })
+    await test.query('alter schema public rename to moved')
+    try {
+      await pooler.query('set search_path = moved')
+      expect(await database.placement()).to.deep.equal({ schema: 'moved' })
+    } finally {
+      await test.query('alter schema moved rename to public')
+    }
+  })
+
   it('keeps two schemas apart in one session of the server', async () => {
     await open({ default_pool_size: 1 })
     await test.query('create schema one; create schema "Two"')

@@ -59,22 +59,15 @@ describe('restores under running nodes', () => {
     }
   }
 
-  /** Repeats a restore that has lost a deadlock against a node's lookup, as the manual says. */
-  async function restoreInPlace(): Promise<void> {
-    try {
-      await restore('--clean', '--if-exists', '--exit-on-error')
-    } catch (error) {
-      if (!String(error).includes('deadlock detected')) throw error
-      await restoreInPlace()
-    }
-  }
-
   const ways = {
     'psql -f': { format: 'plain', run: () => cluster.client('psql', '-X', '-d', 'gateway', '-f', dump()) },
     pg_restore: { run: () => restore() },
     'pg_restore --jobs 4': { run: () => restore('--jobs', '4') },
     'pg_restore --single-transaction': { run: () => restore('--single-transaction') },
-    'pg_restore --clean': { isInPlace: true, run: restoreInPlace },
+    'pg_restore --clean': {
+      isInPlace: true,
+      run: () => restore('--clean', '--if-exists', '--exit-on-error'),
+    },
     'pg_restore --data-only': {
       run: async () => {
         await restore('--schema-only')

@@ -17,11 +17,7 @@ describe('nodes on a Postgres that cannot be used', () => {
   })
   after(() => cluster?.remove())
 
-  const set = async (name: string, value: string) => {
-    await cluster.postgres.query(`alter system set ${name} = '${value}'`)
-    await cluster.postgres.query('select pg_reload_conf()')
-    await until(async () => (await cluster.sql(`show ${name}`)) === value)
-  }
+  const set = (name: string, value: string) => cluster.setOnServer(name, value)
   const sleepers = `from pg_stat_activity where wait_event = 'PgSleep'`
 
   /** A registration fails at its commit, after the trial write has passed. */

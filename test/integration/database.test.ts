@@ -414,7 +414,7 @@ describe('Postgres database', () => {
     const settings = `select current_setting('statement_timeout') as statement, current_setting('lock_timeout') as lock,
       current_setting('idle_in_transaction_session_timeout') as idle, current_setting('timezone') as timezone,
       current_setting('tcp_keepalives_idle') as keepalive`
-    const expected = { statement: '2s', lock: '1600ms', idle: '2s', timezone: 'UTC', keepalive: '10' }
+    const expected = { statement: '2s', lock: '200ms', idle: '2s', timezone: 'UTC', keepalive: '10' }
     expect((await sql.raw(settings).execute(database.primary)).rows).to.deep.equal([expected])
     const allowed = ['user', 'database', 'application_name', 'client_encoding']
     expect(new Set(names.map(String))).to.deep.equal(new Set([String(allowed)]))

@@ -73,16 +73,57 @@ describe('the gate of the datastore', () => {
     await until(async () => (await read()).includes('incomplete'))
   })
 
-  it('refuses a commit if the trigger was dropped after the transaction began', async () => {
+  it('refuses a commit if the trigger was disabled after the transaction began', async () => {
     const writing = database.transaction(
       async (trx) => {
-        await owned.query('drop trigger log_change on consumers')
+        await owned.query('alter table consumers disable trigger log_change')
         await insert.execute(trx)
       },
       { actor: null },
     )
     expect(await describeOutcome(writing)).to.include('datastore-away incomplete')
     expect(await owned.query('select from consumers')).to.deep.equal([])
+  })
+
+  describe('beside a session that locks one table after another, as a restore does', () => {
+    const isWaiting = async (mode: string) =>
+      (
+        await owned.query(`select from pg_locks join pg_database on oid = database
+        where datname = current_database() and mode = '${mode}' and not granted`)
+      ).length > 0
+    let restore: pg.Client
+
+    beforeEach(async () => {
+      expect(await read()).to.equal('done')
+      const { host, port, user, password, database } = owned
+      restore = new pg.Client({ host, port, user, password, database })
+      await restore.connect()
+    })
+    afterEach(() => restore.end())
+
+    for (const [name, act] of Object.entries({ read, write })) {
+      it(`lets a ${name} give way, and succeed afterwards @slow`, async () => {
+        await restore.query('begin; lock table gateway_routes, consumers')
+        const outcome = act()
+        // Postgres looks for a deadlock once, after a second of waiting. So only the restore would find this one.
+        await restore.query('select pg_sleep(1.5); lock table events; commit')
+        expect(await outcome).to.equal('done')
+      })
+    }
+
+    it('lets a write that has begun finish first', async () => {
+      let restored: Promise<unknown> | undefined
+      await database.transaction(
+        async (trx) => {
+          restored = restore.query('begin; lock table consumers, events; commit')
+          await until(() => isWaiting('AccessExclusiveLock'))
+          await insert.execute(trx)
+        },
+        { actor: null },
+      )
+      await restored
+      expect(await owned.query('select from consumers')).to.have.length(1)
+    })
   })
 
   it('opens again when the part is back, and asks for one reload', async () => {

@@ -114,6 +114,24 @@ describe('one connection of a node', () => {
     await Promise.allSettled(reads)
   })
 
+  for (const [connectionsMax, writesMax] of [
+    [2, 1],
+    [-1, 3],
+  ] as const) {
+    it(`leaves the last of ${writesMax + 1} connections to reads while writes wait`, async () => {
+      await listen(connectionsMax)
+      const commits: (() => Promise<unknown>)[] = []
+      const writes = Array.from({ length: 6 }, async () => commits.push(await hold()))
+      await until(() => commits.length >= writesMax)
+      expect(await readPid()).to.be.a('number')
+      expect(commits).to.have.length(writesMax)
+      for (const i of writes.keys()) {
+        await until(() => commits.length > i)
+        await commits[i]?.()
+      }
+    })
+  }
+
   it('keeps its connection, under the same name, if the server rejects LISTEN', async () => {
     database = openDatabase(test, { user, password: 'node', poolSize: 1, ...patientDatabase })
     const pid = await readPid()

@@ -25,6 +25,7 @@ const slowFiles = [
 /** These files take more than a minute. Their jobs come first, so that a run does not end with one of them. */
 const longest = [
   'test/containers/image.test.ts',
+  'test/clients/sick-postgres.test.ts',
   'test/clients/page-editing.test.ts',
   'test/clients/deck.test.ts',
   'test/clients/page-cluster.test.ts',

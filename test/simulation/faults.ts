@@ -122,7 +122,7 @@ export const faultSpecs = {
     forMs: [200, 4000],
     begin(world, [much]) {
       const calm = world.disturb()
-      world.server.errorPart = 0.1 + 0.6 * much
+      world.server.errorPart = Math.min(1, 0.1 + 1.1 * much)
       return () => {
         world.server.errorPart = 0
         calm()

@@ -84,8 +84,6 @@ const batchMs = (members: number) => (members > 8 ? 10_000 + 100 * members : 0)
 const reloadMs = 3000
 /** Nodes that can reach each other have met after this. */
 const calmMs = 3000
-/** What a lookup takes at the most, when what it asks of does not answer. */
-const lookupMostMs = 10_000
 /** As src/proxy/pipeline/request-resolver.ts has it: a request that meets another change each time is given up. */
 const attemptsMax = 5
 /** As in src/balancing/health-monitor.ts. */
@@ -661,10 +659,8 @@ export class Oracle {
     marks.note('request: 503')
     if (question.minPosition !== undefined || plan.settings.onStale === 'refuse') return
     if (this.#world.isCalm(12_000)) return this.fail('C7', `${what()}; and nothing was wrong`)
-    const { server, scheduler } = this.#world
     // It may have died over it.
     if (!node.workers.some((one) => one === worker)) return
-    if (scheduler.now - server.lastErrorMs < lookupMostMs) return
     if (hasHadCopy) return this.fail('C7', `${what()}; and its copy is complete`)
     if (node.hasForgotten()) return
     const before = this.#answerable.get(worker)?.get(question.text)

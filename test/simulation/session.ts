@@ -38,10 +38,8 @@ export class Server {
   readonly scheduler: Scheduler
   /** `down` refuses; `read-only` and `full` answer questions and refuse changes. */
   mode: 'up' | 'down' | 'read-only' | 'full' = 'up'
-  /** Part of the statements that fail with an error of the server's own. */
+  /** Part of the statements that fail with an error that the code has never seen. */
   errorPart = 0
-  /** When one last did. */
-  lastErrorMs = Number.NEGATIVE_INFINITY
   /** Machines that get no connection to listen by, each as often as somebody says so. */
   readonly deaf: string[] = []
   /** Machines for which the server is down, each as often as a fault says so. */
@@ -351,12 +349,16 @@ export class Session {
     const { errorPart, random } = this.server
     const refusal = kind === 'commit' && this.server.refusalOfWrites()
     if (refusal) return refusal
-    if (errorPart > 0 && random.fraction() < errorPart) {
-      this.server.lastErrorMs = this.server.scheduler.now
-      return new DatastoreError('out of memory', undefined, '53200')
-    }
-    return undefined
+    if (errorPart === 0) return undefined
+    const draw = random.fraction()
+    return draw < errorPart ? unknownError(draw / errorPart) : undefined
   }
+}
+
+/** Returns an error that no code can know: a made-up SQLSTATE, or a failure of the driver without any. */
+function unknownError(draw: number): DatastoreError {
+  const state = `Z${String(Math.floor(draw * 10_000)).padStart(4, '0')}`
+  return new DatastoreError('something new has failed', undefined, draw < 0.2 ? undefined : state)
 }
 
 class SimulatedSubscription implements Subscription {

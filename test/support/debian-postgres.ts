@@ -112,6 +112,10 @@ export class DebianPostgres {
     return (await client.query(text).finally(() => client.end())).rows
   }
 
+  readLog(): Promise<string> {
+    return readFile(join(this.dir, 'log'), 'utf8')
+  }
+
   remove(): Promise<void> {
     return this.#place.remove()
   }

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import { readCopyId } from '../../src/control/token.ts'
 import { readReceipt } from '../../src/local-copy/receipt-file.ts'
@@ -12,6 +13,8 @@ import { troopProgram } from './bundle.ts'
 import { DebianPostgres, requirePostgres } from './debian-postgres.ts'
 import { until } from './log.ts'
 import { NodeProcess, patientCluster } from './node-process.ts'
+import { PgBouncer } from './pgbouncer.ts'
+import { requireProgram } from './program.ts'
 
 /** Callers with odd numbers are banned by a plugin of their own. */
 const callers = 1000
@@ -25,6 +28,7 @@ export class KeyedCluster {
   readonly #bin: string
   readonly #upstream: Upstream
   readonly #nextCaller = new Map<NodeProcess, number>()
+  #pooler: PgBouncer | undefined
   #writes = 0
 
   private constructor(bin: string, postgres: DebianPostgres, upstream: Upstream) {
@@ -39,6 +43,24 @@ export class KeyedCluster {
     await cluster.postgres.query(`create role gateway login password 'secret'`)
     await cluster.postgres.query('create database gateway owner gateway')
     return cluster
+  }
+
+  /** Puts PgBouncer in transaction mode in front of the server, for the nodes that are added from now on. */
+  async usePooler(context: Mocha.Context): Promise<void> {
+    this.#pooler = await PgBouncer.start(requireProgram(context, 'pgbouncer'), this.#address, {
+      server_login_retry: 1,
+    })
+  }
+
+  get #address() {
+    const { port } = this.#pooler?.address ?? this.postgres
+    return { host: '127.0.0.1', port, user: 'gateway', password: 'secret', database: 'gateway' }
+  }
+
+  /** The address in the nodes' settings. */
+  get url(): string {
+    const { user, password, host, port, database } = this.#address
+    return `postgres://${user}:${password}@${host}:${port}/${database}`
   }
 
   /** Starts the nodes, and configures the route and the callers. */
@@ -65,8 +87,7 @@ export class KeyedCluster {
 
   /** Returns a node that is not launched yet. */
   async addNode(): Promise<NodeProcess> {
-    const login = { host: '127.0.0.1', port: this.postgres.port, user: 'gateway', password: 'secret' }
-    const postgres = { ...login, database: 'gateway' }
+    const postgres = this.#address
     const node = await NodeProcess.prepare(postgres, { postgres, cluster: patientCluster })
     this.nodes.push(node)
     return node
@@ -90,6 +111,31 @@ export class KeyedCluster {
     return this.client('psql', '-XAt', '-U', 'troop', '-d', 'gateway', '-v', 'ON_ERROR_STOP=1', '-c', text)
   }
 
+  /** Runs `statement` in a transaction that stays open until the result is disposed of. */
+  async hold(statement: string): Promise<AsyncDisposable> {
+    const client = new pg.Client({
+      host: this.postgres.dir,
+      port: this.postgres.port,
+      user: 'troop',
+      database: 'gateway',
+    })
+    await client.connect()
+    await client.query(`begin; ${statement}`)
+    return { [Symbol.asyncDispose]: () => client.end() }
+  }
+
+  async setOnServer(name: string, value: string): Promise<void> {
+    await this.postgres.query(`alter system set ${name} = '${value}'`)
+    await this.postgres.query('select pg_reload_conf()')
+    await until(async () => (await this.sql(`show ${name}`)) === value)
+  }
+
+  /** Changes the password everywhere but in the nodes' settings. */
+  async changePassword(password: string): Promise<void> {
+    await this.postgres.query(`alter role gateway password '${password}'`)
+    await this.#pooler?.changePassword(password)
+  }
+
   async loseDatabase(): Promise<void> {
     await this.postgres.query('drop database gateway with (force)')
     await this.postgres.query('create database gateway owner gateway')
@@ -98,7 +144,9 @@ export class KeyedCluster {
   troop(node: NodeProcess, ...words: string[]): Promise<{ code: number | null; stdout: string }> {
     return new Promise((resolve) => {
       const args = [troopProgram, ...words, '-c', node.configPath]
-      const child = execFile(process.execPath, args, (_, stdout) => resolve({ code: child.exitCode, stdout }))
+      const child = execFile(process.execPath, args, { maxBuffer: 2 ** 24 }, (_, stdout) =>
+        resolve({ code: child.exitCode, stdout }),
+      )
     })
   }
 
@@ -160,7 +208,7 @@ export class KeyedCluster {
 
   async remove(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.remove()))
-    await Promise.all([this.#upstream.stop(), this.postgres.remove()])
+    await Promise.all([this.#upstream.stop(), this.#pooler?.stop(), this.postgres.remove()])
   }
 }
 

@@ -9,7 +9,7 @@ import { ServerProcess } from './server-process.ts'
 
 export class PgBouncer {
   /** The database, as clients reach it through the pooler. */
-  readonly address: DatastoreAddress
+  address: DatastoreAddress
   readonly #process: ServerProcess
   readonly #dir: string
 
@@ -47,6 +47,15 @@ export class PgBouncer {
       return [path]
     })
     return new PgBouncer({ host: '127.0.0.1', port: server.port, user, password, database }, server, dir)
+  }
+
+  /** Changes the password that clients must give, and with which the pooler logs in. */
+  async changePassword(password: string): Promise<void> {
+    const client = new pg.Client({ ...this.address, database: 'pgbouncer' })
+    await client.connect()
+    await writeFile(join(this.#dir, 'users'), `"${this.address.user}" "${password}"\n`)
+    await client.query('reload').finally(() => client.end())
+    this.address = { ...this.address, password }
   }
 
   /** Runs a command of the console, e.g. `pause`, and returns its rows. */

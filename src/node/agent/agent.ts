@@ -142,9 +142,10 @@ export class Agent {
       random,
       logger: services.logger.scope('cluster'),
     })
+    const projected = entities.filter(({ whole }) => whole)
     this.catalog = new AgentCatalog({
       entities,
-      projected: entities.filter(({ whole }) => whole),
+      projected,
       store,
       // The catalog and the follower of the log need each other.
       follower: {
@@ -201,6 +202,7 @@ export class Agent {
     this.#startup = new Startup({
       cluster: this.cluster,
       registry,
+      requireLoadable: () => store.count(...projected),
       lostChanges: this.lostChanges,
       follower: this.#follower,
       pull: this.#pull,

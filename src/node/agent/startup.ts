@@ -8,8 +8,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Registry } from '../../cluster/membership/registry.ts'
-import { isBusy } from '../../database/errors.ts'
-import { asOutage } from '../../database/outage.ts'
+import { asStartDelay } from '../../database/outage.ts'
 import type { Follower } from '../../event-log/follower.ts'
 import type { HeadPoller } from '../../event-log/head-poller.ts'
 import { StartInterrupted } from '../host/errors.ts'
@@ -47,6 +46,8 @@ export interface Delay {
 export interface StartupDeps {
   readonly cluster: Cluster
   readonly registry: Pick<Registry, 'requireWritable'>
+  /** Throws if a table that the first load needs cannot be read. */
+  readonly requireLoadable: () => Promise<unknown>
   readonly follower: Follower
   readonly pull: HeadPoller
   readonly events: EventFeed
@@ -86,7 +87,7 @@ export class Startup {
       try {
         return await this.#join(resources, steps)
       } catch (thrown) {
-        const error = asOutage(thrown)
+        const error = asStartDelay(thrown)
         if (!error) throw thrown
         this.#requireRunning()
         const found = await this.#deps.resumption?.load()
@@ -110,14 +111,16 @@ export class Startup {
   }
 
   /**
-   * A registration voids the receipt of the last run. One that hangs, as without a synchronous standby, would leave the
-   * node with neither Postgres nor its copy. And only the receipt knows which changes the node had confirmed.
+   * A registration voids the receipt of the last run. If it hangs, as without a synchronous standby, or if the load
+   * after it fails, the node has neither Postgres nor its copy.
+   * And only the receipt knows which changes the node had confirmed.
    */
   async #checkBeforeVoiding(): Promise<void> {
-    const { resumption, registry, lostChanges } = this.#deps
+    const { resumption, registry, requireLoadable, lostChanges } = this.#deps
     const receipt = await resumption?.receipts.former()
     if (!receipt) return
     await registry.requireWritable()
+    await requireLoadable()
     if (!receipt.isEmpty) await lostChanges?.checkReceipt(receipt.stamp)
   }
 
@@ -130,7 +133,7 @@ export class Startup {
     })
     while (!isLoaded) {
       const { failure } = follower
-      if (outageCodes.has(codeOf(failure)) || isBusy(failure)) await onLoadStalled?.(failure)
+      if (asStartDelay(failure)) await onLoadStalled?.(failure)
       await waitAtMost(clock, retryMs, loading)
     }
   }

@@ -35,6 +35,13 @@ export function problemSources({ config, plugins, pluginFailures, pairs }: NodeS
   }
 }
 
+/** @param refusal  the error of the last login to Postgres; undefined if it was accepted */
+export function loginProblems(refusal: Error | undefined): RowProblem[] {
+  if (!refusal) return []
+  const reason = `${describeError(refusal)}; the node has only its open connections, and none after a restart`
+  return [{ entity: 'datastore', id: 'login', name: null, field: null, closes: false, reason }]
+}
+
 /** `/ready` needs no token, so it has neither names of routes nor their patterns. */
 export function readinessDetails(
   problems: readonly RowProblem[],

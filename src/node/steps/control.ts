@@ -1,5 +1,6 @@
 // Opens the port on which commands such as `troop status` and `troop reload` reach the node.
 import assert from 'node:assert/strict'
+import { waitAtMost } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import type { ControlMethods, NodeStatus, Stopping } from '../../control/control.ts'
 import { createControlServer } from '../../control/server.ts'
@@ -14,6 +15,9 @@ import type { WithWorkers } from './workers.ts'
 export interface Controlled extends WithWorkers {
   readonly historyReach: HistoryReach
 }
+
+/** The status waits this long for a trial login, and else has the result of the last one. */
+const loginLimitMs = 1000
 
 /** Does nothing if the port is open already. */
 export async function openControl(node: Controlled): Promise<void> {
@@ -40,7 +44,10 @@ export async function openControl(node: Controlled): Promise<void> {
 function methodsOf(node: Controlled): ControlMethods {
   const { agent, workers, later } = node
   return {
-    status: () => statusOf(node),
+    status: async (params) => {
+      if (params?.triesLogin) await checkLogin(node)
+      return statusOf(node)
+    },
     reload: async () => {
       assert(later.reloader, 'a node that starts takes no reload')
       return { ...(await later.reloader.reload()), path: node.options.configPath ?? null }
@@ -74,6 +81,12 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
     problems: later.problems?.problems.slice(0, problemsMax) ?? [],
     ...flagVariables(node.options.env ?? process.env),
   }
+}
+
+/** An idle node logs in rarely, and a person who has just changed the password wants to know now. */
+async function checkLogin({ life, agent, database, services }: Controlled): Promise<void> {
+  if (life.state !== 'serving' || agent.isAway()) return
+  await waitAtMost(services.clock, loginLimitMs, database.logins.check())
 }
 
 async function stopOnCommand({ life, agent }: Controlled, how: 'stop' | 'quit'): Promise<Stopping> {

@@ -5,7 +5,7 @@ import { gatewayTables } from '../../model/stored.ts'
 import { readSuspects } from '../../store/suspect-rows.ts'
 import { ExpectedConfiguration } from '../problems/expected-configuration.ts'
 import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
-import { problemSources } from '../problems/problem-sources.ts'
+import { loginProblems, problemSources } from '../problems/problem-sources.ts'
 import type { WithFiles } from './files.ts'
 import type { NodeSetup } from './node-setup.ts'
 
@@ -30,6 +30,7 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
       ...node.kongWatcher.problems,
       ...(later.jobs?.problems ?? []),
       ...node.lostChanges.problems,
+      ...loginProblems(node.database.logins.refusal),
     ],
     envPrefix: setup.config.vault_env_prefix,
     clock,

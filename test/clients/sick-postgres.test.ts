@@ -1,0 +1,218 @@
+// Postgres falls ill in one way after another, under three nodes with complete copies, cold caches and traffic.
+import { rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.ts'
+import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
+import { until } from '../support/log.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+
+const keys = 'gateway_keyauth_credentials'
+
+for (const isPooled of [false, true]) {
+  describe(`nodes on a sick Postgres${isPooled ? ' behind PgBouncer' : ''}`, () => {
+    let cluster: KeyedCluster
+    let nodes: [NodeProcess, NodeProcess, NodeProcess]
+    const revoked: string[] = []
+
+    before(async function () {
+      cluster = await KeyedCluster.start(this)
+      if (isPooled) await cluster.usePooler(this)
+      await cluster.populate()
+      nodes = cluster.nodes as typeof nodes
+      await addLimitedRoute('used-up', 1)
+      await addLimitedRoute('counted', 1_000_000)
+      expect((await nodes[0].call('/used-up')).status).to.equal(200)
+    })
+    after(() => cluster?.remove())
+
+    async function change(method: string, path: string, body?: Parameters<NodeProcess['ask']>[2]) {
+      const { headers, text } = await nodes[0].askGateway(method, path, body)
+      expect(headers.get('x-troop-applied'), text).to.equal('3/3')
+    }
+
+    async function addLimitedRoute(name: string, year: number): Promise<void> {
+      await change('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
+      const config = { year, policy: 'cluster' }
+      await change('POST', `/routes/${name}/plugins`, { name: 'rate-limiting', config })
+    }
+
+    const statusOf = async (node: NodeProcess, apikey: string) =>
+      (await node.call('/shop', { headers: { apikey } })).status
+
+    /** Revokes a key that every node has cached. */
+    async function revokeKey(): Promise<void> {
+      const key = `revoked-${revoked.length}`
+      await change('POST', '/consumers/caller-0/key-auth', { key })
+      for (const node of nodes) expect(await statusOf(node, key)).to.equal(200)
+      await change('DELETE', `/consumers/caller-0/key-auth/${key}`)
+      revoked.push(key)
+    }
+
+    async function expectRightCallers(node: NodeProcess): Promise<void> {
+      expectRight(await cluster.visit(node))
+      for (const key of revoked) expect(await statusOf(node, key), key).to.equal(401)
+    }
+
+    async function expectServing(node: NodeProcess): Promise<void> {
+      await expectRightCallers(node)
+      expect((await node.call('/used-up')).status, 'the used-up limit').to.equal(429)
+    }
+
+    async function expectExport(node: NodeProcess): Promise<void> {
+      const { code, stdout } = await cluster.troop(node, 'config', 'export', '--copy')
+      expect([code, stdout.match(/key: key-\d+/g)?.length]).to.deep.equal([0, 1000])
+      expect(stdout).to.not.include('revoked-')
+    }
+
+    /** Checks every response of the nodes, before, during and after `illness`. */
+    async function underTraffic(illness: () => Promise<void>, visited = cluster.nodes): Promise<void> {
+      await revokeKey()
+      for (const node of nodes) await node.ask('DELETE', '/cache')
+      await Promise.all(nodes.map(expectServing))
+      let isOver = false
+      const visitors = visited.map(async (node) => {
+        for (; !isOver; await systemClock.sleep(200)) await expectServing(node)
+      })
+      const ended = illness()
+        .then(() => cluster.settled())
+        .finally(() => {
+          isOver = true
+        })
+      await Promise.allSettled([ended, ...visitors])
+      await Promise.all([ended, ...visitors])
+      await Promise.all(nodes.map(expectExport))
+    }
+
+    /** Waits until a lookup of each node has failed in Postgres for `reason`. */
+    async function lookupsFail(reason: string): Promise<void> {
+      const line = new RegExp(`lookup not answered by the datastore.*${reason}`)
+      for (const node of nodes) {
+        await until(async () => {
+          await expectServing(node)
+          return line.test(node.output)
+        })
+      }
+    }
+
+    /** Takes the file of a table away, and returns the call that puts it back. */
+    async function damage(table: string): Promise<() => Promise<void>> {
+      const file = join(
+        cluster.postgres.dir,
+        'data',
+        await cluster.sql(`select pg_relation_filepath('${table}')`),
+      )
+      await cluster.postgres.stop()
+      await rename(file, `${file}.lost`)
+      await cluster.postgres.start()
+      return () => rename(`${file}.lost`, file)
+    }
+
+    async function restartTwice(node: NodeProcess): Promise<void> {
+      for (let round = 0; round < 2; round++) {
+        await cluster.kill(node)
+        await expectExport(node)
+        await node.launch()
+        await expectRightCallers(node)
+      }
+    }
+
+    it('serves every caller beside a damaged table of keys, also after restarts', () =>
+      underTraffic(async () => {
+        await using repairs = new AsyncDisposableStack()
+        repairs.defer(await damage(keys))
+        await lookupsFail('could not open file')
+        const read = await nodes[0].askGateway('GET', '/key-auths/key-7')
+        expect([read.status, read.headers.has('x-troop-copy-position')]).to.deep.equal([200, true])
+        await restartTwice(nodes[0])
+      }, nodes.slice(1)))
+
+    it('starts from the copy beside a damaged table of services', () =>
+      underTraffic(async () => {
+        await using repairs = new AsyncDisposableStack()
+        repairs.defer(await damage('gateway_services'))
+        await cluster.kill(nodes[0])
+        await nodes[0].launch()
+        await expectRightCallers(nodes[0])
+      }, nodes.slice(1)))
+
+    it('serves every caller beside a locked table', () =>
+      underTraffic(async () => {
+        await using _lock = await cluster.hold(`lock table ${keys}`)
+        for (const node of nodes) await until(async () => (await cluster.conditionOf(node)) === 'locked')
+        await Promise.all(nodes.map(expectServing))
+      }))
+
+    it('serves and counts while more writes than connections wait for a synchronous standby', () =>
+      underTraffic(async () => {
+        await using repairs = new AsyncDisposableStack()
+        await cluster.setOnServer('synchronous_standby_names', 'absent')
+        repairs.defer(() => cluster.setOnServer('synchronous_standby_names', ''))
+        const writes = Promise.all(
+          nodes.flatMap((node) => Array.from({ length: 12 }, () => cluster.write(node))),
+        )
+        let areOver = false
+        void writes.then(() => {
+          areOver = true
+        })
+        await until(async () => {
+          for (const node of nodes)
+            expect((await node.call('/counted')).headers.get('ratelimit-limit')).to.equal('1000000')
+          return areOver
+        })
+        expect(new Set(await writes)).to.deep.equal(new Set(['503 nowhere']))
+      }))
+
+    it('serves every caller while lookups end in the statement timeout', () =>
+      underTraffic(async () => {
+        await using repairs = new AsyncDisposableStack()
+        await cluster.sql(`create policy slow on ${keys} using (pg_sleep(60) is not null);
+          alter table ${keys} enable row level security, force row level security`)
+        repairs.defer(async () => {
+          await cluster.sql(`drop policy slow on ${keys};
+            alter table ${keys} disable row level security, no force row level security`)
+        })
+        await lookupsFail('')
+        await until(async () => (await cluster.postgres.readLog()).includes('due to statement timeout'))
+        await Promise.all(nodes.map(expectServing))
+      }))
+
+    it('names a changed password, and serves every caller once the connections have ended', () =>
+      underTraffic(async () => {
+        const status = async () => (await cluster.troop(nodes[0], 'status')).stdout
+        await cluster.changePassword('other')
+        try {
+          await until(async () => (await status()).includes('refused the login'))
+          await nodes[0].logged(/the datastore refuses new logins/)
+          await cluster.sql(
+            `select pg_terminate_backend(pid) from pg_stat_activity where usename = 'gateway'`,
+          )
+          await Promise.all(nodes.map(expectServing))
+        } finally {
+          await cluster.changePassword('secret')
+        }
+        await until(async () => !(await status()).includes('refused the login'))
+      }))
+
+    it('takes writes after a dump, and serves that dump after its restore under writes', () =>
+      underTraffic(async () => {
+        const dump = join(nodes[0].dir, 'dump')
+        await change('POST', '/consumers/caller-0/key-auth', { key: 'dumped' })
+        await cluster.client('pg_dump', '-F', 'custom', '-f', dump, '-d', cluster.url)
+        for (const node of nodes) expect(await cluster.write(node)).to.equal('201 3/3')
+        await change('DELETE', '/consumers/caller-0/key-auth/dumped')
+        await change('POST', '/consumers/caller-0/key-auth', { key: 'later' })
+
+        let isRestored = false
+        const writers = nodes.map((node) => until(async () => !!(await cluster.write(node)) && isRestored))
+        const flags = ['--clean', '--if-exists', '--single-transaction']
+        await cluster.client('pg_restore', ...flags, '-d', cluster.url, dump).finally(() => {
+          isRestored = true
+        })
+        await Promise.all(writers)
+        await cluster.settled()
+        for (const node of nodes)
+          expect([await statusOf(node, 'dumped'), await statusOf(node, 'later')]).to.deep.equal([200, 401])
+      }))
+  })
+}
