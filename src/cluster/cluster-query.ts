@@ -1,4 +1,4 @@
-// Questions to all nodes: their log positions, their connections, and whether their caches match the datastore.
+// Questions to all nodes that count (membership/roster.ts): purges, marks, reports and checks.
 import { z } from 'zod'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import { codeOf, describeError } from '../base/errors.ts'
@@ -14,8 +14,9 @@ import {
   type PeerRoundTrip,
   peerRoundTrip,
 } from '../reports/node-reports.ts'
+import type { AnswerLimits } from './answer-limits.ts'
 import type { Member } from './membership/member.ts'
-import type { RegisteredNode } from './membership/registry.ts'
+import type { Roster } from './membership/roster.ts'
 import type { Peer } from './transport/transport.ts'
 
 /** Wire format: fields may only be added. */
@@ -40,8 +41,8 @@ export interface ClusterQueryDeps {
   readonly members: () => readonly Member[]
   readonly self: () => string
   readonly peer: (name: string) => Peer | undefined
-  /** @throws {DatastoreAway} */
-  readonly rows: () => Promise<readonly RegisteredNode[]>
+  readonly roster: Roster
+  readonly limits: () => AnswerLimits
   readonly head: () => Promise<Stamp>
   readonly isAway: () => boolean
   /** Returns the position in the last ack of a member. */
@@ -59,14 +60,14 @@ export interface ClusterQueryDeps {
 export type Answers = Readonly<Record<string, (params: unknown) => unknown>>
 
 export interface AskOptions {
-  /** Waits neither for failed members nor for a datastore that counts as unreachable. */
-  readonly skipsFailed?: boolean
+  /** Time for all answers. Default: `AnswerLimits.askMs`, or `reportMs` for a report. */
+  readonly limitMs?: number
+  /** A report shows the present state. So it waits neither for missing connections nor for the registry. */
+  readonly isReport?: boolean
 }
 
-/** Answers take milliseconds within a site. */
-const answerTimeoutMs = 1000
-/** Longer, since the node pings all others first. */
-const reachTimeoutMs = 2000
+/** Interval of checks whether a missing connection has opened. */
+const pollIntervalMs = 25
 
 export class ClusterQuery {
   /** Answer the requests of other nodes, by method. */
@@ -84,13 +85,36 @@ export class ClusterQuery {
     ])
   }
 
-  async positions(options: AskOptions = {}): Promise<ClusterPositions> {
+  /**
+   * Calls one of `handlers` on all nodes, this one included. No node gets the call twice.
+   * @returns a reply for each node that counts; an error if the node has not answered
+   */
+  async ask(
+    method: string,
+    params: unknown,
+    options: AskOptions = {},
+  ): Promise<ReadonlyMap<string, NodeReply>> {
+    const { roster, limits, clock } = this.#deps
+    const { isReport = false, limitMs = isReport ? limits().reportMs : limits().askMs } = options
+    const endMs = clock.monotonic() + limitMs
+    const askOne = (name: string) => toReply(this.#call(name, method, params, endMs, isReport))
+    // The known nodes are asked first, so that a slow datastore delays no purge.
+    const asked = new Map(roster.list().map(({ name }) => [name, askOne(name)]))
+    if (!isReport) await roster.refresh(limitMs)
+    const replies = roster
+      .list()
+      .map(async ({ name }) => [name, await (asked.get(name) ?? askOne(name))] as const)
+    return new Map(await Promise.all(replies))
+  }
+
+  /** With `isReport`, a datastore that counts as away is not asked. */
+  async positions(options: Pick<AskOptions, 'isReport'> = {}): Promise<ClusterPositions> {
     const noHead = { position: 0, digest: '' }
-    const skipsDatastore = options.skipsFailed && this.#deps.isAway()
+    const skipsDatastore = options.isReport && this.#deps.isAway()
     const [head, rows, reports] = await Promise.all([
       skipsDatastore ? noHead : this.#deps.head().catch(() => noHead),
-      skipsDatastore ? [] : this.#deps.rows().catch(() => []),
-      this.#ask('report', undefined, answerTimeoutMs, options),
+      skipsDatastore ? [] : this.#deps.roster.read().catch(() => []),
+      this.ask('report', undefined, { isReport: true }),
     ])
     const reportByName = new Map(
       [...reports].flatMap(([name, answer]) =>
@@ -129,15 +153,15 @@ export class ClusterQuery {
 
   /** Returns both directions of every pair of nodes that should be running. */
   async reachability(): Promise<readonly NodeReachability[]> {
-    const [expected, answers] = await Promise.all([
-      this.#expectedNodes(),
-      this.#ask('reach', undefined, reachTimeoutMs),
-    ])
-    return [...expected].map(([name, address]) => {
-      const answer = answers.get(name) ?? unknownNode
+    const { roster, limits } = this.#deps
+    // Twice the time, since each node pings all others first.
+    const answers = await this.ask('reach', undefined, { limitMs: 2 * limits().reportMs })
+    const expected = roster.list()
+    return expected.map(({ name, address }) => {
+      const answer = answers.get(name) ?? { error: unknownNode }
       const own = 'error' in answer ? [] : links.parse(answer.value)
       const missing = 'error' in answer ? `it could not be asked: ${answer.error}` : 'it does not know it'
-      const others = [...expected.keys()].filter((other) => other !== name)
+      const others = expected.map((node) => node.name).filter((other) => other !== name)
       return {
         name,
         address,
@@ -150,85 +174,47 @@ export class ClusterQuery {
 
   /** Returns one reply per node that should be running. */
   verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.askExpected('verify', { limitMs }, limitMs + answerTimeoutMs)
+    return this.ask('verify', { limitMs }, { limitMs: limitMs + this.#deps.limits().reportMs })
   }
 
-  /** As `ask`, but a registered node that this one has not met gets a reply, too: an error. */
-  async askExpected(
+  async #call(
+    name: string,
     method: string,
     params: unknown,
-    limitMs: number,
-  ): Promise<ReadonlyMap<string, NodeReply>> {
-    const [expected, answers] = await Promise.all([
-      this.#expectedNodes(limitMs),
-      this.#ask(method, params, limitMs),
-    ])
-    return new Map([...expected.keys()].map((name) => [name, answers.get(name) ?? unknownNode]))
-  }
-
-  /** Sends one of `answers` to all members that have not left, this node included. */
-  ask(method: string, params: unknown, options?: AskOptions): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.#ask(method, params, answerTimeoutMs, options)
-  }
-
-  /**
-   * Returns the addresses of the nodes that should be running: registered or known, and not left or expired.
-   * @param limitMs  time for the registry; default: that of any query
-   */
-  async #expectedNodes(limitMs?: number): Promise<ReadonlyMap<string, string>> {
-    const reading = this.#deps.rows()
-    const timeout = () => new Error('the registry does not answer')
-    const limited = limitMs === undefined ? reading : withTimeout(this.#deps.clock, limitMs, reading, timeout)
-    const rows = await limited.catch(() => [])
-    const left = new Set(rows.filter(({ status }) => status === 'left').map(({ name }) => name))
-    const expected = new Map<string, string>()
-    for (const { name, address, status } of this.#deps.members())
-      if (status !== 'left' && !left.has(name)) expected.set(name, address)
-    for (const { name, address, status, expired } of rows)
-      if (status !== 'left' && !expired) expected.set(name, address)
-    return expected
-  }
-
-  async #ask(
-    method: string,
-    params: unknown,
-    limitMs: number,
-    { skipsFailed }: AskOptions = {},
-  ): Promise<Map<string, NodeReply>> {
-    const present = this.#deps.members().filter(({ status }) => status !== 'left')
-    const answers = present.map(async ({ name, status }): Promise<[string, NodeReply]> => {
-      if (skipsFailed && status === 'failed') return [name, { error: 'it has failed' }]
-      try {
-        return [name, { value: await this.#askOne(name, method, params, limitMs) }]
-      } catch (error) {
-        return [name, { error: describeFailure(error) }]
-      }
-    })
-    return new Map(await Promise.all(answers))
-  }
-
-  async #askOne(name: string, method: string, params: unknown, limitMs: number): Promise<unknown> {
-    const { self, peer, clock } = this.#deps
+    endMs: number,
+    isReport: boolean,
+  ): Promise<unknown> {
+    const { self, clock } = this.#deps
+    const remainingMs = () => Math.max(1, Math.round(endMs - clock.monotonic()))
     if (name === self()) {
       const answer = Promise.resolve(this.handlers.get(method)?.(params))
-      return withTimeout(clock, limitMs, answer, () => new Error(`no answer within ${limitMs} ms`))
+      return withTimeout(clock, remainingMs(), answer, () => new Error(silentNode))
     }
-    const target = peer(name)
-    if (!target) throw new Error('no connection to it')
-    return target.call(method, params, limitMs)
+    const peer = await this.#waitForPeer(name, isReport ? clock.monotonic() : endMs)
+    return peer.call(method, params, remainingMs())
+  }
+
+  /** Like a write, a question waits for a missing connection as long as the node may answer. */
+  async #waitForPeer(name: string, endMs: number): Promise<Peer> {
+    const { peer, roster, members, clock } = this.#deps
+    while (!peer(name) && roster.mayAnswer(name) && clock.monotonic() < endMs)
+      await clock.sleep(pollIntervalMs)
+    const connected = peer(name)
+    if (connected) return connected
+    throw new Error(members().some((member) => member.name === name) ? 'no connection to it' : unknownNode)
   }
 
   /** Pings all other members at the same time. */
   async #measureLinks(): Promise<PeerRoundTrip[]> {
-    const { members, self, peer, clock } = this.#deps
+    const { members, self, limits, clock } = this.#deps
+    const endMs = clock.monotonic() + limits().reportMs
     const others = members().filter(({ name, status }) => name !== self() && status !== 'left')
     return Promise.all(
       others.map(async ({ name: to }) => {
-        const sentAt = clock.monotonic()
         try {
-          const target = peer(to)
-          if (!target) throw new Error('no connection to it')
-          await target.call('ping', undefined, answerTimeoutMs)
+          await this.#waitForPeer(to, endMs)
+          const sentAt = clock.monotonic()
+          await this.#call(to, 'ping', undefined, endMs, true)
           return { to, roundTripMs: clock.monotonic() - sentAt }
         } catch (error) {
           return { to, roundTripMs: null, error: describeFailure(error) }
@@ -238,8 +224,17 @@ export class ClusterQuery {
   }
 }
 
-const unknownNode: NodeReply = { error: 'this node does not know it' }
+const unknownNode = 'this node does not know it'
+const silentNode = 'it does not answer'
+
+async function toReply(answer: Promise<unknown>): Promise<NodeReply> {
+  try {
+    return { value: await answer }
+  } catch (error) {
+    return { error: describeFailure(error) }
+  }
+}
 
 function describeFailure(error: unknown): string {
-  return codeOf(error) === 'rpc-timeout' ? 'it does not answer' : describeError(error)
+  return codeOf(error) === 'rpc-timeout' ? silentNode : describeError(error)
 }

@@ -16,6 +16,7 @@ import type { LogEvent } from '../event-log/event.ts'
 import type { DeliveryPath, EventLog } from '../event-log/event-log.ts'
 import type { CopyState } from '../reports/copy-state.ts'
 import type { ClusterPositions, NodeLoad, NodeReachability, NodeReply } from '../reports/node-reports.ts'
+import { answerLimits } from './answer-limits.ts'
 import { type Answers, type AskOptions, ClusterQuery, type NodeReport } from './cluster-query.ts'
 import type { DeliveryReport } from './delivery/acknowledgements.ts'
 import { AnnouncedPushes, announceMethod } from './delivery/announced-pushes.ts'
@@ -57,6 +58,7 @@ import {
 } from './membership/registry.ts'
 import { RegistrySync } from './membership/registry-sync.ts'
 import { ReturnRecorder } from './membership/return-recorder.ts'
+import { Roster } from './membership/roster.ts'
 import { makeKey } from './transport/keys.ts'
 import type { Peer, Transport, TransportStats } from './transport/transport.ts'
 
@@ -81,6 +83,8 @@ export interface ClusterOptions {
   readonly profile: ProfileName
   /** Overrides of the profile. */
   readonly timing: Timing
+  /** Returns `cluster.ack_timeout`, which a reload can change. */
+  readonly ackTimeoutMs: () => number
   /** Adds registered nodes to the membership. */
   readonly autoJoin: boolean
   /** Joins after which this node revalidates its cache: those of all nodes, or only its own. */
@@ -121,8 +125,6 @@ export interface ClusterStats {
   readonly renewals: Readonly<Record<RenewalReason, number>>
 }
 
-/** A write waits for registered nodes that this one has not met during this time after the start. */
-const unknownNodeWaitMs = 10_000
 /** Longer than for discovered nodes, since a user asked for it. */
 const joinTimeoutMs = 5000
 /** So many fit into one block of the receipt. One that answers is enough, since it introduces the others. */
@@ -152,6 +154,7 @@ export class Cluster {
   readonly #membership: Membership
   readonly #registrar: NodeRegistrar
   readonly #registrySync: RegistrySync
+  readonly #roster: Roster
   readonly #joins: JoinBatcher
   readonly #returns: ReturnRecorder
   readonly #tracker = new RegistrationTracker()
@@ -179,6 +182,7 @@ export class Cluster {
     this.#transport = transport
     this.#membership = this.#makeMembership()
     this.#registrar = new NodeRegistrar({ registry, transport, rename, clock, logger })
+    this.#roster = this.#makeRoster()
     this.#registrySync = this.#makeRegistrySync()
     const place = () => placeOf(this.name, this.members())
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
@@ -190,7 +194,7 @@ export class Cluster {
       receipts: options.receipts,
       peer: (name) => this.#membership.peer(name),
       connectedNames: () => this.#membership.connectedNames(),
-      mayAcknowledge: (name) => this.#mayAcknowledge(name),
+      mayAcknowledge: (name) => this.#roster.mayAnswer(name),
       self: () => ({ name: this.name, life: this.#heartbeat?.life ?? 0 }),
       onAcknowledged: (name, position) => this.arrivals.onAcknowledged(position, name),
       clock,
@@ -212,7 +216,8 @@ export class Cluster {
       members: () => this.members(),
       self: () => this.name,
       peer: (name) => this.#membership.peer(name),
-      rows: () => this.#registry.rows(),
+      roster: this.#roster,
+      limits: () => answerLimits(options.ackTimeoutMs()),
       head: () => log.head(),
       isAway,
       lastPosition: (name) => this.#progress.get(name)?.position,
@@ -257,8 +262,12 @@ export class Cluster {
       .flatMap((status) => this.members().filter((one) => one.status === status && one.name !== this.name))
       .slice(0, savedPeersMax)
       .map(({ name, address, life }) => ({ name, address, life }))
+    const unmet = this.#roster
+      .list()
+      .filter(({ name }) => this.#membership.statusOf(name) === undefined)
+      .slice(0, Math.max(1, savedPeersMax - peers.length))
     const { life } = this.#heartbeat.registration
-    return { name: this.name, address: this.address, life, credentials: this.#credentials, peers }
+    return { name: this.name, address: this.address, life, credentials: this.#credentials, peers, unmet }
   }
 
   counts(): ClusterStats {
@@ -297,7 +306,10 @@ export class Cluster {
    * loaded its data.
    * @returns the bound address
    */
-  async resume(resources: CleanupStack, { life, credentials, peers }: SavedLife): Promise<Address> {
+  async resume(
+    resources: CleanupStack,
+    { life, credentials, peers, unmet = [] }: SavedLife,
+  ): Promise<Address> {
     const { identify, applier } = this.#options
     const { position } = applier.applied()
     this.#tracker.skippedTo(position)
@@ -307,6 +319,7 @@ export class Cluster {
     this.#bound ??= await this.#listen(resources)
     const identity = await identify(this.#bound.port)
     if (this.#stopping.signal.aborted) throw new TransportStopped()
+    this.#roster.resume(unmet)
     this.#live({ identity, life })
     const rows = peers.map((peer) => ({ ...peer, status: 'alive' as const, expired: false, silentMs: 0 }))
     this.#membership.reconcile(rows, 0)
@@ -347,6 +360,8 @@ export class Cluster {
       this.#heartbeat?.writeSoon()
     }
     this.#returns.onApplied(changes)
+    this.#roster.onApplied(changes)
+    if (changes.length > 0) this.#options.receipts?.update()
     const joins = changes.filter(isJoin)
     if (joins.some((join) => join.new?.name === this.name)) this.#joins.onOwnJoin()
     else if (joins.length > 0 && this.#options.purgeOnJoin === 'all') this.#joins.onJoin()
@@ -393,7 +408,7 @@ export class Cluster {
 
   /** Pushes a committed change to the other nodes; see `ChangePusher.deliver`. Nodes that are gone are skipped. */
   deliver(stamp: Stamp, nodes: readonly RegistrationRef[], limitMs: number): Promise<DeliveryReport> {
-    const recipients = nodes.filter((node) => !(node.expired && this.#registrySync.isGone(node)))
+    const recipients = nodes.filter((node) => this.#roster.counts(node))
     this.arrivals.onWritten(stamp.position)
     return this.#pusher.deliver(stamp, recipients, this.#recent.get(stamp.position), limitMs)
   }
@@ -420,7 +435,7 @@ export class Cluster {
     return { end: () => this.#peerWatchers.delete(onChange) }
   }
 
-  positions(options?: AskOptions): Promise<ClusterPositions> {
+  positions(options?: Pick<AskOptions, 'isReport'>): Promise<ClusterPositions> {
     return this.#query.positions(options)
   }
 
@@ -433,14 +448,9 @@ export class Cluster {
     return this.#query.verify(limitMs)
   }
 
-  /** Calls `ClusterOptions.answers[method]` on all nodes, this one included. Returns the replies by node name. */
+  /** Calls `ClusterOptions.answers[method]` on all nodes that count; see `ClusterQuery.ask`. */
   ask(method: string, params: unknown, options?: AskOptions): Promise<ReadonlyMap<string, NodeReply>> {
     return this.#query.ask(method, params, options)
-  }
-
-  /** As `ask`, with one reply for each node that should be running. */
-  askExpected(method: string, params: unknown, limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.#query.askExpected(method, params, limitMs)
   }
 
   /** Connects to the node at `address`, which then introduces the others. @throws the errors of `Transport.dial` */
@@ -481,7 +491,7 @@ export class Cluster {
 
   /** Returns the registered nodes that have neither left nor expired. */
   async registered(): Promise<readonly RegisteredNode[]> {
-    const rows = await this.#registry.rows()
+    const rows = await this.#roster.read()
     return rows.filter(({ status, expired }) => status !== 'left' && !expired)
   }
 
@@ -608,10 +618,28 @@ export class Cluster {
     this.#membership.enter({ name, address, life })
   }
 
+  #makeRoster(): Roster {
+    const { registry, isAway, clock } = this.#options
+    return new Roster({
+      rows: () => registry.rows(),
+      isAway,
+      self: () => this.name,
+      members: () => this.members(),
+      statusOf: (name) => this.#membership.statusOf(name),
+      isGone: (node) => this.#registrySync.isGone(node),
+      uptimeMs: () => clock.monotonic() - this.#startedAtMs,
+      clock,
+    })
+  }
+
   #makeRegistrySync(): RegistrySync {
     const { autoJoin, clock, logger, log } = this.#options
     return new RegistrySync({
-      registry: this.#registry,
+      registry: {
+        rows: () => this.#roster.read(),
+        leave: (name, life, status) => this.#registry.leave(name, life, status),
+        removeExpired: (names) => this.#registry.removeExpired(names),
+      },
       log,
       self: () => this.#heartbeat?.registration.identity,
       statusOf: (name) => this.#membership.statusOf(name),
@@ -637,13 +665,6 @@ export class Cluster {
     const acknowledgement = this.#pusher.receive(params)
     this.announcedPushes.onPushed(name)
     return acknowledgement
-  }
-
-  /** An unknown registered node may still be starting, but only for a short time. */
-  #mayAcknowledge(name: string): boolean {
-    const status = this.#membership.statusOf(name)
-    if (status !== undefined) return status === 'alive' || status === 'leaving'
-    return this.#options.clock.monotonic() - this.#startedAtMs < unknownNodeWaitMs
   }
 
   #logStaleness(): void {

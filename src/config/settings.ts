@@ -1027,7 +1027,7 @@ export const settings = {
     default: '1s',
     minimum: '1ms',
     reload: true,
-    help: 'Time a change waits for all registered nodes. Longer means more complete responses, and slower ones while a node is slow.',
+    help: 'Time a change waits for all registered nodes. [Purges, target marks and reports](cluster.md#what-else-waits-for-all-nodes) follow it. Longer means more complete responses, and slower ones while a node is slow.',
   },
   'cluster.heartbeat_interval': {
     type: 'duration',

@@ -127,8 +127,8 @@ const connectTimeoutMs = 5000
 const replyTimeoutMs = 5000
 /** Every worker loads and checks new plugins. */
 const reloadTimeoutMs = 60_000
-/** For replies of all nodes. An unresponsive datastore takes the longest: 8 s by default until it counts as down. */
-const clusterTimeoutMs = 15_000
+/** For replies of all nodes. The test of reachability takes the longest: up to 20 s beside a silent node. */
+const clusterTimeoutMs = 25_000
 
 /** Fits the reachability of about 270 nodes, the largest reply. */
 export const replyBytesMax = 8 << 20

@@ -2,6 +2,8 @@
 // copy has everything that the receipt names. docs/internals/architecture.md has the rules.
 import { z } from 'zod'
 
+const savedNodes = z.array(z.object({ name: z.string(), address: z.string(), life: z.int() })).readonly()
+
 const savedLife = z.object({
   name: z.string(),
   /** As advertised. */
@@ -10,7 +12,9 @@ const savedLife = z.object({
   /** The datastore does not log the cluster's id and secret, so the copy lacks them. */
   credentials: z.object({ id: z.string(), secret: z.string() }),
   /** Some members, which introduce the others. */
-  peers: z.array(z.object({ name: z.string(), address: z.string(), life: z.int() })).readonly(),
+  peers: savedNodes,
+  /** Some registered nodes that are no members. */
+  unmet: savedNodes.exactOptional(),
 })
 
 export const receiptSchema = z.object({

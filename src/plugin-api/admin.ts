@@ -60,8 +60,8 @@ export interface AdminHost {
   /** @deprecated It belongs to the plugin proxy-cache. */
   readonly responseCache: SharedCache
   /**
-   * Calls one of this plugin's `answers` on all nodes, this one included, and waits up to a second for them. A node that
-   * misses the question is not asked again.
+   * Calls one of this plugin's `answers` on all nodes, this one included, and waits for them as long as
+   * `cluster.ack_timeout`, at least a second. A node that misses the question is not asked again.
    */
   askAll(question: string, params?: JsonObject): Promise<NodeAnswers>
 }

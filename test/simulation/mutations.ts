@@ -262,8 +262,8 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'writes do not wait for nodes with an expired row',
-    'src/cluster/cluster.ts',
-    '!(node.expired && this.#registrySync.isGone(node))',
+    'src/cluster/membership/roster.ts',
+    '!(node.expired && this.#deps.isGone(node))',
     '!node.expired',
   ),
   one(

@@ -201,6 +201,7 @@ export class SimulatedNode {
         timing: settings.timing,
         autoJoin: true,
         purgeOnJoin: settings.purgeOnJoin,
+        ackTimeoutMs: () => settings.ackTimeoutMs,
         staleness:
           maxStalenessMs === undefined ? undefined : { maxMs: maxStalenessMs, deadline: this.#deadline },
       },

@@ -9,6 +9,7 @@ import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { troopProgram } from './bundle.ts'
 import { freeAddress } from './free-port.ts'
+import { NodePauses } from './node-pauses.ts'
 import { root } from './sources.ts'
 
 /** Connection settings, e.g. a TestDatabase. */
@@ -47,6 +48,7 @@ export const patientPostgres = { connect_timeout: '10s', query_timeout: '10s' }
 
 const anyPort = '127.0.0.1:0'
 const endings: ReadonlySet<NodeJS.Signals> = new Set(['SIGTERM', 'SIGQUIT', 'SIGKILL'])
+const pauses = new NodePauses(Number(process.env.TEST_PAUSE_MS ?? 0))
 
 export class NodeProcess {
   readonly dir: string
@@ -192,6 +194,7 @@ export class NodeProcess {
       child.once('close', (code) => reject(new Error(`the node ended with ${code}:\n${this.#output}`)))
     })
     await started
+    pauses.add(child)
     for (const [, setting, address] of this.#output.matchAll(
       /(\w+?)\.*((?:(?:\d+\.){3}\d+|\[[\da-f:]+\]):\d+)$/gm,
     )) {
@@ -208,11 +211,13 @@ export class NodeProcess {
 
   /** Sends a request to the Admin API for APIs. Objects are sent as JSON. */
   ask(method: string, path: string, body?: JsonObject, headers?: HeaderValues): Promise<Answer> {
+    pauses.onAdminRequest(this.#child)
     return send(method, `${this.admin}${path}`, body, headers)
   }
 
   /** Sends a request to the Admin API for services and routes. */
   askGateway(method: string, path: string, body?: JsonObject, headers?: HeaderValues): Promise<Answer> {
+    pauses.onAdminRequest(this.#child)
     return send(method, `${this.gatewayAdmin}${path}`, body, headers)
   }
 
@@ -229,6 +234,7 @@ export class NodeProcess {
 
   signal(signal: NodeJS.Signals): void {
     if (endings.has(signal)) this.#isEnding = true
+    pauses.onSignal(this.#child, signal)
     this.#child?.kill(signal)
   }
 

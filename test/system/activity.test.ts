@@ -2,9 +2,9 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { freeAddress } from '../support/free-port.ts'
-import { askUntil, until } from '../support/log.ts'
+import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
-import type { Answer, NodeProcess } from '../support/node-process.ts'
+import type { NodeProcess } from '../support/node-process.ts'
 
 describe('activity of a cluster', () => {
   let group: NodeGroup
@@ -13,10 +13,7 @@ describe('activity of a cluster', () => {
   let names: string[]
   let route: string
 
-  const readOnce = async (path: string) => (await one.askGateway('GET', path)).body
-  /** A report leaves out a node or a worker that answers late, so this asks until the report is whole. */
-  const read = (path: string, isWhole = (body: Answer['body']) => !body.unanswered?.length) =>
-    askUntil(() => readOnce(path), isWhole)
+  const read = async (path: string) => (await one.askGateway('GET', path)).body
   const post = async (node: NodeProcess, path: string, body: JsonObject) => {
     const answer = await node.askGateway('POST', path, body)
     expect(answer.status, answer.text).to.equal(201)
@@ -90,7 +87,7 @@ describe('activity of a cluster', () => {
 
   it('lists what the gateway has refused, without queries and without errors of services', async () => {
     const { headers } = await two.call('/shop/last?apikey=wrong')
-    const { data } = await read('/cluster/refusals', ({ data }) => data.length >= 5)
+    const { data } = await read('/cluster/refusals')
     expect(data.map(({ status }: JsonObject) => status)).to.have.members([401, 401, 401, 404, 404])
     expect(data[0]).to.deep.equal({
       ...{
@@ -124,13 +121,12 @@ describe('activity of a cluster', () => {
     await post(one, '/services', { name: 'down', url: `http://${address}` })
     await post(one, '/services/down/routes', { paths: ['/down'] })
     await two.call('/down')
-    const { data } = await read('/cluster/refusals', ({ data }) => data[0]?.path === '/down')
-    expect(data[0]).to.include({ status: 502, reason: 'refused', address })
+    expect((await read('/cluster/refusals')).data[0]).to.include({ status: 502, reason: 'refused', address })
   })
 
   it('keeps 100 requests of a node, the last of each route and status among them, with bounded paths', async () => {
     await Promise.all(Array.from({ length: 130 }, (_, i) => two.call(`/${i}/${'x'.repeat(5000)}`)))
-    const { data } = await read('/cluster/refusals?service_errors=true', ({ data }) => data.length >= 100)
+    const { data } = await read('/cluster/refusals?service_errors=true')
     const lengths = data
       .filter(({ node }: JsonObject) => node === names[1])
       .map(({ path, status }: { path: string; status: number }) => (status === 404 ? path.length : status))
@@ -207,19 +203,16 @@ describe('activity of a cluster', () => {
     const streams = await Promise.all([open('?members=true'), open('')])
     await post(one, '/consumers', { username: 'before' })
     two.signal('SIGKILL')
-    await until(async () => (await readOnce('/cluster?status=failed')).total === 1)
+    await until(async () => (await read('/cluster?status=failed')).total === 1)
     await post(one, '/consumers', { username: 'after' })
     const [withMembers, plain] = await Promise.all(streams.map((stream) => textUntil(stream, '"after"')))
     expect(withMembers).to.match(/event: member\ndata: \{"name":"[^"]+","address":"[^"]+","status":"failed"/)
     expect(plain).to.not.include('event: member')
 
-    const { data, unanswered } = await readOnce('/cluster/changes?search=consumers&size=2')
+    const { data, unanswered } = await read('/cluster/changes?search=consumers&size=2')
     expect(data.map(({ nodes }: { nodes: object }) => Object.keys(nodes).length)).to.deep.equal([1, 2])
     expect(unanswered).to.deep.equal([names[1]])
-    expect((await readOnce('/cluster?status=failed')).data[0]).to.include({
-      answers: false,
-      open_requests: null,
-    })
+    expect((await read('/cluster?status=failed')).data[0]).to.include({ answers: false, open_requests: null })
     expect((await one.ask('GET', '/cluster')).body.data[0]).to.have.all.keys('name', 'address', 'status')
   })
 })

@@ -11,7 +11,7 @@ import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { CommandLine } from '../support/command-line.ts'
 import { Exposition } from '../support/exposition.ts'
-import { askUntil, until } from '../support/log.ts'
+import { until } from '../support/log.ts'
 import { NodeGroup } from '../support/node-group.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 
@@ -134,11 +134,8 @@ describe('canary on three nodes @slow', () => {
       expect(await variantAt('cached', { wish: 'always' }, i)).equal('canary')
       expect(await variantAt('cached', { wish: 'never' }, i)).equal('original')
     }
-    const readCounts = async () => {
-      const { variants } = (await node(2).askGateway('GET', `/cluster/traffic?route=${id}`)).body
-      return [variants?.canary?.requests, variants?.original?.requests]
-    }
-    expect(await askUntil(readCounts, (counts) => counts.every((count) => count >= 2))).deep.equal([2, 2])
+    const { variants } = (await node(2).askGateway('GET', `/cluster/traffic?route=${id}`)).body
+    expect([variants.canary.requests, variants.original.requests]).deep.equal([2, 2])
     const metrics = new Exposition((await node().ask('GET', '/metrics')).text)
     expect(
       metrics.value('troop_canary_responses_total', { route: 'cached', variant: 'canary', status: '200' }),

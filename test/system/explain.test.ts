@@ -4,7 +4,6 @@ import { expect } from 'chai'
 import type { RequestExplanation } from '../../src/reports/request-explanation.ts'
 import { CommandLine } from '../support/command-line.ts'
 import { freePort } from '../support/free-port.ts'
-import { askUntil } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 import { encodedPart } from '../support/token.ts'
 
@@ -68,11 +67,10 @@ describe('explain', () => {
     await post('/services/dead/routes', { name: 'dead', paths: ['/dead'] })
     const url = `http://${(await line.status()).status.listeners.proxy_listen}/dead`
     for (const _ of [1, 2]) expect((await fetch(url)).status).to.equal(502)
-    const text = await askUntil(
-      async () => (await line.troop('explain', url)).stdout.replace(/\s+/g, ' '),
-      (text) => text.includes('2 requests of this route failed'),
-    )
-    expect(text).to.include(`${address} refused the connection: 502`)
+    const text = (await line.troop('explain', url)).stdout.replace(/\s+/g, ' ')
+    expect(text)
+      .to.include('2 requests of this route failed')
+      .and.include(`${address} refused the connection: 502`)
     await fetch(`${admin}/routes/dead`, { method: 'DELETE' })
   })
 

@@ -88,8 +88,6 @@ describe('guides of the manual', function () {
         .replaceAll('/etc/troop', join(node.dir, 'etc'))
         .replaceAll('/var/lib/troop', join(node.dir, 'work'))
         .replace(/--watch \d+s/g, '--watch 1s')
-        // On a busy machine a ping can be late.
-        .replace(/^sudo troop cluster reachability$/gm, 'until $&; do :; done')
     )
   }
 

@@ -8,6 +8,8 @@ import type { Credentials } from '../membership/registry.ts'
 export interface SavedLife extends PeerAddress {
   readonly credentials: Credentials
   readonly peers: readonly PeerAddress[]
+  /** Registered nodes that are no members. They count, but are not dialled. */
+  readonly unmet?: readonly PeerAddress[]
 }
 
 export interface Receipts {

@@ -23,7 +23,7 @@ const answer = endedCounts.extend({ isComplete: z.boolean() })
 const stepShare = 0.45
 
 interface AskingNode {
-  readonly cluster: Pick<Cluster, 'askExpected' | 'head' | 'headPosition'>
+  readonly cluster: Pick<Cluster, 'ask' | 'head' | 'headPosition'>
   isAway(): boolean
 }
 
@@ -34,7 +34,7 @@ export async function endRequests(
   limitMs: number,
 ): Promise<EndedReport> {
   const params = { owner, position: await newestPosition(node, clock, limitMs * stepShare), limitMs }
-  const replies = [...(await node.cluster.askExpected(method, params, limitMs))].map(([name, reply]) => ({
+  const replies = [...(await node.cluster.ask(method, params, { limitMs }))].map(([name, reply]) => ({
     name,
     ended: 'value' in reply ? answer.safeParse(reply.value).data : undefined,
   }))

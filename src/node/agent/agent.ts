@@ -40,6 +40,7 @@ export interface AgentOptions {
     | 'timing'
     | 'autoJoin'
     | 'purgeOnJoin'
+    | 'ackTimeoutMs'
     | 'assumesNoLag'
     | 'staleness'
     | 'answers'

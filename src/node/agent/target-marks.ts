@@ -57,7 +57,8 @@ export class TargetMarks {
 
   /** Returns false if no other node has answered. */
   async #adoptOnce(cluster: Pick<Cluster, 'ask' | 'name'>): Promise<boolean> {
-    const replies = [...(await cluster.ask(listMethod, {}))].filter(([name]) => name !== cluster.name)
+    const all = await cluster.ask(listMethod, {}, { isReport: true, limitMs: adoptMs })
+    const replies = [...all].filter(([name]) => name !== cluster.name)
     const lists = replies.flatMap(([, reply]) => ('value' in reply ? [reply.value] : []))
     for (const list of lists)
       for (const mark of z.array(targetMark).safeParse(list).data ?? []) this.#apply(mark)

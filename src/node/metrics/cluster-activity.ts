@@ -59,9 +59,6 @@ interface Replies<Reply> extends Unanswered {
   readonly replies: readonly (readonly [node: string, reply: Reply])[]
 }
 
-/** People wait for these answers, so no failed node and no unreachable datastore is asked. */
-const quickly = { skipsFailed: true }
-
 export class ClusterActivity implements ActivityView {
   readonly searchedColumns = searchedColumns
   readonly #deps: ClusterActivityDeps
@@ -72,7 +69,7 @@ export class ClusterActivity implements ActivityView {
 
   async members(): Promise<MemberList> {
     const { cluster } = this.#deps
-    const { head, members: positions } = await cluster.positions(quickly)
+    const { head, members: positions } = await cluster.positions({ isReport: true })
     const byName = new Map(positions.map((position) => [position.name, position]))
     const data = cluster.members().map((member) => {
       const { version, uptimeMs, applied, lag, freshnessMs, load, copy } = byName.get(member.name) ?? {}
@@ -210,7 +207,7 @@ export class ClusterActivity implements ActivityView {
     const { cluster } = this.#deps
     const replies: [string, ActivityReply<Method>][] = []
     const unanswered: string[] = []
-    for (const [node, reply] of await cluster.ask(method, question, quickly)) {
+    for (const [node, reply] of await cluster.ask(method, question, { isReport: true })) {
       const parsed = 'value' in reply ? activityReplies[method].safeParse(reply.value).data : undefined
       if (!parsed) unanswered.push(node)
       else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])

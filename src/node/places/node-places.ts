@@ -1,5 +1,6 @@
 // The places of limit-conn in the agent: takes the claims of all workers, bounds their waits, and counts them.
 import type { Clock, Timer } from '../../base/clock.ts'
+import { answerLimits } from '../../cluster/answer-limits.ts'
 import type { PlaceAsk, PlaceOutcome } from '../../plugin-api/shipped.ts'
 import { batcher } from './batcher.ts'
 import { ClusterLink, type PlaceCluster } from './cluster-link.ts'
@@ -36,9 +37,6 @@ interface OpenClaim {
   timer: Timer | undefined
 }
 
-/** Time for the owner's verdict, beyond the wait in the queue. It covers a change of the owner, and the wait for a share. */
-const verdictLimitMs = 2000
-
 export class NodePlaces {
   readonly counts: PlaceCounts = {
     held: 0,
@@ -48,14 +46,17 @@ export class NodePlaces {
   }
   readonly #cluster: PlaceCluster
   readonly #clock: Clock
+  readonly #ackTimeoutMs: () => number
   readonly #claims = new Map<number, OpenClaim>()
   /** Undefined until the first claim or message. */
   #openLink: ClusterLink | undefined
   #lastId = 0
 
-  constructor(cluster: PlaceCluster, clock: Clock) {
+  /** @param ackTimeoutMs  returns `cluster.ack_timeout`; without it, a verdict gets the shortest time */
+  constructor(cluster: PlaceCluster, clock: Clock, ackTimeoutMs = () => 0) {
     this.#cluster = cluster
     this.#clock = clock
+    this.#ackTimeoutMs = ackTimeoutMs
   }
 
   connect(send: (replies: readonly PlaceReply[]) => void): WorkerPlaces {
@@ -104,7 +105,7 @@ export class NodePlaces {
   }
 
   #expire(id: number, claim: OpenClaim): void {
-    claim.timer = this.#clock.after(verdictLimitMs, () => {
+    claim.timer = this.#clock.after(answerLimits(this.#ackTimeoutMs()).verdictMs, () => {
       this.#conclude(id, 'unanswered')
       this.#link.state.release(id)
     })

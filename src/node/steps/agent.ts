@@ -79,7 +79,8 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
     bringsConfiguration: () => bringsConfiguration(config),
     services,
   })
-  const places: NodePlaces = life.resources.use('places', new NodePlaces(agent.cluster, clock))
+  const ackTimeoutMs = () => setup.config['cluster.ack_timeout']
+  const places: NodePlaces = life.resources.use('places', new NodePlaces(agent.cluster, clock, ackTimeoutMs))
   const vaultOptions = { logger: logger.scope('balancing'), envPrefix: config.vault_env_prefix }
   agent.catalog.attach(new UpstreamFeed(agent.catalog, upstreams, vaultOptions))
   return { ...node, agent, upstreams, resolver, targetMarks, places, lostChanges, staleness }
@@ -118,6 +119,7 @@ function clusterSettings({ options, setup, services }: WithDatabase) {
       syncIntervalMs: config['cluster.sync_interval'],
       redialMostMs: config['cluster.redial_interval'],
     },
+    ackTimeoutMs: () => setup.config['cluster.ack_timeout'],
     autoJoin: config['cluster.auto-join'],
     purgeOnJoin: config['cluster.purge_on_join'],
     assumesNoLag: assumesNoLag(config),

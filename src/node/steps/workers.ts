@@ -1,4 +1,5 @@
 // Launches the threads that proxy. They open their ports only when the configuration is complete (proxy.ts).
+import { answerLimits } from '../../cluster/answer-limits.ts'
 import { listenerSettings, listenersOf } from '../../config/listeners.ts'
 import { PostgresCounters } from '../counters/postgres-counters.ts'
 import { UsedUpLimits } from '../counters/used-up-limits.ts'
@@ -34,6 +35,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     places: node.places,
     countBatch: new UsedUpLimits((asks) => counters.count(asks), services.clock).count,
     stallLimitMs: config.worker_timeout,
+    answerLimits: () => answerLimits(setup.config['cluster.ack_timeout']),
     apisMax: config['metrics.apis_max'],
     rowWriter: writer,
     writeLines: node.logs.write,

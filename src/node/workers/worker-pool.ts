@@ -13,6 +13,7 @@ import { SharedCounters, sumArrays } from '../../base/threads/shared-counters.ts
 import { sharedDictionaryBuffer } from '../../base/threads/shared-dictionary.ts'
 import { type CacheCounters, cacheCounterNames } from '../../cache/cache.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
+import type { AnswerLimits } from '../../cluster/answer-limits.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { PluginCounters, pluginCounterNames } from '../../plugin-api/plugin-counters.ts'
@@ -58,6 +59,7 @@ export interface WorkerPoolOptions {
   readonly apisMax: number
   /** Time that a worker may block before it is replaced; 0 for no limit. */
   readonly stallLimitMs: number
+  readonly answerLimits: () => AnswerLimits
   readonly setup: Pick<
     WorkerSetup,
     'nodeId' | 'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
@@ -233,12 +235,14 @@ export class WorkerPool {
 
   /** Adds what plugins have counted to `series`; without what a worker has that does not respond. */
   async collectSeries(series: SeriesTable): Promise<void> {
-    await Promise.allSettled(this.#threads().map((thread) => thread.collectSeries(series)))
+    const { metricsMs } = this.#options.answerLimits()
+    await Promise.allSettled(this.#threads().map((thread) => thread.collectSeries(series, metricsMs)))
   }
 
   /** Calls `add` for each worker, and does not wait long for one that does not respond. */
   async collectActivity(add: (activity: WorkerActivity) => void): Promise<void> {
-    await Promise.allSettled(this.#threads().map((thread) => thread.collectActivity(add)))
+    const { activityMs } = this.#options.answerLimits()
+    await Promise.allSettled(this.#threads().map((thread) => thread.collectActivity(add, activityMs)))
   }
 
   /** @throws {WorkerFailed} if a worker does not respond */

@@ -49,10 +49,6 @@ export interface WorkerThreadOptions {
 const prepareLimitMs = 60_000
 /** Comparing 100,000 routes beside traffic takes up to a second. */
 const explainLimitMs = 10_000
-/** Prometheus gives up after 10 s. */
-const collectLimitMs = 1000
-/** Other nodes wait a second for this node's answer. */
-const activityLimitMs = 500
 /** Interrupts wait for JavaScript: a thread that takes longer blocks outside of it. */
 const interruptLimitMs = 1000
 /** A profile begins with a list of all compiled code, which takes over a second on a busy machine. */
@@ -171,14 +167,14 @@ export class WorkerThread implements WatchedThread {
    * Adds what plugins have counted to `series`. If the worker blocks, that happens once it continues.
    * @throws {WorkerFailed}
    */
-  async collectSeries(series: SeriesTable): Promise<void> {
+  async collectSeries(series: SeriesTable, limitMs: number): Promise<void> {
     const collected = this.#worker.call('takeSeries').then((growths) => series.merge(growths))
-    await this.#limit(collected, collectLimitMs, 'return its metrics')
+    await this.#limit(collected, limitMs, 'return its metrics')
   }
 
   /** Like `collectSeries`. */
-  async collectActivity(add: (activity: WorkerActivity) => void): Promise<void> {
-    await this.#limit(this.#worker.call('takeActivity').then(add), activityLimitMs, 'return its traffic')
+  async collectActivity(add: (activity: WorkerActivity) => void, limitMs: number): Promise<void> {
+    await this.#limit(this.#worker.call('takeActivity').then(add), limitMs, 'return its traffic')
   }
 
   /** False while it loads, which may block it for long. */

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { certificate, sitesCertificate, sitesCertificateKey } from '../../support/certificate.ts'
-import { askUntil, until } from '../../support/log.ts'
+import { until } from '../../support/log.ts'
 import { asWriter, type SharedCluster, sharedCluster } from '../../support/shared-cluster.ts'
 
 describe('Admin routes of a cluster', () => {
@@ -16,19 +16,11 @@ describe('Admin routes of a cluster', () => {
   const add = async (path: string, body: JsonObject) => (await cluster.write('POST', path, body)).body
   const ask = (method: string, path: string) => cluster.two.askGateway(method, path, undefined, asWriter)
 
-  /** Asks again if a node has answered too late for a report. */
   async function read(path: string) {
-    const { status, text, body } = await askUntil(
-      () => ask('GET', path),
-      ({ body }) => !body?.unanswered?.length,
-    )
+    const { status, text, body } = await ask('GET', path)
     expect(status, `${path}: ${text}`).to.equal(200)
     return body
   }
-
-  /** Marks and purges wait only a second for the other node. */
-  const tellBoth = (method: string, path: string) =>
-    until(async () => (await cluster.write(method, path)).headers.get('x-troop-applied') === '2/2')
 
   /** Expects that each path returns the entity, or a list with it. */
   async function expectAt({ id }: { id: string }, ...paths: string[]): Promise<void> {
@@ -124,7 +116,7 @@ describe('Admin routes of a cluster', () => {
       [`/upstreams/pool/targets/${target}/${target}/unhealthy`, 503],
       [`/upstreams/pool/targets/${target}/${target}/healthy`, 200],
     ] as const) {
-      await tellBoth('PUT', path)
+      await cluster.write('PUT', path)
       expect((await cluster.two.call('/pooled')).status, path).to.equal(status)
     }
     expect((await read('/upstreams/pool/health')).data[0]).to.include({ target, health: 'HEALTHY' })
@@ -160,7 +152,7 @@ describe('Admin routes of a cluster', () => {
     const key = (await cluster.two.call('/cached')).headers.get('x-cache-key')
     const path = `/proxy-cache/${id}/caches/${key}`
     await until(async () => (await ask('GET', path)).status === 200)
-    await tellBoth('DELETE', '/proxy-cache')
+    await cluster.write('DELETE', '/proxy-cache')
     expect((await ask('GET', path)).status).to.equal(404)
   })
 

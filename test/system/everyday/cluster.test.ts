@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { readCopyId } from '../../../src/control/token.ts'
 import { readReceipt } from '../../../src/local-copy/receipt-file.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
-import { askUntil, until } from '../../support/log.ts'
+import { until } from '../../support/log.ts'
 import type { NodeProcess } from '../../support/node-process.ts'
 import { asReader, asWriter, type SharedCluster, sharedCluster } from '../../support/shared-cluster.ts'
 
@@ -62,9 +62,7 @@ describe('a cluster of two nodes', () => {
     const { members } = JSON.parse(await cluster.troop('cluster', 'positions', '--json'))
     expect(members).to.have.length(2)
     for (const member of members) expect(member).to.include({ applied: position, lag: 0 })
-    // A ping that takes over a second counts as lost.
-    const pingAll = () => cluster.line.run(['cluster', 'reachability', '-c', cluster.one.configPath])
-    expect((await askUntil(pingAll, ({ code }) => code === 0)).stdout).to.include('[OK]')
+    expect(await cluster.troop('cluster', 'reachability')).to.include('[OK]')
     expect(await cluster.troop('cluster', 'verify')).to.include('[OK]')
   })
 

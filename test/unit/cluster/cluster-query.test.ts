@@ -1,8 +1,11 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
+import { answerLimits } from '../../../src/cluster/answer-limits.ts'
 import { ClusterQuery, type ClusterQueryDeps } from '../../../src/cluster/cluster-query.ts'
 import type { Member } from '../../../src/cluster/membership/member.ts'
 import type { RegisteredNode } from '../../../src/cluster/membership/registry.ts'
+import { Roster, type RosterDeps } from '../../../src/cluster/membership/roster.ts'
+import type { Peer } from '../../../src/cluster/transport/transport.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 
 const member = (name: string, status: Member['status']): Member => ({
@@ -15,19 +18,35 @@ const row = (name: string, given: Partial<RegisteredNode> = {}): RegisteredNode 
 })
 
 describe('the cluster query', () => {
+  const members = () => [member('self', 'alive'), member('dead', 'failed'), member('gone', 'left')]
+  const rows = [
+    row('self'),
+    row('dead'),
+    row('gone', { status: 'left' }),
+    row('stranger'),
+    row('expired', { expired: true }),
+  ]
+  const rosterWith = (given: Partial<RosterDeps> = {}) =>
+    new Roster({
+      rows: async () => rows,
+      self: () => 'self',
+      isAway: () => false,
+      members,
+      statusOf: (name) => members().find((one) => one.name === name)?.status,
+      isGone: () => true,
+      uptimeMs: () => 60_000,
+      clock: systemClock,
+      ...given,
+    })
+  const namesOf = (roster: Roster) => roster.list().map(({ name }) => name)
   const deps: ClusterQueryDeps = {
-    members: () => [member('self', 'alive'), member('dead', 'failed'), member('gone', 'left')],
+    members,
     self: () => 'self',
     peer: () => undefined,
     isAway: () => false,
     lastPosition: () => undefined,
-    rows: async () => [
-      row('self'),
-      row('dead'),
-      row('gone', { status: 'left' }),
-      row('stranger'),
-      row('expired', { expired: true }),
-    ],
+    roster: rosterWith(),
+    limits: () => answerLimits(60_000),
     head: async () => ({ position: 1, digest: 'a' }),
     report: () => ({ position: 1, digest: 'a', freshnessMs: 0, propagationMs: {} }),
     verify: async (limitMs) => ({ limitMs }),
@@ -43,12 +62,49 @@ describe('the cluster query', () => {
     })
   })
 
-  it('expects the known members at the time limit if the registry hangs', async () => {
+  it('counts the nodes of the last read after a second if the registry hangs', async () => {
     const clock = new ManualClock()
-    const query = new ClusterQuery({ ...deps, clock, rows: () => new Promise(() => {}) })
-    const replies = query.askExpected('ping', undefined, 1000)
+    const reads = [Promise.resolve(rows)]
+    const roster = rosterWith({ clock, rows: () => reads.pop() ?? new Promise(() => {}) })
+    await roster.read()
+    const replies = new ClusterQuery({ ...deps, clock, roster }).ask('ping', undefined)
     clock.advance(1000)
-    expect([...(await replies).keys()]).to.deep.equal(['self', 'dead'])
+    expect([...(await replies).keys()]).to.deep.equal(['self', 'dead', 'stranger'])
+  })
+
+  it('counts a node that registers during a read of the registry', async () => {
+    const roster = rosterWith()
+    const reading = roster.read()
+    roster.onApplied([{ position: 9, old: null, new: { name: 'new', status: 'alive', life: null } }])
+    await reading
+    expect(namesOf(roster)).to.include('new')
+  })
+
+  it('counts an expired node until it is certain to be gone', async () => {
+    const roster = rosterWith({ isGone: () => false })
+    await roster.read()
+    expect(namesOf(roster)).to.include('expired')
+  })
+
+  it('counts a node that was removed by force until it refuses requests', () => {
+    const clock = new ManualClock()
+    const roster = rosterWith({ clock })
+    const forced = { name: 'dead', status: 'left', life: 1, forced_at: 'now', refuses_after_ms: 5000 }
+    roster.onApplied([{ position: 9, old: null, new: forced }])
+    expect(namesOf(roster)).to.deep.equal(['self', 'dead'])
+    clock.advance(5000)
+    expect(namesOf(roster)).to.deep.equal(['self'])
+  })
+
+  it('waits for the connection to a node that may answer, except for a report', async () => {
+    const roster = rosterWith({ uptimeMs: () => 0 })
+    await roster.read()
+    const peers = new Map<string, Pick<Peer, 'call'>>()
+    const query = new ClusterQuery({ ...deps, roster, peer: (name) => peers.get(name) as Peer })
+    const replies = query.ask('ping', undefined)
+    expect((await query.ask('ping', undefined, { isReport: true })).get('stranger')).to.have.key('error')
+    peers.set('stranger', { call: async () => 'here' })
+    expect((await replies).get('stranger')).to.deep.equal({ value: 'here' })
   })
 
   it('distinguishes a failed link from a node that sent no report', async () => {

@@ -16,7 +16,7 @@ describe('ending requests on all nodes', () => {
       ['hanging', { value: { ...counts, isComplete: false } }],
     ])
     const cluster = {
-      askExpected: async () => replies,
+      ask: async () => replies,
       head: () => Promise.reject(new Error()),
       headPosition: 9,
     }
@@ -32,7 +32,7 @@ describe('ending requests on all nodes', () => {
     const clock = new ManualClock()
     const asked: unknown[] = []
     const cluster = {
-      async askExpected(_method: string, params: unknown) {
+      async ask(_method: string, params: unknown) {
         asked.push(params)
         return new Map()
       },

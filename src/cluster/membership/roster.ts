@@ -1,0 +1,133 @@
+// Decides which nodes count in `X-Troop-Applied`, and which of them are worth a wait. A write brings the
+// registered nodes from its commit. For everything else the roster remembers them, from reads of the registry
+// and from the log, so that they also count while the datastore is away.
+import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { NodeChange } from './joins.ts'
+import type { Member, MemberStatus, PeerAddress } from './member.ts'
+import type { RegisteredNode } from './registry.ts'
+
+export interface RosterDeps {
+  readonly rows: () => Promise<readonly RegisteredNode[]>
+  readonly isAway: () => boolean
+  readonly self: () => string
+  /** With this node. */
+  readonly members: () => readonly Member[]
+  readonly statusOf: (name: string) => MemberStatus | undefined
+  /** See `RegistrySync.isGone`. */
+  readonly isGone: (node: Registration) => boolean
+  readonly uptimeMs: () => number
+  readonly clock: Clock
+}
+
+interface Registration {
+  readonly name: string
+  readonly life: Position
+  readonly expired: boolean
+}
+
+interface Entry extends Registration, PeerAddress {
+  readonly hasLeft: boolean
+}
+
+/** Registered nodes that this one has not met are worth a wait during this time after the start. */
+const unknownNodeWaitMs = 10_000
+/** A slower read of the registry is not awaited. It could add only nodes that the log has not shown yet. */
+const refreshLimitMs = 1000
+
+export class Roster {
+  readonly #deps: RosterDeps
+  #entries = new Map<string, Entry>()
+  /** For each running read of the registry, the changes that its rows may lack. */
+  readonly #changesDuringReads = new Set<NodeChange[]>()
+  /** Nodes that were removed by force, and the time at which `on_stale: refuse` ends their service. */
+  readonly #lapsesAtMs = new Map<string, number>()
+
+  constructor(deps: RosterDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns false for a registered node that has expired for good. */
+  counts(node: Registration): boolean {
+    return !(node.expired && this.#deps.isGone(node))
+  }
+
+  /** Returns false for failed and left nodes. An unknown node may still be starting, but not for long. */
+  mayAnswer(name: string): boolean {
+    const status = this.#deps.statusOf(name)
+    if (status !== undefined) return status === 'alive' || status === 'leaving'
+    return this.#deps.uptimeMs() < unknownNodeWaitMs
+  }
+
+  /** Returns this node, the registered ones, and members whose registration is not known yet. */
+  list(): PeerAddress[] {
+    const nodes = new Map<string, PeerAddress>()
+    for (const { name, address, life, status } of this.#deps.members())
+      if (status !== 'left') nodes.set(name, { name, address, life })
+    for (const entry of this.#entries.values()) {
+      const { name, address, life } = entry
+      if (life < (nodes.get(name)?.life ?? life)) continue
+      if (this.#mayServe(entry)) nodes.set(name, { name, address, life })
+      else if (name !== this.#deps.self()) nodes.delete(name)
+    }
+    return [...nodes.values()]
+  }
+
+  /** Reads the registry, unless the datastore is away or slow. Never throws. */
+  async refresh(limitMs: number): Promise<void> {
+    if (this.#deps.isAway()) return
+    const ignore = () => {}
+    const reading = this.read().then(ignore, ignore)
+    await waitAtMost(this.#deps.clock, Math.min(limitMs, refreshLimitMs), reading)
+  }
+
+  /**
+   * Returns the rows of the registry, and remembers them.
+   * @throws {DatastoreAway} {DatastoreError}
+   */
+  async read(): Promise<readonly RegisteredNode[]> {
+    const changes: NodeChange[] = []
+    this.#changesDuringReads.add(changes)
+    try {
+      const rows = await this.#deps.rows()
+      this.#entries = new Map(rows.map((row) => [row.name, { ...row, hasLeft: row.status === 'left' }]))
+      for (const change of changes) this.#apply(change)
+      return rows
+    } finally {
+      this.#changesDuringReads.delete(changes)
+    }
+  }
+
+  /** Takes over the nodes that the last run has saved, for a start without the datastore. */
+  resume(nodes: readonly PeerAddress[]): void {
+    for (const node of nodes) this.#entries.set(node.name, { ...node, expired: false, hasLeft: false })
+  }
+
+  onApplied(changes: readonly NodeChange[]): void {
+    for (const change of changes) {
+      this.#apply(change)
+      for (const missed of this.#changesDuringReads) missed.push(change)
+    }
+  }
+
+  #apply({ position, old, new: row }: NodeChange): void {
+    const name = String((row ?? old)?.name)
+    this.#lapsesAtMs.delete(name)
+    if (!row) return void this.#entries.delete(name)
+    this.#entries.set(name, {
+      name,
+      address: String(row.cluster_listening_address),
+      // A registration event contains no `life` yet, see `isJoin`.
+      life: Number(row.life ?? position),
+      expired: false,
+      hasLeft: row.status === 'left',
+    })
+    if (row.forced_at && row.refuses_after_ms)
+      this.#lapsesAtMs.set(name, this.#deps.clock.monotonic() + Number(row.refuses_after_ms))
+  }
+
+  #mayServe(entry: Entry): boolean {
+    if (!entry.hasLeft) return this.counts(entry)
+    return this.#deps.clock.monotonic() < (this.#lapsesAtMs.get(entry.name) ?? Number.NEGATIVE_INFINITY)
+  }
+}
